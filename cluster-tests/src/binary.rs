@@ -23,11 +23,11 @@ pub fn other_release() -> PathBuf {
     env::var_os("STERNA_OTHER_BIN").map_or_else(|| sterna().to_owned(), PathBuf::from)
 }
 
-/// Returns the path of the binary. Without `STERNA_BIN` it is built first (once per process), in the same
-/// profile and target folder as the tests.
+/// Returns the path of the binary under test. If `STERNA_BIN` is not set, the binary is built first (once per
+/// process), in the same profile and target folder as the tests.
 ///
 /// The binary is built with `cargo test --workspace --no-run`, which reuses what `cargo test` has already
-/// built. `cargo build` would compile every dependency again with other features.
+/// built. `cargo build` would enable a different set of features, and so compile every dependency again.
 pub fn sterna() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| match env::var_os("STERNA_BIN") {

@@ -66,9 +66,9 @@ impl TestCluster {
         self_joining_node(self.shared_folder(), free_port(), &format!("{voters}\nfrontend = true"))
     }
 
-    /// Returns the folder that the nodes share, and panics if there is none. After [`Self::of_voters`] it
-    /// holds the subfolder `bodies` and the file `secret`. After [`Self::start`] it holds the bodies
-    /// directly.
+    /// Returns the folder that the nodes share, and panics if there is none. In a cluster from
+    /// [`Self::of_voters`], the folder holds the subfolder `bodies` and the file `secret`. In a cluster from
+    /// [`Self::start`], it holds the bodies directly.
     pub fn shared_folder(&self) -> &std::path::Path {
         self.shared.as_ref().expect("a shared folder").path()
     }
@@ -88,9 +88,10 @@ impl TestCluster {
         Self { nodes, numbers: [1, 2, 3], shared: None }
     }
 
-    /// Replaces a node that has lost its disk: removes it from the cluster, deletes its folder, and joins it
-    /// again. `place` is the index of that node, and `by` is the index of the node that runs the commands.
-    /// Afterwards the node is not running and is not a voter; see [`Self::admit`].
+    /// Replaces a node that has lost its disk: removes the node from the cluster, deletes its folder, and
+    /// makes it join again under a new number. `place` is the index of that node, and `by` is the index of
+    /// the node that runs the commands. Afterwards the replaced node is not running and is not a voter; see
+    /// [`Self::admit`].
     pub fn replace(&mut self, place: usize, by: usize) {
         self.nodes[by].cli(&["cluster", "remove", &self.numbers[place].to_string()]);
         self.nodes[place].kill();
@@ -107,7 +108,7 @@ impl TestCluster {
         add(&self.nodes[by], self.numbers[place]);
     }
 
-    /// Returns the cluster's status as this node reports it.
+    /// Returns the cluster's status as the node at index `node` reports it.
     pub fn status(&self, node: usize) -> Value {
         let status = self.nodes[node].cli(&["cluster", "status", "--json"]).stdout;
         serde_json::from_str(&status).expect("JSON")
@@ -140,8 +141,8 @@ pub fn node(options: &Options) -> TestServer {
     node_behind(options, |port| port)
 }
 
-/// As [`node`], but other nodes reach it through another port. `door` is called with the node's own port, and
-/// returns the port that other nodes must use.
+/// Works like [`node`], but other nodes reach the new node through another port, such as a proxy's. `door` is
+/// called with the node's own port, and returns the port that other nodes must use.
 pub fn node_behind(options: &Options, door: impl FnOnce(u16) -> u16) -> TestServer {
     let port = free_port();
     let door = door(port);
@@ -152,7 +153,8 @@ pub fn node_behind(options: &Options, door: impl FnOnce(u16) -> u16) -> TestServ
     TestServer::prepare(&Options { settings, ..options.clone() })
 }
 
-/// Makes a node a voter. Repeats the command while the node is still copying the metadata.
+/// Makes node `number` a voter, by a command that runs on `by`. Repeats the command while node `number` is
+/// still copying the metadata.
 pub fn add(by: &TestServer, number: u64) {
     wait_within(10 * TIMEOUT, "a node to copy the metadata", || {
         let added = programs::run(&mut by.command(&["cluster", "add", &number.to_string()]));
@@ -160,7 +162,7 @@ pub fn add(by: &TestServer, number: u64) {
     });
 }
 
-/// Creates a token that admits this many nodes, and returns the join command that contains it.
+/// Creates a token that admits `uses` nodes, and returns the join command that contains the token.
 pub fn join_command(node: &TestServer, uses: usize) -> Vec<String> {
     let command = node.cli(&["cluster", "token", "--uses", &uses.to_string()]).stdout;
     let mut words = command.split_whitespace();

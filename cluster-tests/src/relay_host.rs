@@ -1,6 +1,6 @@
-//! A relay host: Debian's Postfix in a folder of its own. Postfix forwards the mail of clients that log in,
-//! and keeps their passwords in a Cyrus `sasldb`. This module can also run Postfix as the mail hosts of other
-//! domains.
+//! A relay host: Debian's Postfix in a folder of its own. Postfix forwards mail for clients that log in, and
+//! keeps the clients' passwords in a Cyrus `sasldb`. This module can also run Postfix as the mail hosts of
+//! other domains.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -45,9 +45,9 @@ impl RelayHost {
         Self::start_with(next_port, "", "", None)
     }
 
-    /// Starts Postfix as an outside mail server. It sends mail to the MX at `first_port`, or to the MX at
-    /// `second_port` if the first MX does not accept a message. It accepts mail from loopback without a
-    /// login, and retries deliveries within seconds.
+    /// Starts Postfix as an outside mail server. Postfix sends mail to the MX at `first_port`, or to the MX
+    /// at `second_port` if the first MX does not accept a message. Postfix accepts mail from loopback without
+    /// a login, and retries deliveries within seconds.
     pub fn start_sender(first_port: u16, second_port: u16) -> Option<Self> {
         let fallback = format!("smtp_fallback_relay = [127.0.0.1]:{second_port}\n");
         Self::start_with(first_port, &(SENDER.to_owned() + &fallback), "", None)
@@ -201,7 +201,8 @@ fn without_repetitions(settings: &str) -> String {
 
 impl Drop for RelayHost {
     fn drop(&mut self) {
-        // Kill the processes directly, because `postfix stop` writes to the log first and could block there.
+        // Kill the processes directly, because `postfix stop` first writes to the log, and that write could
+        // block.
         let pid = fs::read_to_string(self.path("spool/pid/master.pid")).unwrap_or_default();
         if let Some(group) = pid.trim().parse().ok().and_then(Pid::from_raw) {
             // Postfix may have exited already.
@@ -269,8 +270,9 @@ smtpd_client_connection_rate_limit = 0
 anvil_status_update_time = 3600s
 ";
 
-/// Settings that shorten Postfix's timeouts, so that it soon tries the next MX host if one does not answer.
-/// The two-region tests need this when a region is down.
+/// Settings that make Postfix route by MX records. They also shorten its timeouts, so that Postfix soon tries
+/// the next MX host if one does not answer. The two-region tests need the short timeouts when a region is
+/// down.
 const BY_MX_RECORDS: &str = "\
 default_transport = smtp
 smtp_host_lookup = dns

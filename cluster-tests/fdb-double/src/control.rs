@@ -1,5 +1,5 @@
-//! Reads the cluster file, which contains the name of the database and a comment line with the faults to
-//! inject. For example:
+//! Reads the cluster file, which names the database. A comment line in the file lists the faults to inject.
+//! For example:
 //!
 //! ```text
 //! # double: seed=7 conflict=5 unknown-applied=3 unknown-lost=3 behind=2
@@ -31,7 +31,8 @@ use crate::errors::{self, Code};
 /// Outcome of a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Outcome {
-    /// Whether the commit is applied if it has no conflict.
+    /// Whether the commit is applied. A commit that has a real conflict is not applied, even if this is
+    /// `true`.
     pub(crate) applied: bool,
     /// The result that the client gets.
     pub(crate) told: Told,

@@ -1,11 +1,11 @@
-//! Test double of FoundationDB's client library: the C functions that the Rust bindings call, over a store in
-//! memory. It follows our understanding of FoundationDB, and has not been compared with a real cluster
-//! (`docs/foundationdb.md`).
+//! Test double of FoundationDB's client library: it implements the C functions that the Rust bindings call,
+//! and keeps the data in memory. The double follows our understanding of FoundationDB, and has not been
+//! compared with a real cluster (`docs/foundationdb.md`).
 //!
-//! Tests load it by path instead of the real library. Each `description:id` of a cluster file is a separate
-//! database, shared by all connections of the process and lost when the process ends. A comment in the
-//! cluster file configures faults ([`control`]); real clients ignore that comment. A test may change the file
-//! at any time.
+//! Tests load the double by its path, in place of the real library. A cluster file names its database as
+//! `description:id`, and each such name is a separate database. All connections of the process share that
+//! database, and it is lost when the process ends. A comment in the cluster file configures faults
+//! ([`control`]); real clients ignore that comment. A test may change the file at any time.
 //!
 //! Reading order: [`history`] (versions, conflicts) with [`atomic`], [`overlay`] and [`view`] (what a
 //! transaction reads), [`cluster`] (commits, watches), [`transaction`], [`network`] and [`future`]

@@ -2,8 +2,9 @@
 //! is split. No command exceeds its length limit. A client can parse what the server writes back (ENVELOPE,
 //! BODYSTRUCTURE, names, dates).
 //!
-//! Input: two octets of settings (what to test, and how to split the input), then a client's octets, a
-//! message, or a name.
+//! Input: two octets of settings (what to test, and how to split the input), then the data. Depending on the
+//! first octet, the data is used as a client's commands, as a message, or as a single word such as a mailbox
+//! name.
 
 #![no_main]
 
@@ -182,8 +183,8 @@ fn depth(key: &SearchKey) -> usize {
     }
 }
 
-/// Checks that a sequence set is unchanged by formatting and parsing, and that resolving it does not increase
-/// its number of ranges.
+/// Checks that a sequence set is unchanged by formatting and parsing, and that the set has no more ranges
+/// after `resolve` than before.
 fn set(set: &SequenceSet) {
     let text = set.to_string();
     assert_eq!(Cursor::new(text.as_bytes()).sequence_set().as_ref(), Ok(set));
@@ -198,7 +199,7 @@ fn set(set: &SequenceSet) {
     }
 }
 
-/// Checks that a valid name is the same after encoding and decoding.
+/// Checks that a valid mailbox name is the same after encoding and decoding.
 fn name(octets: &[u8]) {
     for encoding in [NameEncoding::ModifiedUtf7, NameEncoding::Utf8] {
         if let Ok(name) = mailbox_name::decode(octets, encoding) {

@@ -2,7 +2,8 @@
 //! entry must be recovered, and every recovered entry must have been appended. Opening a damaged log must
 //! either recover a prefix of it or return `Corrupt`. An entry must never be torn.
 //!
-//! Input: a sequence of appends, truncations and crashes, then damage; or the octets of one file.
+//! The input has one of two forms. `Story` is a sequence of appends, truncations and crashes, followed by
+//! damage to the files. `File` describes the octets of one log file.
 
 #![no_main]
 
@@ -145,8 +146,8 @@ impl Story {
                 let entries = self.new_entries(&entries);
                 self.disk.cut_next_write(Some(usize::from(at)));
                 match self.append(entries.clone()) {
-                    // The append can succeed: the write may have been shorter than `at` octets, or the fault
-                    // may have hit a sync marker.
+                    // The append can succeed: the write may have been shorter than `at` octets, or the write
+                    // that failed may have been that of a sync marker.
                     Ok(()) => self.entries.extend(entries),
                     Err(Error::DiskFull(_) | Error::Unavailable(_)) => {}
                     Err(error) => panic!("an append failed: {error}"),
@@ -284,13 +285,14 @@ fn entry(index: u64, term: u64, length: usize) -> Entry {
 }
 
 /// Returns whether all octets from the record's start (`begin`) to the next sector boundary are zero. If so,
-/// that sector looks unwritten, and damage after it can look like a torn write.
+/// that sector looks unwritten, and damage later in the record can look like a torn write.
 fn begins_with_unwritten_sector(file: &[u8], begin: usize) -> bool {
     let sector = begin.next_multiple_of(512).min(file.len());
     sector > begin && file[begin..sector].iter().all(|octet| *octet == 0)
 }
 
-/// Applies the damage. Returns the position at which the damage begins, or `None` if the files are unchanged.
+/// Applies the damage. Returns the index of the damaged file and the offset of its first changed octet, or
+/// `None` if the files are unchanged.
 fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
     let (Damage::Flip { file, .. }
     | Damage::Write { file, .. }
@@ -315,7 +317,7 @@ fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
         }
         Damage::Cut { at, .. } => octets.truncate(usize::from(*at)),
         // Empty the file instead of deleting it, because deletion is not always damage: `purge` deletes files
-        // in normal operation. The log detects a missing file from the neighbouring files.
+        // in normal operation. The log uses the neighbouring files to detect that a file is missing.
         Damage::Remove { .. } => octets.clear(),
     }
     let same = before.iter().zip(octets.iter()).take_while(|(one, other)| one == other).count();
@@ -325,13 +327,13 @@ fn inflict(damage: &Damage, files: &mut [Vec<u8>]) -> Option<(usize, u64)> {
 /// A part of a file.
 #[derive(Debug, Arbitrary)]
 enum Piece {
-    /// The record that belongs at this position.
+    /// A valid record with the next index in sequence.
     Next {
         term: u8,
         length: u8,
         synced: u16,
     },
-    /// A record with a correct checksum, which may not belong at this position.
+    /// A record with a correct checksum, but with an arbitrary index and term.
     Stray {
         index: u8,
         term: u8,

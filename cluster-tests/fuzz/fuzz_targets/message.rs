@@ -46,7 +46,7 @@ fn look_at(message: &[u8], seed: u8, position: u8) {
     reported(message);
 }
 
-/// Checks the header's fields and what is parsed from their values.
+/// Checks the header fields, and the addresses, parameters and dates that are parsed from their values.
 fn fields(message: &[u8], summary: &Summary<'_>) {
     let section = &message[..header::length(message)];
     assert_eq!(summary.structure.root().header, 0..section.len() as u64);
@@ -84,8 +84,8 @@ fn fields(message: &[u8], summary: &Summary<'_>) {
     let _ = (received::received_count(section), authors::authors(section));
 }
 
-/// Checks every section that a client can request. Each must be within the message, at the position of its
-/// part in the parsed structure.
+/// Checks every section that a client can request. Each section must be within the message, at the offsets
+/// that the parsed structure gives for its part.
 fn sections(message: &[u8], structure: &Structure<'_>) {
     let length = message.len() as u64;
     let within = |section: &Section| {
@@ -147,8 +147,8 @@ fn decoded(part: &Part<'_>, message: &[u8], seed: u8) {
     }
 }
 
-/// Checks that the searchable text of a part does not depend on how the part is split, and that a search
-/// finds a text taken from the message.
+/// Checks that the searchable text of a part does not depend on how the part is split, and that a search for
+/// an excerpt of that text succeeds.
 fn searched(message: &[u8], structure: &Structure<'_>, seed: u8, position: u8) {
     for region in regions(structure).into_iter().take(8) {
         let octets = &message[region.range.start as usize..region.range.end as usize];

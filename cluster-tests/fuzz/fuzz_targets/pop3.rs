@@ -1,6 +1,6 @@
-//! POP3: the dialogue does not depend on how the input is split. Each command gets one reply, messages are
-//! returned as they are stored, QUIT removes exactly what was deleted, and a client that makes too many
-//! errors is disconnected.
+//! Fuzzes the POP3 server. The dialogue does not depend on how the input is split. Each command gets one
+//! reply, messages are returned as they are stored, QUIT removes exactly the messages that DELE has marked,
+//! and a client that makes too many errors is disconnected.
 //!
 //! Input: two octets of settings, then what the client sends. The first octet selects the properties of the
 //! connection and how logins fail. The second octet selects how the input is split.
@@ -175,7 +175,7 @@ impl Dialogue {
     }
 }
 
-/// Returns the header, the empty line and this many lines of the body, with CRLF at the end.
+/// Returns the header, the empty line and the first `lines` lines of the body, with CRLF at the end.
 fn top(message: &[u8], lines: u64) -> Vec<u8> {
     let (mut top, mut body) = (Vec::new(), None);
     for line in message.split_inclusive(|octet| *octet == b'\n') {

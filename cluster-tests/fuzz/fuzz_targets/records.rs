@@ -23,9 +23,9 @@ fuzz_target!(|input: &[u8]| {
     let octets = Bytes::copy_from_slice(octets);
     let checks = [&ABOVE[..], &fuzzing::all_checks()].concat();
     let check = checks[usize::from(which) % checks.len()];
-    // The largest decoded values take a few hundred octets of memory per stored octet. The constant term
-    // covers one frame of an encrypted body: the decoder allocates a buffer of the frame's stated length,
-    // even if the input is shorter.
+    // The largest decoded values take a few hundred octets of memory per stored octet. The fixed 512 KiB
+    // cover one frame of an encrypted body. For a frame, the decoder allocates the length that the frame
+    // declares, even if the input is shorter.
     let bound = 512 * octets.len() + (512 << 10);
     memory::bounded(bound, || fuzzing::check(check, &octets));
 });

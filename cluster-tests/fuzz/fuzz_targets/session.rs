@@ -1,5 +1,6 @@
-//! Whole IMAP sessions on a mail store in memory, each with its own account. Checks that a client can parse
-//! everything that the server sends, and that the client's view of the mailbox stays consistent.
+//! Fuzzes whole IMAP sessions on an in-memory mail store. Each session has its own account. Checks that a
+//! client can parse everything that the server sends, and that the client's view of the mailbox stays
+//! consistent.
 //!
 //! Input: one octet that selects the session's first commands (such as LOGIN, ENABLE and SELECT), then what
 //! the client sends.

@@ -1,8 +1,9 @@
-//! SMTP as server and as client: the dialogue does not depend on how the input is split, only CRLF.CRLF ends
-//! a message, and neither side exceeds its limits.
+//! Fuzzes the SMTP server and the SMTP client. The dialogue does not depend on how the input is split, only
+//! CRLF.CRLF ends a message, and neither side exceeds its limits.
 //!
-//! Input: three octets of settings, then what the peer sends. The octets select the role, the policy (the
-//! configuration, and which requests the server rejects), and how the input is split.
+//! Input: three octets of settings, then what the peer sends. The first octet selects the role. The second
+//! selects the policy: the configuration, and the requests that the server rejects. The third selects how the
+//! input is split.
 
 #![no_main]
 
@@ -130,8 +131,8 @@ impl Dialogue {
             let said = self.heard();
             let mut text = None;
             if octets && (said || matches!(step, Step::AcceptMessage(_))) {
-                // When the input arrives octet by octet, the server replies to a message text right after the
-                // text's last octet.
+                // When the input arrives octet by octet, the server replies right after the last octet of a
+                // message text. So the input that is consumed so far ends where the text ends.
                 text = self.text.take().map(|begin| &wire[begin..self.consumed()]);
                 // If a message text is far beyond the size limit, the server closes the connection before the
                 // text ends.
@@ -176,8 +177,9 @@ impl Dialogue {
         }
     }
 
-    /// Grants or refuses the memory that the session requests for a message. Only the first request for each
-    /// message may be refused, because the timing of later requests depends on how the input is split.
+    /// Grants or refuses the memory that the session requests for a message. This function refuses at most
+    /// the first request for each message, because the timing of later requests depends on how the input is
+    /// split.
     fn memory(&mut self, octets: usize) {
         let limit = message_octets(self.policy);
         assert!(octets <= limit + limits::MESSAGE_MEMORY_SLACK_OCTETS, "requested too much: {octets} octets");
@@ -191,7 +193,7 @@ impl Dialogue {
         self.said(&said);
     }
 
-    /// Simulates the policy: accepts most requests, and rejects some if the fuzzer's settings ask for that.
+    /// Simulates the policy: accepts most requests, and rejects some if the top bit of `policy` is set.
     fn verdict(&mut self, code: u16) -> Result<(), Reply> {
         self.asked = self.asked.wrapping_add(1);
         let refused = self.policy & 0x80 != 0 && self.asked.wrapping_mul(self.policy | 1) & 0x30 == 0;
@@ -215,7 +217,7 @@ impl Dialogue {
     }
 
     /// Checks that a message has valid line endings, contains no NUL and is within the size limit. A message
-    /// sent by DATA must equal the sent text without dot-stuffing.
+    /// sent by DATA must equal `text`, the octets on the wire, after conversion by `plain`.
     fn check_message(&self, message: &[u8], text: Option<&[u8]>) {
         assert!(message.len() <= message_octets(self.policy));
         assert!(!message.contains(&0));
@@ -249,8 +251,8 @@ impl Dialogue {
     }
 }
 
-/// Returns the offset after the first CRLF.CRLF, which ends a message text. The CRLF that ends the DATA
-/// command may be the start of that sequence.
+/// Returns the offset after the first CRLF.CRLF, which ends a message text. If the message is empty, the
+/// first CRLF of that sequence is the one that ends the DATA command, and is not part of `text`.
 fn end_of_text(text: &[u8]) -> Option<usize> {
     if text.starts_with(b".\r\n") {
         return Some(3);

@@ -1,10 +1,10 @@
 //! Simulates a power loss: everything that was synced remains, and any part of the unsynced changes may be
 //! lost.
 //!
-//! - Contents of files: as `sterna_storage::simulation::file` describes.
+//! - Unsynced file contents are lost as described in `sterna_storage::simulation::file`.
 //! - Changes of names (create, remove, rename) since the folder's last sync may be lost. In half of the power
-//!   losses, any combination of them is lost, as POSIX allows. In the other half, the first changes remain
-//!   and all later ones are lost, as on ext4 and XFS.
+//!   losses, a random subset of these changes is lost, as POSIX allows. In the other half, the changes up to
+//!   a random point remain and all later ones are lost, as on ext4 and XFS.
 //! - A rename is atomic.
 
 use std::collections::BTreeSet;

@@ -16,9 +16,11 @@ pub(super) fn into_handle<T>(value: Arc<T>) -> Handle {
 /// Returns a new reference to a handle's object.
 ///
 /// # Safety
-/// The handle must come from [`into_handle`] with the same type and must not have been taken back.
+/// The handle must come from [`into_handle`] with the same type and must not have been passed to
+/// [`take_back`].
 pub(super) unsafe fn lend<T>(handle: Handle) -> Arc<T> {
-    // SAFETY: required from the caller. The count is raised first, so the handle remains valid.
+    // SAFETY: required from the caller. The reference count is incremented first, so the handle remains
+    // valid.
     unsafe {
         Arc::increment_strong_count(handle.cast::<T>());
         Arc::from_raw(handle.cast::<T>())

@@ -1,12 +1,14 @@
-//! Workload of transactions on bare keys. The expected content follows from the seed and from the number of
-//! transactions of each client, so the whole store is checked against a model.
+//! Workload of transactions on the key-value store, without a mail store. The expected content can be
+//! computed from the seed and from the number of transactions that each client has committed. So the whole
+//! store can be checked against a model.
 //!
-//! Each key begins with a fixed prefix: for example, `h c` is the letter `h` followed by the client's number.
-//! Transaction `n` of client `c` makes these changes:
+//! In the notation below, the first word of a key is literal, and the other words are variables. For example,
+//! `h c` is the letter `h` followed by the client number `c`. Transaction `n` of client `c` makes these
+//! changes:
 //!
 //! - It stores `n` under the key `h c`.
-//! - It sets and clears some of the client's slots. A slot is a pair of keys, `a c slot` and `b c slot`,
-//!   whose values must always be equal.
+//! - It sets and clears some of the client's slots. A slot is a pair of keys, `a c slot` and `b c slot`. The
+//!   two keys must always have the same value.
 //! - It increments the key `count`.
 //! - It adds the key `o version`, where `version` is the commit's versionstamp. Versions are consecutive, so
 //!   the versions that survive a crash must have no gaps.
@@ -96,8 +98,8 @@ impl Content {
         Work { cleared, set: (0..count).map(|_| one()).collect() }
     }
 
-    /// Returns the slots of a client after `count` transactions. Each slot maps to the number of the
-    /// transaction that wrote it and the length of its value.
+    /// Returns the slots of a client after `count` transactions. Each slot maps to a pair: the number of the
+    /// transaction that last wrote the slot, and the length of the slot's value.
     fn slots(&self, client: u8, count: u64) -> BTreeMap<u8, (u64, usize)> {
         let mut slots = BTreeMap::new();
         for number in 1..=count {
@@ -118,8 +120,8 @@ impl Content {
         Ok(read)
     }
 
-    /// Checks that the pairs are exactly the result of some number of complete transactions of each client.
-    /// Returns these numbers.
+    /// Checks that `pairs` is exactly what complete transactions would have written. Returns the number of
+    /// committed transactions of each client.
     fn check(&self, pairs: Pairs) -> Result<Vec<u64>> {
         let mut counts = vec![0; usize::from(CLIENTS)];
         let mut found = BTreeMap::new();
@@ -212,8 +214,8 @@ impl Client {
         Ok(())
     }
 
-    /// Runs the client's transaction `number`. Returns false if data of its earlier transactions is missing
-    /// or wrong. Repeating a committed transaction changes nothing.
+    /// Runs the client's transaction `number`. Returns false if data from the client's earlier transactions
+    /// is missing or wrong. Repeating a committed transaction changes nothing.
     async fn transact(&self, tx: &mut Transaction, number: u64) -> sterna_storage::Result<bool> {
         let client = self.number;
         let header = tx.get(&[b'h', client]).await?.map(|value| value.to_vec());

@@ -3,8 +3,9 @@
 //! acknowledged it.
 //!
 //! Its arguments are the folder, the seed, the number of the run, the workload, the number of commits, and
-//! `honest` or `liar`. With `liar`, the program reports commits before they are made, which the tests must
-//! detect. The program prints these lines, in which N identifies a transaction or a message:
+//! `honest` or `liar`. With `liar`, the program reports each commit before making it, and the tests must
+//! detect the commits that are then lost. The program prints these lines, in which N identifies a transaction
+//! or a message:
 //!
 //! | line | means |
 //! | --- | --- |
@@ -38,8 +39,8 @@ struct Task {
 }
 
 impl Task {
-    /// Returns the engine's settings. The sizes in them are so small that flushes, compactions and new log
-    /// files happen every few commits.
+    /// Returns the engine's settings. The memtables and log files are so small that the engine flushes,
+    /// compacts and starts a new log file every few commits.
     fn engine(&self) -> LocalConfig {
         let pick = |shift: u32, from: [u64; 4]| from[(self.seed >> shift) as usize % 4];
         LocalConfig {
