@@ -7,7 +7,7 @@
 //! - An `S:` line is a pattern for the server's next line. In a pattern, `*` matches any text.
 //! - `S: ...` skips the server's lines until one of them matches the next `S:` pattern.
 //! - `{plain:a:b}` stands for `NUL a NUL b` in base64, and `{base64:a}` for `a` in base64.
-//! - `#` begins a comment.
+//! - A line that begins with `#` is a comment.
 
 use std::fs;
 use std::path::Path;
@@ -102,7 +102,7 @@ fn service_named(name: &str) -> Service {
     }
 }
 
-/// Replaces the expressions in braces.
+/// Expands `{plain:…}` and `{base64:…}`. Other text in braces, such as an IMAP literal's length, is kept.
 fn expanded(text: &str) -> String {
     let Some((before, rest)) = text.split_once('{') else { return text.to_owned() };
     let Some((inside, after)) = rest.split_once('}') else { return text.to_owned() };

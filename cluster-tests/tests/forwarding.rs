@@ -1,5 +1,5 @@
-//! Tests how the checks of incoming mail affect forwarding to another server. The mail is forwarded by
-//! aliases, accounts, scripts and groups.
+//! Tests how the results of the checks on incoming mail affect forwarding to another server. The mail is
+//! forwarded by aliases, accounts, scripts and groups.
 
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
@@ -17,10 +17,10 @@ const PLAIN: &str = "x@plain.test";
 
 /// A Sterna server, and the remote server of `far.test`. The Sterna server has these addresses:
 ///
-/// - `ann` only forwards, by her settings
-/// - `bob` only forwards, by his script
+/// - `ann` forwards by an account setting, and keeps no copy
+/// - `bob` forwards by a Sieve script, and keeps no copy
 /// - `eve` has the script `redirect; keep`
-/// - the alias `away` leads only to `far.test`.
+/// - the alias `away` has one target, which is at `far.test`.
 struct Forwarder {
     server: TestServer,
     sink: Sink,
@@ -114,8 +114,8 @@ fn junk_is_never_forwarded() {
     assert_eq!(["ann", "bob", "eve"].map(|account| forwarder.counts(account)), [[0, 3], [0, 1], [0, 1]]);
     ids.iter().for_each(|id| forwarder.assert_traced(id, "not_forwarded"));
 
-    // Junk for an address without a mailbox is held for an administrator. This also applies if the message
-    // has no sender that could get a report.
+    // Junk for an address without a mailbox is held for an administrator. This also applies to a message with
+    // the null sender, which could not get a report anyway.
     let id = forwarder.send(FORGED, "away", "250");
     forwarder.send("", "away", "250");
     forwarder.send(FORGED, "club", "250");
@@ -136,8 +136,8 @@ fn clean_forward_is_not_held_with_junk() {
     server.cli(&["domain", "set", "picky.test", "--rule", "junk header Subject: offer"]);
     server.cli(&["group", "add", &address("club"), "--owner", &address("bob"), "--member", "club@far.test"]);
     // Each message has two recipients that forward to the same address. The first recipient is an alias in
-    // `picky.test`, for which the message is junk. The second recipient differs for each message: an alias,
-    // an account with a script, and a group.
+    // `picky.test`, for which the message is junk. The second recipient is an alias in the first message, an
+    // account with a script in the second, and a group in the third.
     let (names, mut wire) = (["away", "bob", "club"], mail::greet(server));
     for name in names {
         server.cli(&["alias", "add", &format!("{name}@picky.test"), &format!("{name}@far.test")]);

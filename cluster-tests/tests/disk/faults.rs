@@ -3,13 +3,13 @@
 //! may continue or abort. In some trials the power is cut afterwards. Everything that was acknowledged must
 //! still exist, and the stored counters must match the data. See `sterna_cluster_tests::faulty_disk`.
 //!
-//! The program retries what failed until it succeeds, so completing the work shows that it has recovered
-//! without a restart.
+//! The program retries each failed operation until the operation succeeds. So if the program completes the
+//! workload, it has recovered without a restart.
 //!
 //! `STERNA_DISK_FAULTS` sets how many fault positions are tried for each kind of fault and each workload. The
-//! positions are spread over the workload; a large number tries every action. `STERNA_DISK_FAULT_AT` selects
-//! a single position. A failed trial prints the command that repeats it. The program's threads run in no
-//! fixed order, so reproducing a failure may take several runs.
+//! positions are spread over the workload; if the number is large enough, every disk action is tried.
+//! `STERNA_DISK_FAULT_AT` selects a single position. A failed trial prints the command that repeats it. The
+//! program's threads run in no fixed order, so reproducing a failure may take several runs.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;
@@ -42,7 +42,7 @@ const SMALL_VALUES: Work = Work { seed: 32, has_mail: false, commits: 40 };
 const VALUES_IN_THE_LOG: Work = Work { seed: 16, has_mail: false, commits: 40 };
 const MAIL: Work = Work { seed: 64, has_mail: true, commits: 16 };
 
-/// A kind of fault: how an action fails, how many fail in a row, and which actions are affected.
+/// A kind of fault: how an action fails, how many actions fail in a row, and which actions are affected.
 #[derive(Clone)]
 struct Kind {
     failure: Failure,
@@ -84,8 +84,8 @@ impl<'a> Trial<'a> {
         crash_writer::run(self.disk, plan, task).map_err(|error| error.to_string())
     }
 
-    /// Runs the workload with a fault, then a shorter workload without faults, and finally only checks the
-    /// data. Returns the action that failed.
+    /// Runs the program three times. The first run has the workload with a fault, the second has a shorter
+    /// workload without faults, and the third only checks the data. Returns the disk action that failed.
     fn bear(mut self, kind: &Kind, at: u64) -> Result<Option<Action>, String> {
         let Kind { failure, times, actions } = kind.clone();
         let told = self.live(0, self.work.commits, Some(Fault { actions, at, times, failure }))?;
@@ -103,8 +103,8 @@ impl<'a> Trial<'a> {
         }
         self.ledger.settle(told).map_err(|error| format!("{error}; {said}"))?;
         // In half of the trials the power stays on, because a machine usually keeps running after an
-        // unnoticed disk error. Data that never reached the disk can then still be read, as from the page
-        // cache.
+        // unnoticed disk error. The next run can then still read data that never reached the disk, as it
+        // could from a real page cache.
         if at.is_multiple_of(2) {
             self.disk.keep_power()
         } else {

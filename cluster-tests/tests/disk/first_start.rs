@@ -1,8 +1,9 @@
-//! The first start of a server is interrupted at any point, and the next start must succeed. Folders, keys,
-//! the self-signed certificate and the stores are created completely or not at all.
+//! Interrupts the first start of a server at various points. The next start must always succeed. Folders,
+//! keys, the self-signed certificate and the stores are created completely or not at all.
 //!
-//! `STERNA_START_CUTS` sets the number of interruption points, spread over all disk actions of the first
-//! start (a large number tries every action). `STERNA_START_CUT_AT` selects a single point.
+//! `STERNA_START_CUTS` sets the number of interruption points. The points are spread over all disk actions of
+//! the first start; if the number is large enough, every action is tried. `STERNA_START_CUT_AT` selects a
+//! single point.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
@@ -66,8 +67,9 @@ impl<'a> Server<'a> {
         })
     }
 
-    /// Cuts the power at this point of a first start, then checks that the next start succeeds. Returns false
-    /// if the first start finished before that point.
+    /// Interrupts a first start at disk action number `at`, then checks that the next start succeeds. If `at`
+    /// is a multiple of three, the server is killed without a power loss. Otherwise the power is cut too.
+    /// Returns false if the first start finished before that action.
     fn start_twice(&self, at: u64) -> bool {
         self.disk.format();
         self.run(DiskFaults { cut_at: Some(at), seed: at, ..DiskFaults::default() });

@@ -63,7 +63,8 @@ impl<'a> History<'a> {
 
     fn live(&mut self, life: u64) -> Result<(), String> {
         let is_last = life == LIVES;
-        // Some cuts come while the stores are opened, some after all commits; most come in between.
+        // Some power cuts happen while the program opens the stores, and some after all commits. Most happen
+        // during the commits.
         let cut_at = match self.random.random_range(0..10) {
             _ if is_last => None,
             0..=1 => Some(self.random.random_range(1..40)),
@@ -77,7 +78,8 @@ impl<'a> History<'a> {
             Task { binary: victim(), seed: self.seed, life, has_mail, commits, acks_early: self.acks_early };
         let told = crash_writer::run(self.disk, plan, task).map_err(|error| error.to_string())?;
         let is_cut = self.disk.is_cut();
-        // In some runs the program is only killed. The power is then cut in a later run.
+        // In some runs the program is killed but the power stays on. A power cut in a later run can then
+        // still lose the unsynced data.
         if self.random.random_bool(0.8) {
             self.disk.lose_power();
         } else {
@@ -105,8 +107,8 @@ impl Figures {
     }
 }
 
-/// Runs seeds on several disks, and passes on each result as soon as it is known. Returns false if there are
-/// no disks.
+/// Runs seeds on several disks, and passes each result to `told` as soon as the result is known. Returns
+/// false if there are no disks.
 fn run_seeds(
     seeds: impl Iterator<Item = u64> + Send,
     acks_early: bool,

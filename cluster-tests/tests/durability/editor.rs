@@ -1,6 +1,6 @@
 //! A client that appends, changes, copies, moves and expunges its own messages, in mailboxes that other
-//! clients use too. It tracks which of its messages must exist. A command that got no response must have been
-//! executed completely or not at all.
+//! clients use too. This client, called an editor, tracks which of its messages must exist. A command that
+//! got no response must have been executed completely or not at all.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -22,7 +22,8 @@ const MOST: usize = 40;
 const NAMED: usize = 8;
 /// Number of messages in the INBOX of the bulk editor, which is the one editor that copies its whole INBOX at
 /// once. Each message has `BULK_ADDRESSES` addresses in Cc. The metadata of all copies is therefore too large
-/// for one transaction, so the server uses several. No client may see a partially executed COPY.
+/// for one transaction, so the server splits the COPY into several transactions. Even so, no client may see a
+/// partially executed COPY.
 const BULK: usize = 100;
 const BULK_ADDRESSES: usize = 1000;
 

@@ -3,8 +3,9 @@
 //! Reading order: `message` (text of a message), `ledger` (what was acknowledged), `shared` (state shared by
 //! all clients), `sender` (SMTP), `imap` and `appender` (APPEND), `model` and `editor` (STORE, COPY, MOVE,
 //! EXPUNGE), `idler` (IDLE), `workload` (all clients together), `audit` (the final check). The tests are in
-//! `kills` (one server), `cluster` with its `faults` (three nodes), `old_copies` (old copies of data folders)
-//! and `upgrade` (from the first release). `old_copies` and `upgrade` share the cluster set-up in `trio`.
+//! `kills` (one server), `cluster` (three nodes, with the faults in `faults`), `old_copies` (old copies of
+//! data folders) and `upgrade` (from the first release). `old_copies` and `upgrade` share the cluster set-up
+//! in `trio`.
 
 mod appender;
 mod audit;

@@ -15,7 +15,8 @@ pub(super) struct Own {
 /// The client's messages by UID, in both mailboxes.
 pub(super) type State = [BTreeMap<u32, Own>; 2];
 
-/// A command. `at` is the index of the mailbox that is selected when the command is sent.
+/// A command. `at` is the index of the selected mailbox, or for `Append`, of the target mailbox. `Copy` and
+/// `Move` always have the other mailbox as their target.
 #[derive(Debug, Clone)]
 pub(super) enum Operation {
     Append { at: usize, own: Own },
@@ -35,8 +36,8 @@ pub(super) enum Mode {
 
 impl Operation {
     /// Applies the command to `before`. Messages that the command adds to a mailbox are returned separately,
-    /// because their UIDs are not known yet. Returns the new state without these messages, the index of the
-    /// mailbox that gets them, and the messages themselves in UID order.
+    /// because their UIDs are not known yet. Returns three values: the new state without the added messages,
+    /// the index of the target mailbox, and the added messages in UID order.
     pub(super) fn apply(&self, before: &State) -> (State, usize, Vec<Own>) {
         let mut state = before.clone();
         let picked = |at: usize, uids: &[u32]| uids.iter().map(|uid| before[at][uid].clone()).collect();

@@ -1,10 +1,10 @@
 //! Several clients send random commands to three nodes, and the results are compared with a naive model of
 //! the account.
 //!
-//! In each round up to three clients send a change at the same time. A fresh client then reads the account.
-//! The state that this client reads must equal the result of applying these changes to the model in some
-//! order. Clients disconnect for a random number of rounds and reconnect to any node. They must then see the
-//! same state as the fresh client.
+//! In each round up to three clients send a change at the same time. A separate reader then reads the whole
+//! account afresh. The state that it reads must equal the result of applying the round's changes to the model
+//! in some order. The clients also disconnect for a random number of rounds and reconnect to any node. After
+//! reconnecting, they must see the same state as the reader.
 
 use std::time::{Duration, Instant};
 
@@ -87,8 +87,8 @@ fn random_commands_match_naive_account() {
     print_uncaptured(&format!("IMAP model: {rounds} rounds, {connects} connects"));
 }
 
-/// Chooses a random change to messages that the client knows, including messages that others have expunged
-/// meanwhile.
+/// Chooses a random change to messages that the client knows, including messages that other clients have
+/// expunged since this client last synchronized.
 fn random_change(
     rng: &mut StdRng,
     client: &SynchronizingClient,

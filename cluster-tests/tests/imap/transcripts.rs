@@ -1,11 +1,11 @@
 //! Plays the transcripts of the package `node` against the real binary: first on one node, then on three
 //! nodes. With three nodes, each connection of a file goes to a different node.
 //!
-//! All files run against the same servers. By default each file gets a separate account for the user ann. The
-//! exceptions are:
+//! All transcript files run against the same servers. By default each file gets a separate account for the
+//! user ann. The exceptions are:
 //!
-//! - A file that names users gets its own domain. The name of that domain has the same length as
-//!   `example.org`, so that literals keep their size.
+//! - A file that has `@user` lines or contains ann's full address gets its own domain. The name of that
+//!   domain has the same length as `example.org`, so that literals keep their size.
 //! - Files with `@raw` share one account for ann, because they change no mail.
 //! - Files with `@limit` or `@notice` are skipped, because no setting of the real binary can produce their
 //!   values.
@@ -94,8 +94,8 @@ fn play(nodes: &[TestServer], index: usize, text: &str) -> Result<(), String> {
         return Ok(());
     }
     let (suffix, transcript) = prepare(&nodes[index % nodes.len()], index, text);
-    // If the file has one connection and stores no message after its start, one node serves the whole file.
-    // Each additional node would have to hash the password again at login.
+    // One node serves the whole file if the file uses one connection and stores messages only in its first
+    // steps. This saves time, because each additional node would have to hash the password again at login.
     let mut later = transcript.steps.iter().skip_while(|(_, step)| matches!(step, Step::Store { .. }));
     let is_alone = later.all(|(_, step)| {
         matches!(step, Step::Send { connection: 1, .. } | Step::Expect { connection: 1, .. })
@@ -136,8 +136,8 @@ struct Player<'t> {
     suffix: String,
     transcript: &'t Transcript,
     connections: BTreeMap<u32, LineClient>,
-    /// In a cluster, each connection of the file has an observer: a second connection that has the same user
-    /// and node, and examines the same mailbox. See `catch_up`.
+    /// In a cluster, each connection of the file has an observer: a second connection to the same node, as
+    /// the same user. The observer opens the same mailbox with EXAMINE. See `catch_up`.
     observers: BTreeMap<u32, LineClient>,
 }
 
@@ -183,9 +183,10 @@ impl<'t> Player<'t> {
         }
     }
 
-    /// Makes the connection's node load the changes that other nodes have made to the selected mailbox.
-    /// The node would do so by itself a few milliseconds later, but transcripts expect a change in the very
-    /// next FETCH. The sessions of a node share their view of a mailbox, so a NOOP of the observer suffices.
+    /// Makes the connection's node load the changes that other nodes have made to the selected mailbox. The
+    /// node would do so by itself a few milliseconds later, but transcripts expect a change in the very next
+    /// FETCH. The sessions of a node share their view of a mailbox, so it is enough to send NOOP on the
+    /// connection's observer.
     fn catch_up(&mut self, connection: u32, sent: &str) {
         if let Some(observer) = self.observers.get_mut(&connection) {
             run(observer, "NOOP");

@@ -1,8 +1,8 @@
 //! Under load, the primary region is cut off and reconnected. Then it is destroyed, and the other region
 //! takes over.
 //!
-//! If `STERNA_TWO_REGIONS_SECONDS` is set, the faults in `FAULTS` are repeated for that long before the
-//! region is destroyed.
+//! If `STERNA_TWO_REGIONS_SECONDS` is set, the faults in `FAULTS` are repeated for that many seconds before
+//! the region is destroyed.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -18,12 +18,12 @@ use crate::region_loss::stated_lag;
 use crate::support::load::{Load, subject};
 use crate::support::mail;
 
-/// The recovery point objective (RPO): the longest period for which mail may be lost. The recovery time
-/// objective (RTO) is the longest allowed time without service.
+/// The recovery point objective (RPO): only mail that was sent within this period before the loss of a region
+/// may be lost. The recovery time objective (RTO) is the longest allowed time without service.
 const RPO: Duration = Duration::from_secs(10);
 const RTO: Duration = Duration::from_secs(60);
 /// Number of messages that are sent before the first fault, and again after the last fault. During a fault
-/// the test waits until the backup region holds half this number.
+/// the test waits until the backup region holds half as many messages.
 const MESSAGES: usize = 20;
 
 /// Applies a fault under load, removes it, and waits until all mail has arrived.
@@ -33,9 +33,9 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
     if fault.holds_mail {
         wait_within(2 * TIMEOUT, "held mail", || (world.north.held() >= MESSAGES as u64 / 2).then_some(()));
     }
-    // Keep the fault for about 20 seconds, which is longer than the timeouts between nodes. Waiting only
-    // until the backup region holds mail would not be long enough: if the sender is still connected to the
-    // backup region, that takes less than a second.
+    // Keep the fault for about 20 seconds, which is longer than the timeouts between nodes. The wait for held
+    // mail above is not long enough on its own: it takes less than a second if the sender is still connected
+    // to the backup region.
     load.wait_for_more((before + 10 * MESSAGES).saturating_sub(load.count()));
     let held = world.north.held();
     world.heal();
@@ -68,8 +68,8 @@ fn lost_region_is_replaced_without_loss() {
     }
 
     // Messages that the backup region was holding were sent long ago, but have only just reached the primary
-    // region. The standby's lag counts from that arrival, so wait until the standby has copied everything up
-    // to the arrival.
+    // region. The standby's lag is relative to that arrival, not to the time of sending. So wait until the
+    // standby has copied everything that had arrived by now.
     let arrived = Instant::now();
     let is_complete = |lag: &Duration| *lag <= RPO && *lag + Duration::from_secs(2) < arrived.elapsed();
     let lag = wait_for("complete copies", || world.north.on(0, stated_lag).filter(is_complete));
@@ -124,7 +124,8 @@ fn lost_region_is_replaced_without_loss() {
         .iter()
         .find(|(uid, subject)| program.messages.get(uid).is_some_and(|now| now != *subject));
     assert_eq!(moved, None, "a UID was reused");
-    // If a region was lost before it acknowledged a message, Postfix sends that message again.
+    // If a region was lost before it acknowledged a message, Postfix sends that message again. So each lost
+    // reply may cause one duplicate.
     let repeated = arrived.values().map(|uids| uids.len() - 1).sum::<usize>();
     let log = world.postfix.log();
     let without_reply = log.matches("message may be sent more than once").count();

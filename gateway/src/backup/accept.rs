@@ -22,7 +22,7 @@ pub struct BackupMx {
 pub(super) struct Inner {
     pub(super) store: HoldingStore,
     pub(super) primary: Primary,
-    /// Limits the memory for held messages that are read back from the store.
+    /// Limits the memory that is used to read held messages back from the store.
     pub(super) budget: MemoryBudget,
     pub(super) drain: Drain,
     pub(super) in_progress: HandOvers,
@@ -52,8 +52,8 @@ impl BackupMx {
         self.inner.store.queue().now()
     }
 
-    /// Retries the hand-over of a message that the primary region has refused. Fails with `NotFound` if there
-    /// is no such message.
+    /// Retries the hand-over of a message that the primary region has refused. Fails with `NotFound` if the
+    /// holding store has no such message.
     pub async fn retry(&self, id: QueueId) -> Result<()> {
         self.inner.store.queue().release(id).await?;
         self.inner.held.notify_one();
@@ -90,7 +90,8 @@ impl BackupMx {
         });
         if tokio::time::timeout(limits::HAND_OVER_REPLY_TIMEOUT, is_done).await.is_err() {
             // The hand-over is still running and may take a minute to fail, so probe the primary region to
-            // detect an outage sooner. During a known outage, replies no longer wait for a hand-over.
+            // detect an outage sooner. Once the outage is detected, the SMTP replies for later messages no
+            // longer wait for a hand-over.
             let primary = self.inner.primary.clone();
             self.inner.drain.spawn(async move {
                 primary.probe().await;

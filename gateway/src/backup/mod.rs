@@ -1,10 +1,10 @@
-//! Mail in a backup region. Each message is stored in the region's holding store before the SMTP reply. It is
-//! handed over to the primary region at once if that region is available, and otherwise later. After the
-//! hand-over it is ordinary queued mail of the primary region.
+//! Mail in a backup region. Each message is written to the backup region's holding store before the SMTP
+//! reply. If the primary region is available, the message is handed over to it at once. Otherwise the
+//! hand-over happens later. After the hand-over it is ordinary queued mail of the primary region.
 //!
-//! Reading order: [`HoldingStore`], [`Primary`] (the stores of the primary region as seen from here),
-//! [`BackupMx`] (accepts a message), `hand_over` (passes held messages to the primary region), `former_queue`
-//! (merges the queue of a former primary region).
+//! Reading order: [`HoldingStore`], [`Primary`] (access to the stores of the primary region), [`BackupMx`]
+//! (accepts a message), `hand_over` (passes held messages to the primary region), `former_queue` (merges the
+//! queue of a former primary region).
 
 mod accept;
 mod former_queue;

@@ -8,11 +8,11 @@ use super::header_fields::spam_status;
 use super::verdict::{Action, DomainVerdict};
 use crate::limits;
 
-/// Returns one overall judgement for the message, and the verdicts of the domains that judge it differently.
-/// Returns `None` if `judged` is empty.
+/// Returns one overall judgement for the message, and a separate verdict for each domain that judges the
+/// message differently. Returns `None` if `judged` is empty.
 ///
 /// The message is deferred if any domain defers it, and refused only if all domains refuse it. If only some
-/// domains refuse it, the message is accepted, and those domains treat it as junk.
+/// domains refuse it, the message is accepted, and the refusing domains treat it as junk.
 pub(super) fn combine(judged: Vec<(DomainId, Judgement)>) -> Option<(Judgement, Vec<DomainVerdict>)> {
     let action = |judgement: &Judgement| judgement.verdict.action;
     if let Some((_, deferred)) = judged.iter().find(|(_, one)| action(one) == Action::Defer) {

@@ -1,4 +1,5 @@
-//! Finds the first of a domain's rules that a message matches. This module does no I/O.
+//! Tests a message against the rules of a domain, and finds the first rule that matches. This module does no
+//! I/O.
 
 use std::cell::OnceCell;
 use std::collections::HashMap;
@@ -28,7 +29,7 @@ pub(super) struct Senders {
     pub(super) envelope: Option<Address>,
     /// Whether SPF or DMARC confirms the envelope sender's domain.
     pub(super) is_envelope_confirmed: bool,
-    /// The domain in From, if there is exactly one and SPF or DKIM confirms it.
+    /// The domain in From, if From has exactly one domain and SPF or DKIM confirms that domain.
     pub(super) confirmed_author_domain: Option<String>,
 }
 
@@ -39,8 +40,8 @@ pub(super) struct RuleView<'m> {
     section: &'m [u8],
     senders: &'m Senders,
     authors: OnceCell<Vec<Address>>,
-    /// Maps the lower-case name of each header field to its values. The values are normalized by `folded`,
-    /// and each ends with a line feed. `None` if the header exceeds the parser's limits.
+    /// Maps the lower-case name of each header field to its values. The values are normalized by `folded` and
+    /// concatenated, each followed by a line feed. `None` if the header exceeds the parser's limits.
     fields: OnceCell<Option<HashMap<String, String>>>,
     /// The file names and media types of the parts; `None` if the message exceeds the parser's limits.
     parts: OnceCell<Option<PartTypes>>,
@@ -63,7 +64,7 @@ impl<'m> RuleView<'m> {
 
     /// Returns the first rule that matches. If a message is too large or complex to be tested against a rule,
     /// the rule counts as matched, so that a sender cannot evade it by padding the message. The exception is
-    /// a rule with the action `Accept`, which then counts as not matched.
+    /// a rule with the action `Accept`: such a message does not match it.
     pub(super) fn first_match(&self, rules: &[MailRule]) -> Option<MatchedRule> {
         let (rule, number) = rules.iter().zip(1..).find(|(rule, _)| match &rule.test {
             RuleTest::Sender(patterns) => self.has_sender(patterns, rule.action),
@@ -73,8 +74,8 @@ impl<'m> RuleView<'m> {
         Some(MatchedRule { action: rule.action, code: format!("{}-rule-{number}", rule.test.name()) })
     }
 
-    /// Returns whether the envelope sender or an author matches a pattern. For `Accept`, only authenticated
-    /// addresses are compared.
+    /// Returns whether the envelope sender or an author matches a pattern. For `Accept`, an address is
+    /// compared only if its domain is confirmed (see `Senders`).
     fn has_sender(&self, patterns: &[SenderPattern], action: RuleAction) -> bool {
         let Senders { envelope, is_envelope_confirmed, confirmed_author_domain } = self.senders;
         let is_any = action != RuleAction::Accept;

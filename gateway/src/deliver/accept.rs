@@ -28,13 +28,14 @@ use crate::trace::{Trace, steps};
 /// A message to accept.
 #[derive(Debug)]
 pub struct AcceptRequest {
-    /// The queue id; the reply contains it.
+    /// The queue id, which the SMTP reply quotes.
     pub id: QueueId,
     /// The envelope, with expanded recipients and no delivery attempted yet.
     pub envelope: Envelope,
-    /// The message, without the envelope's added header.
+    /// The message, without the fields in [`Envelope::added_header`].
     pub message: Bytes,
-    /// Memory reserved for the message; held until its last use, which may be after the reply.
+    /// The memory reservation for the message. It is kept until the message's last use, which may be after
+    /// the SMTP reply.
     pub memory: Option<Reservation>,
     /// Recipients to count against the sender's limit when the message is queued; `None` if the sender has no
     /// limit.
@@ -124,7 +125,7 @@ impl Deliverer {
         &self.inner.drain
     }
 
-    /// Returns the time on the queue's clock ([`Queue::now`]), which decides what is due.
+    /// Returns the time on the queue's clock ([`Queue::now`]), which determines when queue entries are due.
     pub(crate) fn now(&self) -> Timestamp {
         self.inner.queue.now()
     }
@@ -136,8 +137,8 @@ impl Deliverer {
 
     /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`.
     /// Fails with `Exists` if another message has been queued under this id, and with `OverQuota` if the
-    /// sender has reached the recipient limit. After `CommitUnknown` the message may have been stored; after
-    /// any other error it was not.
+    /// sender has reached the recipient limit. If the error is `CommitUnknown`, the message may have been
+    /// stored. With any other error, it was not stored.
     pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
         if arrival.envelope.recipients.is_empty() {
             return Err(Error::Invalid("a message without recipients".into()));
@@ -188,8 +189,8 @@ impl Deliverer {
         });
         let put = put.await;
         if is_claimed && matches!(put, Err(Error::CommitUnknown)) {
-            // The commit may have succeeded. In that case this node has claimed the entry and no other
-            // node would process it, so record the possible claim.
+            // The commit may have succeeded. In that case this node has claimed the entry and no other node
+            // will process it. So record the possible claim, to make this node's worker look for the entry.
             self.inner.queue.note_unknown_claim(id);
         }
         if put? != entry.body {
@@ -197,8 +198,8 @@ impl Deliverer {
         }
         queued.into_iter().for_each(|step| self.inner.trace.record(step));
         journal.iter().for_each(|copy| copy.record(&self.inner.trace, id));
-        // From here on the caller may reply 250: the message is durable in the queue. For each recipient,
-        // either the message is delivered, or the sender gets a DSN if one is required.
+        // From here on the caller may reply 250: the message is durable in the queue. For each recipient, the
+        // message will either be delivered or fail. For a failure, the sender gets a DSN if one is required.
         if let Some(handoff) = handoff {
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
