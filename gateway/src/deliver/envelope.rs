@@ -1,5 +1,5 @@
-//! The payload of a queue entry: a message's SMTP envelope and the state of each recipient. Written when the
-//! message is accepted, and again after each attempt.
+//! The payload of a queue entry: a message's SMTP envelope and the state of each recipient. The payload is
+//! written when the message is accepted, and again after each delivery attempt.
 //!
 //! The payload is stored in the `postcard` format, which identifies fields and variants by position. Renaming
 //! them is safe; inserting or reordering them is not.
@@ -26,7 +26,7 @@ use crate::smtp::codec::{ReversePath, SmtpAddress};
 /// A message's envelope and the state of each of its recipients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// Address for DSNs; `None` for the null reverse-path, which never gets one.
+    /// Address for DSNs; `None` for the null reverse-path, which never gets a DSN.
     pub sender: ReversePath,
     /// Encoding of the message's octets (BODY, RFC 6152).
     pub body: BodyKind,
@@ -40,7 +40,8 @@ pub struct Envelope {
     /// this server's Received field. For mail that local accounts submit, they also include DKIM-Signature.
     /// In local copies, Return-Path and Delivered-To precede these fields.
     pub added_header: String,
-    /// The stored body is encrypted with this domain's key; only recipients of that domain may share it.
+    /// The stored body is encrypted with this domain's key. Only the copies for recipients in this domain may
+    /// share the stored body.
     pub body_domain: DomainId,
     /// Where the message came from.
     pub origin: Origin,
@@ -50,29 +51,30 @@ pub struct Envelope {
     /// received over LMTP, and DSNs.
     #[serde(default)]
     pub verdict: Option<Verdict>,
-    /// Where mail filter scripts file the message. An account without an entry gets one copy, in INBOX or
-    /// Junk.
+    /// The mailboxes that the accounts' Sieve scripts have chosen for the message. An account that is not
+    /// listed here gets one copy, in INBOX or Junk.
     #[serde(default)]
     pub filings: Vec<Filing>,
     /// The reverse-path for remote recipients of forwarded mail, in place of `sender`.
     #[serde(default)]
     pub return_path: ReversePath,
-    /// Whether DSNs for failures are suppressed: an undeliverable message is put on hold for the operator
-    /// instead (invariant I7 in docs/architecture.md). Set in four cases:
+    /// Whether DSNs for failures are suppressed. If so, an undeliverable message is not bounced, but is put
+    /// on hold for the operator (invariant I7 in docs/architecture.md). Set in four cases:
     ///
     /// - A backup region held the message while the primary region was unavailable.
     /// - The message is from an external sender, and was merged from the queue of a former primary region.
-    /// - This system accepted the message for a recipient with a mailbox on another server.
+    /// - This system accepted the message for a recipient that has its mailbox on another server.
     /// - The message is junk, and is put on hold instead of being forwarded.
     #[serde(default)]
     pub was_held: bool,
     /// The per-domain verdicts that differ from `verdict`.
     #[serde(default)]
     pub domain_verdicts: Vec<DomainVerdict>,
-    /// Recipients that the message reaches through another address.
+    /// The addresses that forward the message, each with the recipients that it forwards to.
     #[serde(default)]
     pub forwards: Vec<Forward>,
-    /// If the message was submitted on behalf of a shared mailbox, that account and its Sent mailbox.
+    /// The account of a shared mailbox and its Sent mailbox, if the message was submitted on behalf of that
+    /// shared mailbox.
     #[serde(default)]
     pub sent_copy: Option<(AccountId, MailboxId)>,
     /// Whether a forwarded copy would fail DMARC at the next server: the author's domain has a policy of
@@ -91,11 +93,11 @@ pub struct Envelope {
     pub journal: Option<Box<Journal>>,
 }
 
-/// The archives that get a copy of a message, and the original recipients, which the copies list in their
-/// header.
+/// The archives that get a copy of a message, and the message's original recipients. The copies list these
+/// recipients in their header.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Journal {
-    /// Maps each archive's address to the envelope sender for that archive's copy, which is a postmaster
+    /// Maps each archive's address to the envelope sender for that archive's copy. The sender is a postmaster
     /// address. Never empty.
     pub archives: BTreeMap<Address, Address>,
     /// The addresses given in RCPT.
@@ -194,7 +196,8 @@ pub enum RecipientState {
     Relayed {
         /// That server's name.
         host: String,
-        /// Whether that server offers DSN and so sends further reports itself (RFC 3461 §5.2.2).
+        /// Whether that server offers the DSN extension, and therefore sends any further reports itself
+        /// (RFC 3461 §5.2.2).
         dsn: bool,
         /// That server's last reply.
         reply: String,
@@ -278,8 +281,8 @@ impl Envelope {
         found.map(|forward| &forward.address)
     }
 
-    /// Returns this recipient's own return path and header fields, if a mailing list has distributed the
-    /// message.
+    /// Returns the return path and header fields that are specific to this recipient, if a mailing list has
+    /// distributed the message.
     pub fn list_copy(&self, recipient: usize) -> Option<&ListCopy> {
         self.groups.as_ref()?.copies.get(recipient)
     }
@@ -298,8 +301,8 @@ impl Envelope {
         self.verdict_for(domain).is_some_and(|verdict| verdict.action == Action::Junk)
     }
 
-    /// Returns the added header for copies in this domain. If the domain has its own verdict, its
-    /// X-Spam-Status field replaces the common one.
+    /// Returns the added header for copies in this domain. If the domain has its own verdict, the
+    /// X-Spam-Status field of that verdict replaces the one in `added_header`.
     pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
         let added = self.added_header.as_str();
@@ -311,7 +314,7 @@ impl Envelope {
         }
     }
 
-    /// Returns where the account's script files the message, if it decided anything.
+    /// Returns where the account's script files the message, or `None` if no script has made a decision.
     pub fn filing(&self, account: AccountId) -> Option<&Filing> {
         self.filings.iter().find(|filing| filing.account == account)
     }
@@ -365,7 +368,7 @@ impl Envelope {
                 || match &state {
                     RecipientState::Pending => false,
                     RecipientState::Delivered => !wanted.success,
-                    // A server that offers DSN sends further reports itself.
+                    // A server that offers the DSN extension sends further reports itself.
                     RecipientState::Relayed { dsn, .. } => *dsn || !wanted.success,
                     RecipientState::Failed => !wanted.failure,
                 };
@@ -427,7 +430,8 @@ impl Recipient {
 }
 
 /// Returns the id of the operation that stores a message in an account. The id is the same for every attempt
-/// on every node, so the copy is stored once. The label is part of stored ids: do not rename it.
+/// on every node, so the copy is stored once. Stored ids are derived from the string `deliver`, so do not
+/// change that string.
 pub fn local_operation(queue_id: QueueId, account: AccountId) -> OperationId {
     OperationId::derived(&[b"deliver", &queue_id.0, &account.0.to_be_bytes()])
 }

@@ -1,5 +1,6 @@
-//! Restricts forwarding to other systems according to the result of the checks. Junk is not forwarded. If the
-//! next server might refuse a message because of DMARC, forward-only accounts keep a local copy.
+//! Restricts forwarding to other systems according to the result of the checks on incoming mail. Junk is not
+//! forwarded. If the next server might refuse a message because of DMARC, accounts that normally forward
+//! without keeping a copy get a local copy.
 
 use std::collections::HashSet;
 
@@ -19,7 +20,8 @@ const JUNK_HELD: &str = "junk is not forwarded, and the address has no mailbox h
 /// Why the forwarding of a message is restricted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Restriction {
-    /// The message is junk. Other servers would regard this server as its source.
+    /// The message is junk. If it were forwarded, other servers would regard this server as the source of the
+    /// junk.
     Junk,
     /// DMARC fails at the next server.
     FailsDmarc,
@@ -28,7 +30,8 @@ pub enum Restriction {
 /// The changes that restrictions have made to the recipients of one queue entry.
 #[derive(Debug, Default)]
 pub struct RestrictedForwards {
-    /// Remote recipients of junk that are put on hold, because no local mailbox receives the message instead.
+    /// The remote recipients for which junk is put on hold. They cannot simply be removed, because no local
+    /// mailbox receives the message in their place.
     held: HashSet<SmtpAddress>,
     steps: Vec<StepBuilder>,
 }
@@ -38,8 +41,8 @@ impl RestrictedForwards {
     /// members.
     ///
     /// With either restriction, forward-only accounts get a local copy. For junk, the addresses at other
-    /// systems are also removed. If that would leave no destination, these addresses are kept instead, and
-    /// are marked to be put on hold.
+    /// systems are also removed. However, if removing them would leave no destination, these addresses stay,
+    /// and [`Self::hold`] later puts them on hold.
     pub fn restrict(
         &mut self,
         address: &SmtpAddress,
@@ -68,8 +71,8 @@ impl RestrictedForwards {
     }
 
     /// Exempts forwarding targets from the hold. A message can be junk for one recipient and not for another.
-    /// If both forward to the same address, the message is forwarded there. `recipients` yields every
-    /// recipient of the message, paired with `true` if the message is junk for that recipient.
+    /// If both recipients forward to the same target, the message is forwarded to that target. `recipients`
+    /// yields every recipient of the message, paired with `true` if the message is junk for that recipient.
     pub fn exempt_clean<'a>(&mut self, recipients: impl Iterator<Item = (&'a mut ResolvedRecipient, bool)>) {
         if self.held.is_empty() {
             return;
@@ -83,8 +86,8 @@ impl RestrictedForwards {
         }
     }
 
-    /// Sets the state `Failed` for each remote recipient of junk that `restrict` did not remove. No DSN is
-    /// sent, because the sender may be forged. The worker then puts the entry on hold, and forwards the
+    /// Sets the state `Failed` for each remote recipient that `restrict` has marked to be put on hold. No DSN
+    /// is sent, because the sender may be forged. The worker then puts the entry on hold, and forwards the
     /// message if an administrator releases it.
     pub fn hold(&self, envelope: &mut Envelope) {
         for at in 0..envelope.recipients.len() {

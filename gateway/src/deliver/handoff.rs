@@ -1,6 +1,6 @@
 //! Passes new queue entries to the worker of this node. The entries are already claimed, so the worker needs
 //! neither a scan to find them nor a commit to claim them. If the worker is not running or has fallen behind,
-//! entries stay in the queue unclaimed, and any node may take them.
+//! new entries are queued without a claim, and any node may take them.
 
 use parking_lot::Mutex;
 use sterna_storage::queue::Claim;

@@ -1,6 +1,6 @@
-//! Copies of messages for the archives of their domains (journaling). Each copy is a separate queue entry
-//! that is committed with the message's entry and shares its body. The original envelope is recorded in
-//! header fields that are prepended to the copy.
+//! Copies messages to the archive addresses of the sender's and recipients' domains (journaling). Each copy
+//! is a separate queue entry. It is committed together with the original message's entry, and shares that
+//! entry's body. The original envelope is recorded in header fields that are prepended to the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,8 +109,8 @@ fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str
     }
 }
 
-/// Returns the header fields that record the envelope. They are split into parts of limited length, one part
-/// for each copy.
+/// Returns the header fields that record the envelope. The fields are split into parts of limited length.
+/// Each part names the sender, and goes into a separate copy of the message.
 fn headers(sender: String, recipients: &[SmtpAddress]) -> Vec<String> {
     let from = format!("X-Envelope-From: <{sender}>\r\n");
     let mut parts = vec![from.clone()];

@@ -1,6 +1,6 @@
-//! Delivers to local accounts. This module stores every local copy, both of messages that are being accepted
-//! and of queued messages. Repeating the delivery of a queued message within `DELIVERY_RETENTION` has no
-//! effect, because each attempt derives the same operation id from the queue id and the account.
+//! Delivers to local accounts. This module stores every local copy, whether the message comes directly from
+//! an SMTP session or from the queue. Repeating the delivery of a queued message within `DELIVERY_RETENTION`
+//! has no effect, because each attempt derives the same operation id from the queue id and the account.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -30,13 +30,14 @@ const MAIL_FILTER: &str = "mail filter";
 
 /// A message in memory, ready for delivery.
 pub struct LoadedMessage {
-    /// The message, without the envelope's added header.
+    /// The message, without the fields in [`Envelope::added_header`] unless `is_edited` is set.
     octets: Bytes,
     /// ENVELOPE, BODYSTRUCTURE and PREVIEW, stored with each copy.
     summary: Bytes,
     /// The body of the message's queue entry, shared by the copies in [`Envelope::body_domain`].
     queued_body: Option<BodyRef>,
-    /// Whether the header was edited for a single copy. If so, `octets` includes the envelope's added header.
+    /// Whether a script has edited the header, so that this version of the message serves only one copy. If
+    /// so, `octets` includes the envelope's added header.
     is_edited: bool,
     /// The memory reservation for `octets`.
     _memory: Option<Reservation>,
@@ -62,8 +63,9 @@ impl LoadedMessage {
     }
 }
 
-/// The body that the copies in one domain share. It is written when the first copy needs it. A write error is
-/// shared too, because each further copy would only wait and then fail in the same way.
+/// The body that the copies in one domain share. It is written when the first copy needs it. If the write
+/// fails, the other copies get the same error without a retry, because each retry would only wait and then
+/// fail in the same way.
 type DomainBody = Arc<OnceCell<Result<StagedBody>>>;
 
 /// The copy for one local recipient.
@@ -90,9 +92,9 @@ impl LocalDelivery {
         Self { bodies, mail, trace }
     }
 
-    /// Delivers a queued message to each recipient at `positions` that is local. Marks successful recipients
-    /// as delivered, and returns the failed recipients with their failures. The caller decides when to retry.
-    /// Awaits `message` only if there is a local recipient.
+    /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
+    /// recipients as delivered, and returns the failed recipients with their failures. The caller decides
+    /// when to retry. Awaits `message` only if there is a local recipient.
     pub async fn deliver(
         &self,
         id: QueueId,
@@ -195,7 +197,7 @@ impl LocalDelivery {
             let place = |target| Place { operation, target, flags: filed.stored_flags(), reason };
             let mut stored = self.store(envelope, message, &copy, place(target)).await;
             if matches!(stored, Err(Error::NotFound(_))) && target != MailboxTarget::Inbox {
-                // The mailbox was deleted since the script ran.
+                // The mailbox was deleted after the script ran, so fall back to INBOX.
                 stored = self.store(envelope, message, &copy, place(MailboxTarget::Inbox)).await;
             }
             stored?;
@@ -238,7 +240,8 @@ impl LocalDelivery {
         let delivered = self.mail.deliver(delivery).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();
         let step = steps::step("filed").with("recipient", recipient).with("reason", place.reason);
-        // The mailbox may be renamed later: its name is looked up when the trace is shown.
+        // The trace stores the mailbox's id, because the mailbox may be renamed later. The name is looked up
+        // when the trace is shown.
         let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
         self.trace.record(step.in_mailbox(mailbox).of(copy.id));
         Ok(())

@@ -5,9 +5,9 @@
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), [`journal`] (copies for archives), `queue_id` (reserves queue ids), [`LocalDelivery`] (copies
 //! for local accounts), `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
-//! to the worker), `claim_end` (retries the end of a claim), [`redirect`] (new recipients for queued mail),
-//! [`RecipientFailure`], [`signatures`] (DKIM, for submitted mail and reports) and [`storage_reply`] (SMTP
-//! replies for storage errors).
+//! to the worker), `claim_end` (retries the commit that ends a claim on a queue entry), [`redirect`] (new
+//! recipients for queued mail), [`RecipientFailure`], [`signatures`] (DKIM, for submitted mail and reports)
+//! and [`storage_reply`] (SMTP replies for storage errors).
 
 mod accept;
 mod automatic;

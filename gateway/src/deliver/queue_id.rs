@@ -1,7 +1,7 @@
 //! Keeps queue ids unique. An id consists of a millisecond timestamp and 36 random bits, so two messages can
-//! get the same id. The first message to be queued reserves the id. The reservation outlasts the delivery,
-//! because the operation ids of the message's copies are derived from the queue id. If a later message could
-//! reuse the queue id, its copies would count as already stored.
+//! get the same id. The first message to be queued reserves the id. The id stays reserved after that message
+//! is delivered, because the operation ids of the message's copies are derived from the queue id. If a later
+//! message could reuse the queue id, its copies would count as already stored.
 
 use sterna_storage::kv::{Transaction, idempotency};
 use sterna_storage::limits::OPERATION_RETENTION;
@@ -12,12 +12,12 @@ use sterna_storage::{Error, Result};
 /// Returns the id of the operation that queues a message under this queue id. The operation's stored result
 /// is the message's body id.
 pub(super) fn reservation(id: QueueId) -> OperationId {
-    // The label is part of stored operation ids: do not rename it.
+    // Stored operation ids are derived from the string `accept`, so do not change that string.
     OperationId::derived(&[b"accept", &id.0])
 }
 
-/// Reserves the id of an entry that the transaction adds. Fails with `Exists` if a message was already queued
-/// under this id; the caller must then create the entry again with another id.
+/// Reserves the queue id of `entry`, which the caller adds in the same transaction. Fails with `Exists` if a
+/// message was already queued under this id; the caller must then create the entry again with another id.
 pub async fn reserve(tx: &mut Transaction, entry: &Entry) -> Result<()> {
     let operation = reservation(entry.id);
     if idempotency::load_result::<BodyId>(tx, operation).await?.is_some() {

@@ -10,7 +10,7 @@ use crate::message::{dkim, offload};
 
 /// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`. The result is
 /// empty if this server has no keys for that domain. If a key is not usable, the error is logged and the
-/// result is also empty. The message is then sent unsigned.
+/// result is also empty. In both cases the message is sent unsigned.
 pub async fn sign(
     directory: &Directory,
     signers: &dkim::SignerCache,

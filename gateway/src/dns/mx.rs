@@ -57,7 +57,7 @@ impl RouteError {
 
 /// Orders the MX records of `domain` by preference, and shuffles records with equal preference. If `is_own`
 /// recognizes a host as this server, only hosts with a lower preference value than this server's are kept.
-/// This prevents mail loops. If there are no MX records, the domain itself is the host.
+/// This prevents mail loops. If there are no MX records, the domain itself is used as the only host.
 pub fn order_hosts(
     domain: &str,
     mut exchanges: Vec<MxRecord>,

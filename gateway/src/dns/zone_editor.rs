@@ -75,14 +75,14 @@ impl PublishedSet {
         self.records.iter().map(value).collect()
     }
 
-    /// Returns the prerequisites for an update (RFC 2136 §2.4). They assert that the set has not changed
-    /// since it was read.
+    /// Returns the prerequisites for an update (RFC 2136 §2.4). The prerequisites assert that this record set
+    /// has not changed since it was read.
     fn prerequisites(&self) -> Vec<Record> {
         let absent = |kind| condition(&self.name, DNSClass::NONE, kind);
         match (self.records.is_empty(), self.kind) {
             (true, RecordKind::Alias) => vec![absent(RecordType::ANY)],
-            // If the name has become a CNAME, a server ignores the added records but reports success
-            // (§3.4.2.2).
+            // Also require that the name has no CNAME. If a CNAME had been added after the read, the server
+            // would ignore the new records but report success (RFC 2136 §3.4.2.2).
             (true, kind) => vec![absent(kind.record_type()), absent(RecordType::CNAME)],
             (false, _) => self.records.iter().map(|record| without_ttl(record, DNSClass::IN)).collect(),
         }
@@ -98,8 +98,8 @@ pub struct SetChange {
     pub delete: Vec<String>,
     /// Values to add.
     pub add: Vec<String>,
-    /// Time to live of a new set. An existing set keeps its TTL, because all records of a set must have the
-    /// same TTL.
+    /// Time to live for the added records if the set is new. An existing set keeps its TTL, because all
+    /// records of a set must have the same TTL.
     pub ttl_seconds: u32,
 }
 
@@ -173,9 +173,9 @@ impl ZoneEditor {
         }
     }
 
-    /// Returns whether the name exists in the zone. A query could be answered from a wildcard, but wildcards
-    /// do not apply to updates. So this sends an update that has only a prerequisite (RFC 2136 §1.1.3,
-    /// §2.4.4).
+    /// Returns whether the name exists in the zone. An ordinary query cannot show this, because the server
+    /// could answer it from a wildcard. Wildcards do not apply to updates, so this function sends an update
+    /// that changes nothing and has the prerequisite "name is in use" (RFC 2136 §1.1.3, §2.4.4).
     async fn is_in_use(&self, name: &Name) -> Result<bool, UpdateError> {
         let mut update = self.empty_update();
         update.add_pre_requisite(condition(name, DNSClass::ANY, RecordType::ANY));

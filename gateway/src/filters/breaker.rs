@@ -1,6 +1,6 @@
 //! Circuit breaker of a filter. After several consecutive failures the filter is skipped, until it has
-//! scanned a test message successfully. Milters get no test message: one real message is let through instead,
-//! and any decision on that message closes the breaker.
+//! scanned a test message successfully. For a milter, one real message serves as the test. The breaker closes
+//! if the milter makes any decision on that message.
 
 use std::time::Instant;
 

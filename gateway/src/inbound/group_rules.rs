@@ -1,5 +1,5 @@
-//! Checks permissions to write to a group or send as a group, and handles bounces to the return paths of
-//! mailing lists.
+//! Checks whether a sender may send mail to a group or use the group's address as sender, and handles bounces
+//! to the return paths of mailing lists.
 
 use sterna_storage::Result as StorageResult;
 use sterna_storage::directory::{AddressGroup, Directory, GroupSenders, MemberToken, SendAs};
@@ -14,11 +14,13 @@ use crate::message::{authors, header};
 use crate::smtp::codec::{EnhancedCode as E, ForwardPath, Reply};
 use crate::smtp::session::Transaction;
 
-/// Reply to a recipient that would share an SMTP transaction with a restricted group. The client retries that
+/// The reply to a RCPT command that would put a restricted group and another recipient into the same SMTP
+/// transaction. A restricted group accepts mail only from some senders. The client retries the refused
 /// recipient in another transaction.
 ///
-/// If the group is the only recipient, the whole message can be refused when its author may not write to the
-/// group. With further recipients, the refusal would need a DSN, which could go to a forged address.
+/// If the group is the only recipient, the server can refuse the whole message during the session when the
+/// author is not allowed to send to the group. With further recipients, the server would have to accept the
+/// message and report the group's refusal in a DSN, which could go to a forged address.
 const GROUP_ALONE: Reply =
     Reply::new(452, E(4, 5, 3), "Not together with a group that has restrictions, send it separately");
 const AUTOMATIC: Reply = Reply::new(550, E(5, 7, 1), "Mailing lists accept no automatic replies");
@@ -58,7 +60,7 @@ pub(super) enum Submitted<'a> {
     By(&'a Address),
     /// Another server has sent the message.
     Outside {
-        /// Whether the sending server is trusted to have checked the authors.
+        /// Whether the sending server is trusted to have verified the addresses in From.
         is_trusted: bool,
     },
 }
@@ -114,8 +116,8 @@ impl Author<'_> {
 
 impl PendingMessage {
     /// Checks that the groups among the recipients accept the message. A submitted message is refused if any
-    /// group refuses it. For mail from outside, the recipients that refuse it are dropped, and the message is
-    /// refused only if no recipient is left.
+    /// group refuses it. For mail from other servers, each recipient that resolves to a refusing group is
+    /// dropped. The message is then refused only if no recipient is left.
     pub(super) async fn check_groups(
         &mut self,
         directory: &Directory,
@@ -171,9 +173,10 @@ impl PendingMessage {
         Ok(())
     }
 
-    /// If the message is a bounce to the return paths of mailing lists, returns the list members that could
-    /// not be reached. Each return path identifies one member. Refuses automatic replies to such paths,
-    /// because the owners of a large list would otherwise receive every such reply.
+    /// Handles bounces of mailing list mail. A list gives each member's copy its own return path, so the
+    /// address that a bounce is sent to identifies the member. Returns the members that could not be reached.
+    /// Refuses automatic replies to these return paths, because the owners of a large list would otherwise
+    /// receive every such reply.
     pub(super) async fn bounced_members(
         &self,
         directory: &Directory,

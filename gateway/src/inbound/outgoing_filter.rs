@@ -47,7 +47,7 @@ impl OutgoingFilter {
     /// # Errors
     ///
     /// The error is the reply to the client: `550` for spam and malware, `450` if the account has sent too
-    /// many such messages, `451` if a filter defers the message.
+    /// much spam or malware, and `451` if a filter defers the message.
     pub(super) async fn check(
         &self,
         acceptor: &Acceptor,
@@ -66,7 +66,7 @@ impl OutgoingFilter {
         let (id, login) = (intake.id, &account.address);
         tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
         metrics::outgoing_spam();
-        // The message is refused in any case, so it does not matter if the counter cannot be updated. If
+        // The message is refused whether or not the counter can be updated, so an error is ignored. If
         // several messages are scanned at the same time, each of them may find the counter at or above the
         // limit. That is harmless, because each such message only puts the account's mail on hold again.
         if let Ok(counts) = counters.add(&[(counter(account), 1)]).await
@@ -119,8 +119,9 @@ impl OutgoingFilter {
     }
 }
 
-/// Returns the id of the account's spam counter. A new password starts a new counter, so that the owner can
-/// send again. The string that the id is derived from is part of stored keys: do not change it.
+/// Returns the id of the account's spam counter. The id depends on the password hash, so changing the
+/// password starts a new counter and lets the account send again. Stored keys are derived from the string
+/// `spam of account`, so do not change that string.
 fn counter(account: &Account) -> OperationId {
     let password = account.password_hash.as_ref().map(|hash| hash.expose().as_bytes()).unwrap_or_default();
     let (id, epoch) = (account.id.0.to_be_bytes(), account.session_epoch.to_be_bytes());

@@ -1,5 +1,5 @@
-//! Limits how many messages other servers may send in each clock hour, across all nodes. There are limits per
-//! client, network, sender and sender domain.
+//! Limits how many messages other servers may send per hour, counted across all nodes. The counts restart at
+//! each full hour. There are limits per client, network, sender and sender domain.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -23,8 +23,8 @@ pub struct RateLimits {
     limits: Vec<Limit>,
 }
 
-/// One limit. Each limit has its own cache of counts, so that a client cannot evict its own count by using
-/// many sender addresses.
+/// One limit. Each limit has its own cache of counts, so that a client cannot evict the count for its IP
+/// address by filling the cache with many sender addresses.
 #[derive(Clone)]
 struct Limit {
     scope: Scope,
@@ -41,12 +41,12 @@ enum Scope {
     SenderDomain,
 }
 
-/// The origin of a message that a client has announced or sent.
+/// The origin of a message. The limits are checked at RCPT, and the message is counted after it has arrived.
 #[derive(Clone, Copy)]
 pub(super) struct Source<'a> {
     pub(super) client: IpAddr,
     pub(super) sender: &'a ReversePath,
-    /// Current time by the store clock.
+    /// Current time by the store clock ([`sterna_storage::queue::Queue::now`]).
     pub(super) now: Timestamp,
 }
 
@@ -62,8 +62,8 @@ impl Scope {
     }
 
     /// Returns the key under which a message is counted, or `None` if the limit applies to senders and the
-    /// message has the null sender. If neither SPF nor DMARC confirms the sender, the sender is counted
-    /// separately for each client network, so that a forger cannot use up the real sender's limit.
+    /// message has the null sender. If neither SPF nor DMARC confirms the sender, the sender's messages are
+    /// counted separately for each client network. This keeps a forger from using up the real sender's limit.
     fn key(self, source: Source<'_>, is_sender_confirmed: bool) -> Option<OperationId> {
         let Source { client, sender, now } = source;
         let network = || network_key(client).to_string();
@@ -107,8 +107,8 @@ impl RateLimits {
     /// Refuses a further message with `450 4.7.1` if a limit is reached.
     pub(super) fn check(&self, source: Source<'_>) -> Result<(), Reply> {
         let is_reached = |limit: &&Limit| {
-            // Whether the sender is confirmed is known only after the message has arrived, so check both
-            // keys.
+            // Whether the sender is confirmed is known only after the message has arrived, so check both the
+            // key for a confirmed sender and the key for an unconfirmed sender.
             let keys =
                 [true, false].into_iter().filter_map(|is_confirmed| limit.scope.key(source, is_confirmed));
             keys.filter_map(|key| limit.counts.find(&key)).any(|count| count.value() >= limit.messages.into())

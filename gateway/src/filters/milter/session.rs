@@ -51,7 +51,8 @@ pub struct MilterClient<'c> {
 pub struct MilterSession {
     milters: Milters,
     links: Vec<Link>,
-    /// The client details last sent to the milters: HELO name, whether TLS is in use, and account.
+    /// The details of the client that were last sent to the milters: HELO name, whether TLS is in use, and
+    /// account.
     greeting: Option<(String, bool, Option<String>)>,
 }
 
@@ -110,7 +111,8 @@ impl Milters {
 }
 
 impl MilterSession {
-    /// Sends MAIL to the milters, which begins a message. `Err` is the reply to MAIL.
+    /// Sends MAIL to the milters, which begins a message. `Err` holds the SMTP reply that refuses the
+    /// client's MAIL command.
     pub async fn sender(
         &mut self,
         client: MilterClient<'_>,
@@ -146,7 +148,7 @@ impl MilterSession {
         Ok(())
     }
 
-    /// Sends a recipient to the milters. `Err` is the reply to RCPT.
+    /// Sends a recipient to the milters. `Err` holds the SMTP reply that refuses the client's RCPT command.
     pub async fn recipient(&mut self, path: &ForwardPath) -> Result<(), Reply> {
         let address = path.to_string();
         let arguments = format!("<{address}>\0");
@@ -295,9 +297,9 @@ impl Milter {
         Ok(())
     }
 
-    /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message
-    /// does not count. If it did, each new message would reset the failure count, and the breaker would never
-    /// open for a milter that fails only on the content.
+    /// Closes the circuit breaker if the response is a decision. `Continue` before the end of the message is
+    /// not a decision. If it were, the early stages of each message would reset the failure count. The
+    /// breaker would then never open for a milter that fails only when it receives the message's content.
     fn note_decision(&self, response: &Response) {
         if matches!(response, Response::Accept | Response::Discard | Response::Refuse(_)) {
             self.breaker.succeeded();
@@ -408,7 +410,8 @@ mod tests {
         session.message("id", &mut b"Subject: x\r\n\r\nHello.\r\n".to_vec(), &mut memory).await
     }
 
-    /// Opens a milter's circuit breaker, tests the milter with a message, and returns the breaker's state.
+    /// Opens a milter's circuit breaker, and then sends a message. The milter answers the command `stage`
+    /// with `answer`. Returns what the breaker permits afterwards.
     async fn permit_after(stage: u8, answer: u8) -> Permit {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = FilterAddress::Tcp(listener.local_addr().expect("bound").to_string());
