@@ -287,6 +287,30 @@ async fn set_of_ten_thousand_items_is_accepted() {
 }
 
 #[tokio::test]
+async fn exists_does_not_wait_for_recent_commit() {
+    let commits = Arc::new(tokio::sync::Mutex::new(()));
+    let gate = Arc::clone(&commits);
+    let engine = InterceptedEngine::new(MemoryEngine::new(), move |call| {
+        let gate = Arc::clone(&gate);
+        Box::pin(async move {
+            if call == EngineCall::Commit {
+                drop(gate.lock().await);
+            }
+            Ok(())
+        })
+    });
+    let node = Node::start(&Setting { engine: Some(engine), ..Setting::default() }).await;
+    let mut client = selected(&node).await;
+    node.file("INBOX", Flags::default(), large_message(100)).await;
+    let stalled = commits.lock().await;
+    client.send(b"i IDLE\r\n").await;
+    assert_eq!(client.line().await.as_deref(), Some("+ idling"));
+    assert_eq!(client.line().await.as_deref(), Some("* 1 EXISTS"));
+    drop(stalled);
+    assert_eq!(client.line().await.as_deref(), Some("* 1 RECENT"));
+}
+
+#[tokio::test]
 async fn warm_up_leaves_messages_recent() {
     let node = Node::start(&Setting::default()).await;
     node.file("INBOX", Flags::default(), large_message(100)).await;

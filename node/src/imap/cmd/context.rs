@@ -1,5 +1,6 @@
 //! What each command receives: the session, the node's shared state and the connection.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use sterna_storage::Error;
@@ -10,7 +11,7 @@ use crate::imap::codec::writer;
 use crate::imap::context::ImapContext;
 use crate::imap::driver::Output;
 use crate::imap::response::{CommandError, CommandResult, StatusResponse};
-use crate::imap::session::selected::{Expunges, UpdateOptions};
+use crate::imap::session::selected::{Advanced, Expunges, UpdateOptions};
 use crate::imap::session::{Selected, Session};
 
 /// Context of a running command.
@@ -125,11 +126,20 @@ impl CommandContext<'_> {
         silent: impl Fn(MessageEntry<'_>) -> bool,
     ) -> CommandResult<()> {
         let enabled = self.session.enabled;
-        if newer.uid_next > self.session.selected().client_view.uid_next {
-            self.claim_recent(newer.uid_next).await;
-        }
-        let changed =
+        let new_uids = self.session.selected().client_view.uid_next..newer.uid_next;
+        let Advanced { has_new, changed } =
             self.session.selected().advance(newer, UpdateOptions { expunges, enabled }, self.out.buffer);
+        if has_new && self.claim_commits(newer.uid_next) {
+            // EXISTS does not wait for the commit. Another session may claim the messages meanwhile, which
+            // RFC 3501 §2.3.2 allows, because both sessions have the mailbox selected.
+            self.out.flush().await?;
+        }
+        if !new_uids.is_empty() {
+            self.claim_recent(new_uids).await;
+        }
+        if has_new {
+            self.session.selected().write_recent(enabled, self.out.buffer);
+        }
         let known = Arc::clone(&self.session.selected().client_view);
         for message in changed.into_iter().filter_map(|sequence| known.by_sequence(sequence)) {
             if !silent(message) {
@@ -140,10 +150,18 @@ impl CommandContext<'_> {
         Ok(())
     }
 
-    /// Determines which messages below `uid_next` are recent in this session. A read-write session claims
-    /// these messages, so that they are not recent in other sessions. A read-only session, as after EXAMINE,
-    /// does not claim them.
-    pub(crate) async fn claim_recent(&mut self, uid_next: u32) {
+    /// Returns whether a claim to the messages below `uid_next` may need a commit.
+    fn claim_commits(&mut self, uid_next: u32) -> bool {
+        let mailbox = (self.account(), self.mailbox());
+        let claims = !self.session.enabled.rev2 && !self.session.selected().read_only;
+        claims && !self.context.recent.covers(mailbox, uid_next)
+    }
+
+    /// Determines which messages below the end of `new_uids` are recent in this session. A read-write session
+    /// claims these messages, so that they are not recent in other sessions. A read-only session, as after
+    /// EXAMINE, does not claim them. If the store fails, exactly the messages in `new_uids` are recent.
+    pub(crate) async fn claim_recent(&mut self, new_uids: Range<u32>) {
+        let uid_next = new_uids.end;
         if self.session.enabled.rev2 {
             return;
         }
@@ -156,7 +174,7 @@ impl CommandContext<'_> {
                 // RFC 3501 §2.3.2: if the server cannot determine whether a message is recent, it counts as
                 // recent.
                 tracing::debug!(%error, "cannot determine recent messages");
-                selected.client_view.uid_next
+                new_uids.start
             }
         };
         if let (Some(first), Some(last)) = (Uid::new(first), Uid::new(uid_next - 1))

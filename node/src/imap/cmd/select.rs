@@ -72,7 +72,7 @@ pub(super) async fn run(
     if let Some(notify) = &mut call.session.notify {
         notify.next_uid = known.uid_next;
     }
-    call.claim_recent(known.uid_next).await;
+    call.claim_recent(known.uid_next..known.uid_next).await;
     announce(call);
     if let Some(resync) = &resync {
         resync::run(call, resync).await?;

@@ -25,7 +25,7 @@ impl RecentMarks {
         uid_next: u32,
         claims: bool,
     ) -> Result<u32> {
-        if self.0.lock().get(&mailbox).is_some_and(|mark| *mark >= uid_next) {
+        if self.covers(mailbox, uid_next) {
             return Ok(uid_next);
         }
         let first = match claims {
@@ -35,6 +35,11 @@ impl RecentMarks {
         // A mark never moves back, so a stale mark in this cache only costs another read from the store.
         self.remember(mailbox, if claims { first.max(uid_next) } else { first });
         Ok(first.min(uid_next))
+    }
+
+    /// Returns whether this node knows that all messages below `uid_next` were already reported as recent.
+    pub fn covers(&self, mailbox: (AccountId, MailboxId), uid_next: u32) -> bool {
+        self.0.lock().get(&mailbox).is_some_and(|mark| *mark >= uid_next)
     }
 
     /// Stores a mark. A full cache is emptied first, which costs one more read for each mailbox.

@@ -51,6 +51,16 @@ pub struct UpdateOptions {
     pub enabled: Enabled,
 }
 
+/// What remains to be reported after [`Selected::advance`].
+#[derive(Debug, Default)]
+#[must_use]
+pub struct Advanced {
+    /// Whether EXISTS has reported new messages, so that [`Selected::write_recent`] must follow.
+    pub has_new: bool,
+    /// Sequence numbers of the messages with changed flags, for [`Selected::write_change`].
+    pub changed: Vec<u32>,
+}
+
 /// Whether EXPUNGE responses may be sent now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expunges {
@@ -67,15 +77,13 @@ impl Selected {
         MailboxKey { account: self.path.account, mailbox: self.mailbox }
     }
 
-    /// Makes `newer` the client's view and appends the untagged responses for the changes. Flag changes are
-    /// left out, because there may be very many of them. Returns the sequence numbers of messages with
-    /// changed flags. The caller reports these messages with [`Self::write_change`].
-    #[must_use]
-    pub fn advance(&mut self, newer: &Arc<Snapshot>, telling: UpdateOptions, out: &mut Vec<u8>) -> Vec<u32> {
+    /// Makes `newer` the client's view and appends the untagged responses for the changes, except for
+    /// RECENT and for changed flags. The caller reports those.
+    pub fn advance(&mut self, newer: &Arc<Snapshot>, options: UpdateOptions, out: &mut Vec<u8>) -> Advanced {
         if Arc::ptr_eq(&self.client_view, newer) {
-            return Vec::new();
+            return Advanced::default();
         }
-        let UpdateOptions { expunges, enabled } = telling;
+        let UpdateOptions { expunges, enabled } = options;
         let current_messages = newer.len();
         let newer = match expunges {
             Expunges::Send => Arc::clone(newer),
@@ -100,9 +108,8 @@ impl Selected {
         self.client_view = newer;
         if changes.added > 0 {
             untagged(out, changes.exists, b" EXISTS\r\n");
-            self.write_recent(enabled, out);
         }
-        changes.flags
+        Advanced { has_new: changes.added > 0, changed: changes.flags }
     }
 
     /// Writes `* n RECENT`, unless the client has enabled IMAP4rev2.
@@ -153,9 +160,11 @@ impl Selected {
         if uid {
             return Ok(self.uids(set));
         }
-        let sequences = set.resolve(self.client_view.len());
-        let positions = sequences.ranges().map(|range| range.start().get()..=range.end().get());
-        Ok(positions.flat_map(|range| self.client_view.iter(range)).map(|message| message.uid).collect())
+        let mut uids = UidSet::new();
+        for sequences in set.resolve(self.client_view.len()).ranges() {
+            self.client_view.collect_uids(sequences.start().get()..=sequences.end().get(), &mut uids);
+        }
+        Ok(uids)
     }
 
     /// Resolves a set of UIDs, which need not exist.

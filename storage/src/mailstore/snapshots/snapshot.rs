@@ -229,6 +229,22 @@ impl Snapshot {
         self.messages_from(chunk, at).take((last + 1).saturating_sub(first) as usize)
     }
 
+    /// Adds the UIDs of the messages with these sequence numbers to `uids`. Each batch of adjacent UIDs is
+    /// added as one range. Numbers beyond the end are ignored.
+    pub fn collect_uids(&self, sequences: RangeInclusive<u32>, uids: &mut UidSet) {
+        const BATCH: u32 = 256;
+        let end = self.messages.min(*sequences.end());
+        for first in (*sequences.start()..=end).step_by(BATCH as usize) {
+            let last = end.min(first.saturating_add(BATCH - 1));
+            match self.by_sequence(first).zip(self.by_sequence(last)) {
+                Some((low, high)) if high.uid.get() - low.uid.get() == last - first => {
+                    uids.insert_range(low.uid..=high.uid);
+                }
+                _ => uids.extend(self.iter(first..=last).map(|message| message.uid)),
+            }
+        }
+    }
+
     /// All messages, ascending.
     pub fn messages(&self) -> impl Iterator<Item = MessageEntry<'_>> {
         self.messages_from(0, 0)
