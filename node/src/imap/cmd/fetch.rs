@@ -20,6 +20,7 @@ use crate::imap::codec::{date, message_data, writer};
 use crate::imap::response::{CommandError, CommandResult, StatusResponse};
 use crate::imap::session::Enabled;
 use crate::imap::session::selected::{Expunges, open_fetch, write_flags};
+use crate::limits;
 
 /// What a FETCH needs, derived once from its items.
 struct Plan {
@@ -144,6 +145,13 @@ async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) ->
     let enabled = call.session.enabled;
     let recent = if enabled.rev2 { UidSet::new() } else { call.session.selected().recent.clone() };
     let mut written: Vec<Option<Box<[u8]>>> = vec![None; known.flag_set_count()];
+    let memory = match uids.len() > limits::IMAP_BATCH_MESSAGES as u64 {
+        true => call.context.budget.try_reserve_optional(2 * limits::IMAP_BULK_OUTPUT_OCTETS),
+        false => None,
+    };
+    if memory.is_some() {
+        call.out.begin_large_writes();
+    }
     for message in known.messages_in(uids) {
         let out = &mut *call.out.buffer;
         open_fetch(out, message, enabled);
@@ -166,7 +174,7 @@ async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) ->
         out.extend_from_slice(b")\r\n");
         call.out.drain().await?;
     }
-    Ok(())
+    Ok(call.out.end_large_writes().await?)
 }
 
 /// Writes an item that can be answered from the view.

@@ -117,18 +117,12 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
     Ok(found)
 }
 
-/// Returns the UIDs of all messages. Adds each batch of adjacent UIDs as one range.
+/// Returns the UIDs of all messages.
 async fn all_uids(known: &Snapshot) -> UidSet {
     let mut all = UidSet::new();
     for first in (1..=known.len()).step_by(limits::IMAP_BATCH_MESSAGES) {
         tokio::task::consume_budget().await;
-        let last = known.len().min(first.saturating_add(limits::IMAP_BATCH_MESSAGES as u32 - 1));
-        match known.by_sequence(first).zip(known.by_sequence(last)) {
-            Some((low, high)) if high.uid.get() - low.uid.get() == last - first => {
-                all.insert_range(low.uid..=high.uid);
-            }
-            _ => all.extend(known.iter(first..=last).map(|message| message.uid)),
-        }
+        known.collect_uids(first..=first.saturating_add(limits::IMAP_BATCH_MESSAGES as u32 - 1), &mut all);
     }
     all
 }

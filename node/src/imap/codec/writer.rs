@@ -11,17 +11,16 @@ use crate::limits;
 /// millions of numbers.
 pub fn number(out: &mut Vec<u8>, value: u64) {
     let mut digits = [0u8; 20];
-    let mut at = digits.len();
+    let length = value.checked_ilog10().map_or(1, |log| log as usize + 1);
     let mut rest = value;
-    loop {
-        at -= 1;
-        digits[at] = b'0' + (rest % 10) as u8;
+    for digit in digits[..length].iter_mut().rev() {
+        *digit = b'0' + (rest % 10) as u8;
         rest /= 10;
-        if rest == 0 {
-            break;
-        }
     }
-    out.extend_from_slice(&digits[at..]);
+    // A copy of fixed length needs no call of `memcpy`.
+    let end = out.len() + length;
+    out.extend_from_slice(&digits);
+    out.truncate(end);
 }
 
 /// Appends formatted text.
