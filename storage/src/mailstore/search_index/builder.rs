@@ -2,6 +2,7 @@
 //! and each part has one word table.
 
 use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
 
 use super::word_table::{IN_BODY, IN_HEADER, Trailer};
 use super::words::words;
@@ -14,12 +15,38 @@ const WORD_OVERHEAD_OCTETS: usize = 112;
 /// The words of the messages that have been added so far.
 #[derive(Debug, Default)]
 pub(super) struct WordTableBuilder {
-    words: HashMap<Box<str>, Postings>,
+    /// Words of up to 16 octets, which are almost all words. Their keys need no allocation and no pointer.
+    short_words: HashMap<ShortWord, Postings>,
+    long_words: HashMap<Box<str>, Postings>,
     docs: Vec<u8>,
     messages: u32,
     last_uid: u32,
     text_octets: u64,
     memory_octets: usize,
+}
+
+/// The octets of a word, padded with zeros. No word contains a zero octet.
+#[derive(Debug, PartialEq, Eq)]
+struct ShortWord([u8; 16]);
+
+impl ShortWord {
+    /// Returns `None` if the word is too long.
+    fn new(word: &str) -> Option<Self> {
+        let mut padded = [0; 16];
+        padded.get_mut(..word.len())?.copy_from_slice(word.as_bytes());
+        Some(Self(padded))
+    }
+
+    fn octets(&self) -> &[u8] {
+        &self.0[..self.0.iter().position(|octet| *octet == 0).unwrap_or(self.0.len())]
+    }
+}
+
+impl Hash for ShortWord {
+    // The derived implementation would also hash the array's length.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write(&self.0);
+    }
 }
 
 /// Where a word occurs.
@@ -55,14 +82,15 @@ impl WordTableBuilder {
         let doc = self.messages;
         for (text, section) in [(header, IN_HEADER), (body, IN_BODY)] {
             words(text, |word| {
-                if let Some(postings) = self.words.get_mut(word) {
-                    postings.add(doc, section);
-                } else {
-                    let mut postings = Postings::default();
-                    postings.add(doc, section);
-                    self.words.insert(word.into(), postings);
+                let new = || {
                     self.memory_octets += word.len() + WORD_OVERHEAD_OCTETS;
-                }
+                    Postings::default()
+                };
+                let postings = match ShortWord::new(word) {
+                    Some(short) => self.short_words.entry(short).or_insert_with(new),
+                    None => self.long_words.entry(word.into()).or_insert_with(new),
+                };
+                postings.add(doc, section);
             });
         }
         varint::put(&mut self.docs, u64::from(uid.get() - self.last_uid));
@@ -87,12 +115,14 @@ impl WordTableBuilder {
     }
 
     /// Returns the word table.
-    pub(super) fn finish(self) -> Vec<u8> {
-        let mut words: Vec<_> = self.words.into_iter().collect();
-        words.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    pub(super) fn finish(mut self) -> Vec<u8> {
+        let short = self.short_words.iter_mut().map(|(word, postings)| (word.octets(), postings));
+        let long = self.long_words.iter_mut().map(|(word, postings)| (word.as_bytes(), postings));
+        let mut words: Vec<_> = short.chain(long).collect();
+        words.sort_unstable_by_key(|(word, _)| *word);
         let mut out = vec![b'\n'];
         for (word, _) in &words {
-            out.extend_from_slice(word.as_bytes());
+            out.extend_from_slice(word);
             out.push(b'\n');
         }
         let mut trailer = Trailer {
@@ -103,7 +133,7 @@ impl WordTableBuilder {
             ..Trailer::default()
         };
         let mut postings = Vec::new();
-        for (_, mut one) in words {
+        for (_, one) in words {
             one.end();
             varint::put(&mut out, one.encoded.len() as u64);
             postings.extend_from_slice(&one.encoded);
@@ -114,5 +144,17 @@ impl WordTableBuilder {
         out.extend_from_slice(&self.docs);
         trailer.encode(&mut out);
         out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_and_long_words_are_sorted_together() {
+        let mut builder = WordTableBuilder::default();
+        builder.push(Uid::MIN, "b abcdefghijklmnopq a\0b", "abcdefghijklmnop abcdefghijklmnopq abd");
+        assert!(builder.finish().starts_with(b"\na\nabcdefghijklmnop\nabcdefghijklmnopq\nabd\nb\n"));
     }
 }
