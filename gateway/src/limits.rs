@@ -100,6 +100,10 @@ pub const DOCUMENT_UNPACKED_OCTETS: u64 = 200 << 20;
 pub const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of messages that the indexer reads before it pauses.
 pub const INDEXER_BATCH_MESSAGES: usize = 64;
+/// While a node stores more messages a second than this, its indexer makes longer pauses.
+pub const INDEXER_BURST_MESSAGES_PER_SECOND: u32 = 500;
+/// Longest time by which a burst of mail extends one pause of the indexer.
+pub const INDEXER_BURST_PAUSE: Duration = Duration::from_secs(2);
 /// Octets of messages that the indexer reads ahead.
 pub const INDEXER_BATCH_OCTETS: u64 = 512 * 1024;
 /// Number of mailboxes that the indexer lists at once.

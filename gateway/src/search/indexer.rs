@@ -1,6 +1,6 @@
 //! Writes the search index of mailboxes that have enough new messages. A lease lets only one node of a
 //! cluster index at a time. If two nodes did index at once, the only harm would be duplicated work.
-//! Deliveries never wait for the indexer. The indexer pauses after each batch for as long as the batch took.
+//! Deliveries never wait for the indexer. The indexer pauses after each batch (see `pace`).
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -20,6 +20,7 @@ use tokio_util::task::TaskTracker;
 
 use super::document_text::{has_documents, push_documents};
 use super::message_text::{MessageText, TextSection};
+use super::pace::paced;
 use crate::documents::DocumentConverter;
 use crate::limits::{INDEXED_TEXT_OCTETS, INDEXER_BATCH_MESSAGES, INDEXER_BATCH_OCTETS, INDEXER_MAILBOXES};
 use crate::message::Summary;
@@ -159,9 +160,7 @@ impl Indexer {
             }
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
-            let started = Instant::now();
-            self.store.merge_index_parts(merged).await?;
-            tokio::time::sleep(started.elapsed()).await;
+            paced(|| self.store.messages_stored(), self.store.merge_index_parts(merged)).await?;
         }
         Ok(uid_next)
     }
@@ -183,17 +182,15 @@ impl Indexer {
         let records = self.store.records(mailbox.account, mailbox.mailbox, gap);
         let mut batches = std::pin::pin!(records.try_chunks(INDEXER_BATCH_MESSAGES));
         while let Some(batch) = batches.next().await {
-            let started = Instant::now();
             let batch: Vec<_> =
                 batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
             let Some(end) = batch.last().map(|record| record.uid) else { break };
-            self.add(&batch, &mut writer).await?;
+            paced(|| self.store.messages_stored(), self.add(&batch, &mut writer)).await?;
             if writer.is_full() && end < last {
                 writer.commit(first..=end, &[]).await?;
                 first = Uid::new(end.get() + 1).unwrap_or(last);
                 writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
             }
-            tokio::time::sleep(started.elapsed()).await;
         }
         writer.commit(first..=last, &[]).await
     }

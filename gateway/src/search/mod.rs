@@ -3,6 +3,7 @@
 mod document_text;
 mod indexer;
 mod message_text;
+mod pace;
 
 pub use document_text::has_documents;
 pub use indexer::Indexer;

@@ -1,7 +1,7 @@
 //! The mail store's handle and settings.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use moka::sync::Cache;
@@ -75,6 +75,7 @@ pub(super) struct Inner {
     pub(super) incarnation: u64,
     pub(super) has_outbox_reader: AtomicBool,
     pub(super) lanes: DeliveryBatches,
+    pub(super) messages_stored: AtomicU64,
     // These entries never become stale, because an account never changes its domain.
     domains: Cache<AccountId, DomainId>,
     // An entry may be out of date, so check it in the transaction that uses it.
@@ -100,11 +101,17 @@ impl MailStore {
             incarnation: rand::random::<u64>() | 1,
             has_outbox_reader: AtomicBool::new(false),
             lanes: DeliveryBatches::default(),
+            messages_stored: AtomicU64::new(0),
             domains: Cache::new(ACCOUNTS_CACHED),
             inboxes: Cache::new(ACCOUNTS_CACHED),
             word_tables,
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    /// Returns the number of messages that this process has tried to store, as a measure of its load.
+    pub fn messages_stored(&self) -> u64 {
+        self.inner.messages_stored.load(Ordering::Relaxed)
     }
 
     /// Returns the node's shared view of the mailbox, current as of this call. Keep it while the mailbox is

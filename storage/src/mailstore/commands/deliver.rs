@@ -1,6 +1,8 @@
 //! Delivers messages. While a commit to a mailbox is running, further deliveries to that mailbox wait in a
 //! queue. They then share the next transaction. A delivery is never delayed in order to fill a batch.
 
+use std::sync::atomic::Ordering;
+
 use tokio::sync::oneshot;
 
 use crate::bodies::Owner;
@@ -167,6 +169,7 @@ impl MailStore {
         message: &NewMessage,
         now: Timestamp,
     ) -> Result<Uid> {
+        self.inner.messages_stored.fetch_add(1, Ordering::Relaxed);
         let flags = edit.encode_flags(tx, &message.flags).await?;
         let owner = Owner::Message { mailbox: edit.mailbox, uid: edit.next_uid()? };
         self.reference_body(tx, &message.body, owner).await?;
