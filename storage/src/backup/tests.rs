@@ -300,6 +300,25 @@ async fn disabled_account_is_never_enabled_during_restore() {
 }
 
 #[tokio::test]
+async fn foreign_backup_matches_mailboxes_by_name() {
+    let other = Installation::new().await;
+    let old = other.account("ann@a.example").await;
+    other.append(old, "Work", &texts(2, 30)).await;
+    let backup = other.back_up().await;
+    let home = Installation { target: other.target.clone(), ..Installation::new().await };
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "Private", &texts(1, 50)).await;
+    let work = other.mail.mailbox(old.0, &named("Work")).await.expect("exists");
+    let private = home.mail.mailbox(ann.0, &named("Private")).await.expect("exists");
+    assert_eq!((old.0, work.id), (ann.0, private.id), "both installations assign the same ids");
+
+    home.restore(backup.at, wish("ann@a.example")).await;
+    let after = mail_of(&home.mail, ann.0).await;
+    assert_eq!(after["Private"].len(), 1);
+    assert_eq!(after["Work"], mail_of(&other.mail, old.0).await["Work"]);
+}
+
+#[tokio::test]
 async fn interrupted_backup_continues() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;
