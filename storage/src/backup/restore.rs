@@ -140,11 +140,9 @@ impl AccountRestore<'_> {
     /// Returns the account as stored in the backup and, if it still exists, the current account. The two may
     /// have different addresses, since an account can be renamed after the backup.
     async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
-        // The backup may come from another installation, in which the same ids belong to different accounts.
-        // The creation time must therefore match too.
         let same_in = async |directory: &Directory, account: &Account| {
             Ok::<_, Error>(
-                directory.account(account.id).await?.filter(|found| found.created == account.created),
+                directory.account(account.id).await?.filter(|found| is_same_account(found, account)),
             )
         };
         let present = self.directory.account_by_address(address).await?;
@@ -166,11 +164,11 @@ impl AccountRestore<'_> {
         (old, account): (&Account, &Account),
         present: &[Mailbox],
     ) -> Result<Vec<Folder>> {
+        let may_match_ids = is_same_account(old, account) && wish.into.is_none();
         let mut folders = Vec::new();
         for mailbox in self.backup.mail.mailboxes(old.id).await? {
             // A mailbox keeps its id when it is renamed.
-            let is_same =
-                |other: &&Mailbox| old.id == account.id && other.id == mailbox.id && wish.into.is_none();
+            let is_same = |other: &&Mailbox| may_match_ids && other.id == mailbox.id;
             let name = match &wish.into {
                 Some(above) => format!("{above}{}{}", MailboxName::SEPARATOR, mailbox.name).parse()?,
                 None => mailbox.name.clone(),
@@ -238,6 +236,12 @@ impl AccountRestore<'_> {
             }
         }
     }
+}
+
+/// Returns whether two records describe the same account. The backup may come from another installation, in
+/// which the same ids belong to different accounts. The creation time must therefore match too.
+fn is_same_account(one: &Account, other: &Account) -> bool {
+    one.id == other.id && one.created == other.created
 }
 
 impl RestoreWish {
