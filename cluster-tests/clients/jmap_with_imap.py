@@ -186,6 +186,15 @@ assert call("Quota/queryChanges", sinceQueryState=none)["added"] == [{"id": "Q0"
 for arguments, kind in [({"sinceQueryState": "x"}, "cannotCalculateChanges"), ({"sinceQueryState": none, "maxChanges": 0}, "tooManyChanges")]:
     assert calls(("Quota/queryChanges", arguments))[0][1]["type"] == kind
 
+# maxChanges must be positive in /changes (RFC 8620 §5.2), but may be 0 in /queryChanges (§5.6).
+for kind in ["Quota", "Identity", "EmailSubmission"]:
+    since = call(f"{kind}/get", ids=[])["state"]
+    assert call(f"{kind}/changes", sinceState=since, maxChanges=1)["newState"] == since
+    refused = calls((f"{kind}/changes", {"sinceState": since, "maxChanges": 0}))[0][1]
+    assert refused.get("type") == "invalidArguments", (kind, refused)
+since = call("EmailSubmission/query")["queryState"]
+assert call("EmailSubmission/queryChanges", sinceQueryState=since, maxChanges=0)["added"] == []
+
 # A change made by IMAP causes a JMAP event.
 url = session["eventSourceUrl"].replace("{types}", "Email").replace("{closeafter}", "state").replace("{ping}", "30")
 request = urllib.request.Request(url, headers={"Authorization": authorization})
