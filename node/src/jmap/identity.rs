@@ -73,10 +73,13 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
 #[serde(rename_all = "camelCase")]
 struct ChangesArguments {
     since_state: String,
+    max_changes: Option<u64>,
 }
 
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state } = arguments(given)?;
+    let ChangesArguments { since_state, max_changes } = arguments(given)?;
+    // The response has no ids, so it fits any valid limit.
+    super::email_changes::most(max_changes)?;
     match state::of_content(&objects(request).await?) == since_state {
         true => Ok(state::no_changes(&ids::account(request.id()), &since_state)),
         false => Err(MethodError::new("cannotCalculateChanges")),

@@ -65,10 +65,13 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
 struct ChangesArguments {
     #[serde(alias = "sinceQueryState")]
     since_state: String,
+    max_changes: Option<u64>,
 }
 
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state } = arguments(given)?;
+    let ChangesArguments { since_state, max_changes } = arguments(given)?;
+    // The response has at most one id, so it fits any valid limit.
+    super::email_changes::most(max_changes)?;
     changes_between(&ids::account(request.id()), &since_state, &state_of(&objects(request).await?))
 }
 

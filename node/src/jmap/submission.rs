@@ -278,10 +278,13 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
 struct ChangesArguments {
     #[serde(alias = "sinceQueryState")]
     since_state: String,
+    max_changes: Option<u64>,
 }
 
 pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state } = arguments(given)?;
+    let ChangesArguments { since_state, max_changes } = arguments(given)?;
+    // The response has no ids, so it fits any valid limit.
+    super::email_changes::most(max_changes)?;
     match since_state == STATE {
         true => Ok(state::no_changes(&ids::account(request.id()), STATE)),
         false => Err(MethodError::new("cannotCalculateChanges")),
@@ -294,7 +297,7 @@ pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResu
 }
 
 pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state } = arguments(given)?;
+    let ChangesArguments { since_state, .. } = arguments(given)?;
     if since_state != STATE {
         return Err(MethodError::new("cannotCalculateChanges"));
     }
