@@ -141,6 +141,21 @@ mod tests {
     }
 
     #[test]
+    fn deleting_parent_updates_its_children() {
+        let before = folders(&[("a", None), ("a/b", None), ("a/b/c", None)]);
+        let kept = before.list[1..].iter().map(|folder| (folder.mailbox.clone(), folder.counters));
+        let after = MailboxState::of(&Folders::new(AccountId(7), kept.collect()));
+        let before = MailboxState::of(&before);
+        let changed: Vec<bool> = before
+            .iter()
+            .skip(1)
+            .zip(after.iter())
+            .map(|(old, new)| old.properties != new.properties)
+            .collect();
+        assert_eq!(changed, [true, false]);
+    }
+
+    #[test]
     fn draft_flag_changes_mailbox_state() {
         let mut folders = folders(&[("INBOX", None)]);
         let before = MailboxState::of(&folders);
