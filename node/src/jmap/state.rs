@@ -144,8 +144,8 @@ impl MailboxState {
         let hashed = |folder: &super::folders::Folder| HashedMailbox {
             uid_validity: folder.mailbox.uid_validity,
             properties: hash(format!(
-                "{}\n{:?}\n{}",
-                folder.mailbox.name, folder.role, folder.mailbox.subscribed
+                "{}\n{:?}\n{:?}\n{}",
+                folder.mailbox.name, folder.parent, folder.role, folder.mailbox.subscribed
             )),
             counts: hash(format!(
                 "{} {} {} {} {}",
