@@ -70,7 +70,7 @@ fn renewed_certificates_are_used_without_restart() {
     connect(&server, "imap.example.net", authority).succeeded();
     let errors = errors(&server);
     let is_expected = |line: &String| {
-        line.contains("cannot reload certificates") && line.contains(&certificate.display().to_string())
+        line.contains("cannot load the certificate") && line.contains(&certificate.display().to_string())
     };
     assert!(errors.len() == 1 && errors.iter().all(is_expected), "{errors:#?}");
 

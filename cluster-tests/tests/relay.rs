@@ -70,7 +70,7 @@ fn mail_leaves_through_relay_or_waits() {
         assert_eq!(failure["status"], status, "{failure}");
         assert!(failure["text"].as_str().is_some_and(|text| text.contains(reason)), "{failure}");
     }
-    assert!(server.log().contains("login at the relay host failed, its mail waits"));
+    assert!(server.log().contains("login at the relay host failed, mail deferred"));
 
     // A corrected password applies without a restart.
     fs::write(folder.path().join("wrong"), format!("{PASSWORD}\n")).expect("a writable folder");

@@ -551,8 +551,8 @@ pub const BUSY_MAX_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum time that a backup region delays its SMTP reply in order to hand the message over to the primary
 /// region first. The backup region has already stored the message durably.
 pub const HAND_OVER_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the primary region recognizes a repeated hand-over of the same message. This exceeds the time for
-/// which a backup region holds mail.
+/// How long the primary region recognizes a repeated hand-over of the same message. Held mail never
+/// expires, so a message can arrive twice if an interrupted hand-over is retried after this time.
 pub const HAND_OVER_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60);
 /// Number of held messages that a backup region hands over to the primary region in parallel. Each hand-over
 /// needs several round trips between the regions.

@@ -129,7 +129,7 @@ impl<'w> Editor<'w> {
                     self.edits.doubtful_done += usize::from(done);
                     self.settle(found);
                 }
-                Err(error) => panic!("the last command was executed in part: {error}"),
+                Err(error) => panic!("the interrupted command was only partly executed: {error}"),
             },
         }
         self.doubtful = None;

@@ -140,7 +140,10 @@ async fn hold_mail_of(deliverer: Deliverer, account: AccountId) {
         let page = match queue.list(after, usize::MAX).await {
             Ok(page) => page,
             Err(error) => {
-                tracing::warn!(%error, "cannot hold all messages of an account that sends spam");
+                tracing::warn!(
+                    %error,
+                    "cannot list the queue, some messages of the blocked account may not be on hold"
+                );
                 break;
             }
         };

@@ -309,9 +309,9 @@ fn remote_recipients(envelope: &Envelope) -> u32 {
 /// `wait`.
 fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -> Reply {
     let mut text = format!("You can write to {recipients_per_day} recipients elsewhere within a day");
-    if let Ok(wait) =
-        wait.inspect_err(|error| tracing::warn!(%error, "cannot read when the sending limit ends"))
-    {
+    if let Ok(wait) = wait.inspect_err(|error| {
+        tracing::warn!(%error, "cannot read the time at which the account may send again");
+    }) {
         text.push_str(&format!(", try again after {}", date::rfc5322(Timestamp::now().plus(wait))));
     }
     Reply::with_text(450, EnhancedCode(4, 7, 1), text)

@@ -63,7 +63,10 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
     }
     if roots.is_empty() {
         // Only warn, because the server can still receive mail and deliver mail on other routes.
-        tracing::warn!(errors = ?SYSTEM.errors, "no CA certificates found, mail to relay hosts waits: install the package ca-certificates");
+        tracing::warn!(
+            errors = ?SYSTEM.errors,
+            "no CA certificates found, mail to relay hosts is deferred: install the package ca-certificates"
+        );
     }
     Ok(VerifiedTls::trusting(roots)?)
 }

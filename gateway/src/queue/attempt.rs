@@ -89,7 +89,7 @@ impl Worker {
     /// the entry.
     async fn leave_to_newer(&self, claim: &Claim) {
         let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
-        tracing::warn!(%id, "queue entry was written by a newer release, leaving it to a node that runs it");
+        tracing::warn!(%id, "queue entry was written by a newer release, leaving it to an upgraded node");
         let mut tries = EndBackoff::new(id, limits::QUEUE_BACKOFF);
         loop {
             let due = queue.now().plus(limits::QUEUE_NEWER_BACKOFF);

@@ -87,7 +87,12 @@ impl Worker {
             };
             match Box::pin(self.send_to_members(claim, envelope, at, &group)).await {
                 Ok(members) => {
-                    tracing::info!(%id, group = %group.address, members, "sent on to the members of a group");
+                    tracing::info!(
+                        %id,
+                        group = %group.address,
+                        members,
+                        "message distributed to group members"
+                    );
                     let step = steps::step("expanded").with("group", group.address.to_string());
                     self.trace().record(step.with("members", members.to_string()).of(id));
                     envelope.finish_recipient(at, RecipientState::Delivered);

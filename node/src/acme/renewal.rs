@@ -75,7 +75,10 @@ impl Renewal {
                 tokio::select! {
                     ordered = Box::pin(self.order(names)) => ordered?,
                     () = keep(lease) => {
-                        tracing::warn!(?names, "order of a certificate dropped: another node has taken over");
+                        tracing::warn!(
+                            ?names,
+                            "certificate order cancelled: another node has taken over the lease"
+                        );
                         return Ok(RENEW_INTERVAL);
                     }
                 }

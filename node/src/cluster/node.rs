@@ -239,7 +239,9 @@ impl ClusterNode {
                 anyhow::anyhow!("the data folder is an old copy of this node's data: restart this node")
             }
             () = self.identity_expired() => {
-                anyhow::anyhow!("the certificate of this frontend has expired: it joins anew when it starts again")
+                anyhow::anyhow!(
+                    "the certificate of this frontend has expired: restart the frontend to join as a new node"
+                )
             }
             () = self.peers.wait_for_removal(self.identity.node) => {
                 let noted = self.folder.mark_removed().context("saving that this node was removed");
@@ -292,7 +294,7 @@ impl ClusterNode {
     /// removal succeeds.
     async fn leave(&self) {
         if let Err(error) = self.folder.mark_removed() {
-            tracing::warn!(%error, "cannot save that this frontend leaves the cluster");
+            tracing::warn!(%error, "cannot mark this frontend's data folder as removed from the cluster");
         }
         let removal = self.registrar.roster().remove(self.identity.node, Timestamp::now());
         match tokio::time::timeout(limits::LEAVE_TIMEOUT, removal).await {

@@ -152,7 +152,7 @@ impl Propagation {
             };
             let reason = match told {
                 Ok(Some(at)) if at >= version => return None,
-                Ok(Some(_)) => format!("node {node} has not applied it yet"),
+                Ok(Some(_)) => format!("node {node} has not applied the change yet"),
                 Ok(None) => format!("node {node} is starting"),
                 Err(reason) => reason,
             };

@@ -14,7 +14,8 @@ pub(super) fn resolve(real_root: &Path, path: &Path) -> io::Result<PathBuf> {
         let owner = fs::metadata(&target)?.uid();
         if owner == 0 || owner != fs::metadata(real_root)?.uid() {
             return Err(io::Error::other(
-                "the file links to another user's file outside the Maildir or mbox folder",
+                "the symbolic link leads outside the Maildir or mbox folder, \
+                 to a file owned by root or by another user",
             ));
         }
     }

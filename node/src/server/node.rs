@@ -158,7 +158,7 @@ impl Node {
         tokio::select! {
             () = finishing => {}
             () = quorum_lost(self.runtime.cluster.as_ref()) => {
-                tracing::info!("no quorum: nothing can be handed over to other nodes");
+                tracing::info!("quorum lost, shutting down without waiting for sessions and workers");
             }
         }
         if let Some(backup) = self.backup {

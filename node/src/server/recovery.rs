@@ -66,7 +66,10 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
             }
         }
         AccountAfterLoss::Missing => {
-            tracing::warn!(account = %account.address, "mailboxes lost, creating the default ones");
+            tracing::warn!(
+                account = %account.address,
+                "account lost its mailboxes in the data loss, creating the default mailboxes"
+            );
             stores.mail.init_account(account.id, account.domain).await
         }
     };

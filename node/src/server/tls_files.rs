@@ -63,9 +63,13 @@ fn report(loaded: Vec<LoadedFiles>) {
     for (files, outcome) in loaded {
         let certificate = files.chain.display();
         match outcome {
-            Ok(()) => tracing::info!(%certificate, "certificates reloaded"),
+            Ok(()) => tracing::info!(%certificate, "certificate loaded"),
             Err(error) => {
-                tracing::error!(%certificate, %error, "cannot reload certificates, keeping the current ones");
+                tracing::error!(
+                    %certificate,
+                    %error,
+                    "cannot load the certificate, keeping the previous one if there is one"
+                );
             }
         }
     }

@@ -61,7 +61,7 @@ impl BodyStore {
             match stop.run_until_cancelled(self.check_bucket()).await {
                 Some(Ok(Some(report))) => tracing::info!(?report, "bucket check succeeded"),
                 Some(Err(Error::Invalid(reason))) => {
-                    tracing::error!(%reason, "bucket rejected, bodies stay in the metadata")
+                    tracing::error!(%reason, "bucket failed its check, bodies stay in the metadata")
                 }
                 Some(Err(error)) => tracing::warn!(%error, "bucket check failed, will be retried"),
                 Some(Ok(None)) | None => {}

@@ -39,7 +39,9 @@ impl Shared {
             return Err(not_yet());
         }
         if domain.needs_second_factor && !tx.may_write(DataFormat::SECOND_FACTOR) {
-            return Err(Error::Invalid("second factors need all nodes to run this release".into()));
+            return Err(Error::Invalid(
+                "cannot require a second factor until all nodes run this release".into(),
+            ));
         }
         let mut record = DomainRecord::from(domain);
         if let Some(replaced) = replaced {

@@ -112,7 +112,10 @@ impl Directory {
             let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
             if tx.range(keys::members(id), one).next().await?.is_some() {
                 return Err(Error::Invalid(
-                    format!("domain {name} still has accounts: delete them first or with the domain").into(),
+                    format!(
+                        "domain {name} still has accounts: delete them first, or together with the domain"
+                    )
+                    .into(),
                 ));
             }
             let mut touched = vec![CacheKey::Name(name.clone()), CacheKey::Domain(id)];

@@ -205,7 +205,7 @@ impl Directory {
         let value = encode_bounded(&GroupRecord::from(&group))?;
         self.change(async |tx| {
             if !tx.may_write(DataFormat::GROUPS) {
-                return Err(Error::Invalid("groups need all nodes to run this release".into()));
+                return Err(Error::Invalid("cannot create a group until all nodes run this release".into()));
             }
             if domain_in(tx, group.address.domain()).await? != group.domain {
                 return Err(Error::NotFound(format!("domain {}", group.address.domain()).into()));

@@ -352,7 +352,9 @@ impl Expansion<'_> {
         if recipients >= limits::EXPANSION_RECIPIENTS || depth > limits::EXPANSION_DEPTH {
             let most = (limits::EXPANSION_RECIPIENTS, limits::EXPANSION_DEPTH);
             tracing::warn!(?place, ?most, "address expansion exceeds the limits");
-            return Err(Error::Unavailable("an address expands to too many addresses or levels".into()));
+            return Err(Error::Unavailable(
+                "an address expands to too many recipients, or its aliases are nested too deeply".into(),
+            ));
         }
         let next = match self.lookup.step(&place).await? {
             ExpansionStep::Nothing => Vec::new(),

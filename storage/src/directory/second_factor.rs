@@ -134,7 +134,8 @@ impl Directory {
     }
 
     /// Stores a new secret, replacing any unconfirmed secret. Fails with `Exists` if the account has a
-    /// confirmed second factor; `Invalid` while a node runs a release that does not support second factors.
+    /// confirmed second factor, and with `Invalid` while a node runs a release that does not support second
+    /// factors.
     pub async fn start_second_factor(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Result<()> {
         let record = SecondFactorRecord {
             secret: self.shared.seal_secret(account, secret),

@@ -255,7 +255,7 @@ async fn next_ids(tx: &mut Transaction, count: u64) -> Result<u64> {
 }
 
 fn number(value: &[u8]) -> Result<u64> {
-    let octets = value.try_into().map_err(|_| Error::Corrupt("directory id counter".into()))?;
+    let octets = value.try_into().map_err(|_| Error::Corrupt("malformed directory id counter".into()))?;
     Ok(u64::from_be_bytes(octets))
 }
 

@@ -148,7 +148,7 @@ pub enum MailboxTarget {
     /// the mailbox with the standard name is used, and created if necessary. If the special use has no
     /// standard name, INBOX is used.
     SpecialUse(SpecialUse),
-    /// The mailbox with that id; `NotFound` if it was deleted.
+    /// The mailbox with that id. Delivery fails with `NotFound` if it was deleted.
     Mailbox(MailboxId),
 }
 

@@ -130,8 +130,8 @@ impl Group {
 
     fn stopped_reason(&self, failure: &Option<String>) -> Option<String> {
         if self.is_superseded.load(Ordering::Acquire) {
-            let text = "the group knows this node's id with another folder: start with an empty folder under \
-                        a new id";
+            let text = "this node's id is registered in the group with a different data folder: \
+                        start with an empty folder under a new id";
             return Some(text.into());
         }
         failure.clone()

@@ -367,7 +367,7 @@ async fn judge(
 
 async fn reserve(memory: &mut Reservation, octets: usize) -> io::Result<()> {
     let grown = memory.grow_to(octets, limits::MEMORY_TIMEOUT).await;
-    grown.map_err(|_| io::Error::other("no memory for the milter's changes"))
+    grown.map_err(|_| io::Error::other("cannot reserve memory for the milter's changes"))
 }
 
 fn unexpected(response: &Response) -> io::Error {

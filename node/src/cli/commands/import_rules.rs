@@ -103,7 +103,8 @@ impl ApiCommands {
             Some(stored) if stored == text => return Ok(None),
             Some(stored) if !is_unedited(stored) => {
                 return Ok(Some(format!(
-                    "not imported: all rules: the script {SCRIPT} was edited here, and is kept"
+                    "not imported: all rules: the script {SCRIPT} was edited on this server, \
+                     so it is not replaced"
                 )));
             }
             Some(_) if needs_review && active == Some(SCRIPT) => {

@@ -66,11 +66,11 @@ async fn lagging_node_answers_before_timeout() {
     let version = watch::Sender::new(8);
     pair.other.set(version.subscribe());
     let (begun, limit) = (std::time::Instant::now(), limits::PROPAGATION_TIMEOUT);
-    assert_behind(&pair.standing(9, limit).await, &[(1, "node 1 has not applied it yet")]);
+    assert_behind(&pair.standing(9, limit).await, &[(1, "node 1 has not applied the change yet")]);
     assert!(begun.elapsed() >= limits::PROPAGATION_POLL_TIMEOUT, "the node waits for the poll timeout");
     // The node that asks can itself be the node that has not applied the change.
     version.send_replace(10);
-    assert_behind(&pair.standing(10, limit).await, &[(2, "node 2 has not applied it yet")]);
+    assert_behind(&pair.standing(10, limit).await, &[(2, "node 2 has not applied the change yet")]);
 }
 
 #[tokio::test]

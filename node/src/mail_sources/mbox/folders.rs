@@ -124,6 +124,6 @@ mod tests {
         }
         std::os::unix::fs::symlink(&private, root.join("inbox")).expect("linked");
         let error = find(&root).expect_err("a foreign file");
-        assert!(format!("{error:#}").contains("another user's file"), "{error:#}");
+        assert!(format!("{error:#}").contains("symbolic link leads outside"), "{error:#}");
     }
 }

@@ -39,7 +39,11 @@ impl ObjectClient {
         }
         match self.verify_owner().await {
             Err(Error::Invalid(reason)) => {
-                tracing::error!(bucket = self.bucket.name(), %reason, "bucket rejected, bodies stay in the metadata");
+                tracing::error!(
+                    bucket = self.bucket.name(),
+                    %reason,
+                    "bucket failed the ownership check, bodies stay in the metadata"
+                );
                 Err(Error::Unavailable(reason))
             }
             outcome => outcome,
@@ -120,7 +124,10 @@ impl ObjectClient {
         // the metadata refers to segments and the folder contains none, the folder may be the mount point of
         // an unmounted disk.
         if is_used && self.bucket.shared_folder.is_some() && self.holds_no_segment().await {
-            let text = format!("{} lacks the expected segments: is it mounted?", self.bucket.name());
+            let text = format!(
+                "{} contains no segments, although the metadata refers to some: is it mounted?",
+                self.bucket.name()
+            );
             return Err(Error::Unavailable(text.into()));
         }
         let (path, mark) = (self.at(&Path::from(NAME)), Bytes::from(format!("{START}{cluster}\n")));

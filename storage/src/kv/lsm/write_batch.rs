@@ -194,7 +194,7 @@ impl Reader<'_> {
             b'+' => Ok(WriteOp::Add(key, number()?.cast_signed())),
             b'>' => Ok(WriteOp::Max(key, number()?)),
             b'<' => Ok(WriteOp::Min(key, number()?)),
-            _ => Err(Error::Corrupt("unknown write in a log entry".into())),
+            _ => Err(Error::Corrupt("unknown kind of write in a log entry".into())),
         }
     }
 }

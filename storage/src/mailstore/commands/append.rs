@@ -21,8 +21,8 @@ pub struct AppendUid {
 }
 
 impl MailStore {
-    /// Stores all messages or none. Fails with `NotFound` if the mailbox does not exist; `OverQuota` or
-    /// `TooLarge` if a limit would be exceeded.
+    /// Stores all messages or none. Fails with `NotFound` if the mailbox does not exist, and with
+    /// `OverQuota` or `TooLarge` if a limit would be exceeded.
     pub async fn append(
         &self,
         account: AccountId,

@@ -158,8 +158,8 @@ impl Group {
         if is_told && !self.is_superseded.swap(true, Ordering::AcqRel) {
             tracing::error!(
                 group = self.name(),
-                "the group knows this node's id with another folder, so this folder cannot serve: \
-                 start with an empty folder under a new id"
+                "this node's id is registered in the group with a different data folder, so this folder \
+                 cannot be used: start with an empty folder under a new id"
             );
         }
         false
