@@ -8,7 +8,7 @@ use crate::bodies::records::body::BodyLocation;
 use crate::bodies::records::keys;
 use crate::bodies::store::BodyStore;
 use crate::kv::{KeyRange, RangeOptions, Transaction};
-use crate::limits::{BODIES_BATCH, PACKED_CONCURRENCY};
+use crate::limits::{BODIES_BATCH, BODY_OWNERS_LISTED, PACKED_CONCURRENCY};
 use crate::types::BodyId;
 use crate::{Error, Result};
 
@@ -88,8 +88,9 @@ impl BodyStore {
     /// Reads these bodies one after another, in one transaction.
     async fn find_staged(&self, ids: &[BodyId]) -> Result<Vec<PackableBody>> {
         let (mut tx, mut found) = (self.inner.db.begin(), Vec::with_capacity(ids.len()));
+        let references = few_references(&mut tx, ids).await?;
         for id in ids {
-            match self.found(&mut tx, *id).await {
+            match self.found(&mut tx, *id, references.as_deref()).await {
                 // A corrupt body stays staged, and `verify` reports it. The other bodies are packed.
                 Err(error @ Error::Corrupt(_)) => {
                     tracing::error!(body = %id, %error, "body cannot be packed")
@@ -101,12 +102,25 @@ impl BodyStore {
     }
 
     /// Reads one staged body. Returns `None` if it was packed or deleted meanwhile, or has no reference left.
-    async fn found(&self, tx: &mut Transaction, id: BodyId) -> Result<Option<PackableBody>> {
+    /// If `references` is given, it contains all reference keys of the body.
+    async fn found(
+        &self,
+        tx: &mut Transaction,
+        id: BodyId,
+        references: Option<&[Bytes]>,
+    ) -> Result<Option<PackableBody>> {
         let record = match self.record(tx, id).await {
             Err(Error::NotFound(_)) => return Ok(None),
             record => record?,
         };
-        let owners = owners(tx, id).await?;
+        let owners = match references {
+            Some(references) => {
+                let own = keys::references(id);
+                let own = references.iter().filter(|key| own.contains(key));
+                own.map(|key| Ok(keys::reference_of(key)?.1)).collect::<Result<_>>()?
+            }
+            None => owners(tx, id).await?,
+        };
         if owners.is_empty() {
             return Ok(None);
         }
@@ -124,4 +138,15 @@ impl BodyStore {
         };
         Ok(Some(PackableBody { id, record, owners, parts }))
     }
+}
+
+/// Returns the reference keys of all bodies from the first to the last of the ascending `ids`. One range read
+/// costs much less than one for each body. Returns `None` if these bodies have many references.
+async fn few_references(tx: &mut Transaction, ids: &[BodyId]) -> Result<Option<Vec<Bytes>>> {
+    let Some((first, last)) = ids.first().zip(ids.last()) else { return Ok(None) };
+    let range = KeyRange::new(keys::references(*first).begin, keys::references(*last).end);
+    let limit = BODY_OWNERS_LISTED.min(4 * ids.len());
+    let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
+    let pairs = tx.range(range, options).collect().await?;
+    Ok((pairs.len() < limit).then(|| pairs.into_iter().map(|(key, _)| key).collect()))
 }

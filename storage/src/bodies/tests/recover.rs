@@ -36,6 +36,32 @@ async fn bodies_are_recoverable_from_bucket_alone() {
 }
 
 #[tokio::test]
+async fn segment_lists_owners_of_neighbouring_bodies() {
+    let house = Fixture::new().await;
+    let mut expected = Vec::new();
+    for number in 0..100_u32 {
+        // Most bodies have one or two owners. A few have too many to read them with those of other bodies.
+        let count = if number % 40 == 7 { 50 } else { 1 + number % 2 };
+        let owners: Vec<Owner> = (1..=count).map(|uid| owner(100 * number + uid)).collect();
+        let staged = house.bodies.write(DOMAIN, &noise(1, 100 + number as usize)).await.expect("stages");
+        let commit = house.db.run(async |tx| {
+            for owner in &owners {
+                staged.commit_into(tx, *owner).await?;
+            }
+            Ok(())
+        });
+        commit.await.expect("commits");
+        expected.push(owners);
+    }
+    house.bodies.pack_once().await.expect("packs");
+    let recovery = BucketRecovery::open(house.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+    let found: Vec<Vec<RecoverableBody>> = recovery.objects().try_collect().await.expect("footers");
+    let mut found: Vec<RecoverableBody> = found.into_iter().flatten().collect();
+    found.sort_by_key(RecoverableBody::size);
+    assert_eq!(found.iter().map(RecoverableBody::owners).collect::<Vec<_>>(), expected);
+}
+
+#[tokio::test]
 async fn committed_bodies_survive_restart() {
     let mut house = Fixture::on_disk(config()).await;
     let mut bodies = Vec::new();
