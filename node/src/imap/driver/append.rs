@@ -214,11 +214,13 @@ impl ImapConnection {
         // a literal8, a NUL is part of an attachment and cannot be removed, so the message is refused. In an
         // ordinary literal, a NUL has no meaning (RFC 7103 §7.6). Such a NUL is removed, so that old messages
         // that contain one can be migrated to this server.
-        if literal.binary && message.contains(&0) {
-            let why = "Messages with NUL are not kept: encode them in base64";
-            return Ok(Err(StatusResponse::no("UNKNOWN-CTE", why)));
+        if memchr::memchr(0, &message).is_some() {
+            if literal.binary {
+                let why = "Messages with NUL are not kept: encode them in base64";
+                return Ok(Err(StatusResponse::no("UNKNOWN-CTE", why)));
+            }
+            message.retain(|octet| *octet != 0);
         }
-        message.retain(|octet| *octet != 0);
         if literal.binary {
             return Ok(Ok((message.into(), held)));
         }
