@@ -160,7 +160,7 @@ impl Indexer {
             }
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
-            paced(|| self.store.messages_stored(), self.store.merge_index_parts(merged)).await?;
+            paced(|| self.store.messages_stored(), Box::pin(self.store.merge_index_parts(merged))).await?;
         }
         Ok(uid_next)
     }
@@ -185,7 +185,7 @@ impl Indexer {
             let batch: Vec<_> =
                 batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
             let Some(end) = batch.last().map(|record| record.uid) else { break };
-            paced(|| self.store.messages_stored(), self.add(&batch, &mut writer)).await?;
+            paced(|| self.store.messages_stored(), Box::pin(self.add(&batch, &mut writer))).await?;
             if writer.is_full() && end < last {
                 writer.commit(first..=end, &[]).await?;
                 first = Uid::new(end.get() + 1).unwrap_or(last);

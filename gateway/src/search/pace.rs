@@ -10,8 +10,8 @@ use crate::limits::{INDEXER_BURST_MESSAGES_PER_SECOND, INDEXER_BURST_PAUSE};
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `work`, and then pauses for as long as the work took. During a burst of mail, the pause is extended
-/// until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages that this
-/// node has stored so far.
+/// until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages that
+/// this node has stored so far.
 pub(super) async fn paced<T>(stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
     let (mut since, mut before) = (Instant::now(), stored());
     let result = work.await;
