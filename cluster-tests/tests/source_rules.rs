@@ -125,7 +125,7 @@ const WALL_CLOCK: [(&str, &str); 65] = [
     ("storage/src/directory/second_factor.rs", "when a second factor was created, for display"),
     ("node/src/http/second_factor.rs", "codes of authenticator apps"),
     ("node/src/http/api/second_factor.rs", "codes of authenticator apps"),
-    ("node/src/http/audit_log.rs", "time of an audit log entry, for display"),
+    ("storage/src/trace/store.rs", "time of an audit log entry, for display"),
     ("storage/src/mailstore/commands/deliver.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/append.rs", "SAVEDATE"),
     ("storage/src/mailstore/commands/copy_move.rs", "SAVEDATE"),
