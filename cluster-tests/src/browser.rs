@@ -176,8 +176,8 @@ impl Browser {
         errors.map(|entry| entry["message"].as_str().unwrap_or_default().to_owned()).collect()
     }
 
-    /// Acts on the last visible element that matches `xpath`. Choosing the last match prefers an open dialog,
-    /// because a dialog comes after the page's content in the document.
+    /// Acts on the last visible element that matches `xpath`. If a dialog is open, its elements are
+    /// chosen, because they come last in the document.
     fn on_element(&self, xpath: &str, action: &str, body: &Value) {
         wait_for(&format!("{xpath} in the browser"), || {
             let found = self.call("POST", "/elements", &json!({ "using": "xpath", "value": xpath }));

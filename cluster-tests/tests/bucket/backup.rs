@@ -88,8 +88,8 @@ fn restored_backup_finds_mail_deleted_since() {
     server.run();
     expunge_and_rewrite(&mut server, &s3, 1..41);
     server.run();
-    // This second round advances the clock again, so the segments that the first round replaced have then
-    // been unreferenced for 17 days. Garbage collection must still keep them, because the backup needs them.
+    // This second round advances the clock again by 17 days. The first round replaced some segments, and
+    // these have no reference. Garbage collection must still keep them, because the backup needs them.
     expunge_and_rewrite(&mut server, &s3, 41..81);
 
     fs::remove_dir_all(&data).expect("removed");

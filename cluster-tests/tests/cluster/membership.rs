@@ -21,7 +21,7 @@ fn join_token_admits_only_one_node() {
     let told = refused(&cluster.nodes[2], &["serve"]);
     assert!(told.contains("not a node of a cluster yet"), "{told}");
     let told = refused(&cluster.nodes[2], &words);
-    assert!(told.contains("is left from another node"), "{told}");
+    assert!(told.contains("is left over from another node"), "{told}");
     std::fs::remove_dir_all(data.join("groups")).expect("removed");
     cluster.nodes[2].cli(&words);
     let told = refused(&cluster.nodes[2], &words);

@@ -83,13 +83,13 @@ impl BackupService {
     /// Makes a backup. Fails with `Overloaded` if another backup is running. Also fails if the target is
     /// empty although it held backups before, unless `is_new_target` is set.
     ///
-    /// If `is_due` is set, it is the minimum time between two backups. If less than that time has passed
-    /// since the last successful backup, this function returns `None` without making a backup. This happens,
-    /// for example, when another node has just made a backup.
+    /// `min_interval` is the minimum time between two backups. If less than that time has passed since the
+    /// last successful backup, this function returns `None` without making a backup. This happens, for
+    /// example, when another node has just made a backup.
     pub(crate) async fn run(
         &self,
         is_new_target: bool,
-        is_due: Option<Duration>,
+        min_interval: Option<Duration>,
         progress: &(dyn Fn(BackupProgress) + Send + Sync),
     ) -> Result<Option<BackupSummary>> {
         let Inner { stores, node_id, single_node, running, config, .. } = &*self.0;
@@ -103,7 +103,7 @@ impl BackupService {
         let keep = config.keep_rule();
         let octets_per_second = self.octets_per_second();
         let work = async {
-            if let Some(interval) = is_due
+            if let Some(interval) = min_interval
                 && !is_interval_over(&self.state().await?, interval)
             {
                 return Ok(None);

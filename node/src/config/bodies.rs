@@ -11,7 +11,7 @@ use super::error::InvalidSetting;
 /// Default of `grace_seconds` when the bodies are backed up together with the metadata.
 const OWN_GRACE_SECONDS: u64 = 60 * 60;
 /// Default of `grace_seconds` when backups of the metadata do not contain the bodies. Deleted bodies are kept
-/// this long, so any younger backup of the metadata can still be restored.
+/// this long, so a backup of the metadata can be restored until it reaches this age.
 pub(super) const SEPARATE_GRACE_SECONDS: u64 = 30 * 24 * 60 * 60;
 
 /// `[bodies]`

@@ -305,8 +305,8 @@ pub struct LoginSection {
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
-    /// Whether a hint (4 bits of a keyed hash) is stored for each password. During an attack, a login attempt
-    /// is checked first if its password matches the account's hint.
+    /// Whether a hint (4 bits of a keyed hash) is stored for each password. During an attack, login attempts
+    /// that match the account's hint are checked before other attempts.
     pub stored_hints: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,

@@ -82,7 +82,7 @@ fn reference_page_of_settings_is_current() {
         sections.iter().map(|section| section.heading.trim_matches(['[', ']'])).collect();
     let mut page = "# Settings\n\nThe file `/etc/sterna/sterna.toml`, in TOML. An omitted setting has its default, and an unknown \
                     one is an error; `sterna check` finds both. [`sterna.example.toml`](../../node/sterna.example.toml) has the \
-                    same as a file.\n"
+                    same settings in the form of a file.\n"
         .to_owned();
     for Section { heading, introduction, entries } in &sections {
         let listed: BTreeSet<String> = entries

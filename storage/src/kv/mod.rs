@@ -1,14 +1,18 @@
 //! Transaction interface: ordered byte keys, strict serializability, optimistic transactions that read their
 //! own writes. Modelled on FoundationDB, so that code written against it runs on every engine.
 //!
-//! Reading order: [`key`] and [`record`] (encoding of keys and values), [`range`] (key ranges), [`engine`]
-//! (interface of an engine), `validation` (limits of a transaction), [`transaction`] with `overlay` and
-//! [`range_reader`] (what callers use), [`clock`] (the clock by which stored data expires), `data_loss` (ids
-//! skipped after a data loss), [`idempotency`] (results stored under operation ids), [`data_format`] (which
-//! formats of stored data all nodes can read), [`database`] with `retry` (runs transaction closures) and
-//! `commit_activity` (tracks whether commits succeed), [`lease`] (elects a node for background work), the
-//! engines, `replica_database` (reads the local replica like a database) and `replica_observer` (observes the
-//! changes of that replica).
+//! Read the modules in this order:
+//!
+//! 1. [`key`], [`record`] and [`range`] encode keys, values and key ranges.
+//! 2. [`engine`] is the interface of an engine, and `validation` checks the limits of a transaction.
+//! 3. [`transaction`], `overlay` and [`range_reader`] are what callers use.
+//! 4. [`clock`] decides when stored data expires, and `data_loss` skips ids after a data loss.
+//! 5. [`idempotency`] stores results under operation ids.
+//! 6. [`data_format`] says which formats of stored data all nodes can read.
+//! 7. [`database`] and `retry` run transaction closures. `commit_activity` tracks whether commits succeed.
+//! 8. [`lease`] elects a node for background work.
+//! 9. The engines implement [`engine`].
+//! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
 
 pub mod key;
 pub mod range;

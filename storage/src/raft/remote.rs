@@ -16,7 +16,7 @@ use crate::kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Ver
 use crate::kv::range::KeyRange;
 use crate::{Error, Result, limits};
 
-/// Delay after which a watch completes spuriously if no voter accepts it.
+/// If no voter has accepted a watch, the watch waits this long and then completes spuriously.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Engine of a node that is not a member of the group.

@@ -116,7 +116,7 @@ impl Region {
         added.expect("appended").uids[0]
     }
 
-    /// Returns the objects with bodies in one of the folders.
+    /// Returns the objects in this region's folder that contain message bodies.
     fn objects(&self, region: &str) -> BTreeSet<PathBuf> {
         let within =
             |kind| std::fs::read_dir(self.folder.path().join(region).join(kind)).into_iter().flatten();

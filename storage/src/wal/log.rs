@@ -50,8 +50,8 @@ impl Config {
 pub struct SegmentInfo {
     /// Index of the first entry, which is also the file's name.
     pub first_index: u64,
-    /// Octets in use. For a file that is kept only for separated values, this is the whole length of the file
-    /// after a restart.
+    /// Octets in use. After a restart, a file that is kept only for separated values counts with its whole
+    /// length.
     pub octets: u64,
     /// Whether the file is kept only for separated values.
     pub is_value_only: bool,

@@ -1,7 +1,7 @@
 //! Format of a log record: a header of 32 octets, then the entry's payload. All numbers are little-endian.
 //!
 //! ```text
-//! crc32c of the record: continues the header's checksum over the payload       u32
+//! crc32c of the payload, seeded with the crc32c of the header                  u32
 //! length of the payload                                                        u32
 //! index                                                                        u64
 //! term                                                                         u64

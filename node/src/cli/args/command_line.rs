@@ -78,7 +78,7 @@ pub enum Command {
     Probe(demo::ProbeArguments),
     /// Validate the configuration, its certificates and its other files
     Check(CheckArgs),
-    /// Check the DNS records of domains and how this server appears to other mail servers, and suggest fixes
+    /// Check the domains' DNS records and this server's setup as other mail servers see it, and suggest fixes
     Doctor(DoctorArgs),
     /// Manage domains
     #[command(subcommand)]

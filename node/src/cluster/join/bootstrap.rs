@@ -80,7 +80,7 @@ pub(in crate::cluster) fn bootstrap_secrets(
     let authority = Authority::from_parts(cluster, credentials.authority.clone(), authority_key.expose());
     if node != FIRST || authority.is_err() {
         bail!(
-            "authority.key in the folder `cluster` does not belong to node {node}'s cluster: it is left from an interrupted `sterna cluster init`; delete it"
+            "authority.key in the folder `cluster` does not belong to node {node}'s cluster: it is left over from an interrupted `sterna cluster init`; delete it"
         );
     }
     Ok(Some((authority_key, credentials)))

@@ -34,7 +34,7 @@ pub(super) fn check_no_node(data: &Path) -> anyhow::Result<ClusterFolder> {
     if data.join(GROUPS).exists() {
         let folder = data.join(GROUPS);
         bail!(
-            "{} is left from another node: move it away if that node is permanently gone, otherwise \
+            "{} is left over from another node: move it away if that node is permanently gone, otherwise \
              use another data folder",
             folder.display()
         );

@@ -1,6 +1,6 @@
 //! Tracks which nodes are connected, and detects when two nodes have the same identity because a data folder
-//! was copied. The called node keeps the connection of the node that connected first, rejects the second
-//! node, and warns both nodes.
+//! was copied. If both connect to this node, it keeps the first connection, rejects the second, and warns
+//! both callers.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -15,8 +15,8 @@ use tokio::sync::{Notify, mpsc};
 use crate::cluster::pki::identity::Incarnation;
 use crate::limits;
 
-/// The nodes that are connected now, each with its process run (the `Incarnation`, which changes at every
-/// start). Clones share one table.
+/// The nodes that are connected now, each with its `Incarnation`, which changes at every start of that
+/// node. Clones share one table.
 #[derive(Debug, Clone)]
 pub(in crate::cluster) struct ConnectedNodes(Arc<Shared>);
 

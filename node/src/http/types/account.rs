@@ -149,7 +149,7 @@ pub struct AccountQuery {
     pub domain: Option<DomainName>,
     /// Part of the address or of the person's name; case is ignored.
     pub search: Option<String>,
-    /// `next` of the previous page.
+    /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of items, up to 1,000.
     pub limit: Option<usize>,

@@ -35,7 +35,7 @@ pub struct LastRunView {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FindingsQuery {
-    /// `next` of the previous page.
+    /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of subjects, up to 100.
     pub limit: Option<usize>,

@@ -65,7 +65,7 @@ pub struct UndeleteRequest {
     /// from which the messages were deleted.
     #[schemars(with = "Option<MailboxText>")]
     pub into: Option<MailboxName>,
-    /// `next` of the previous response.
+    /// Cursor: the `next` value returned with the previous response.
     pub after: Option<u32>,
 }
 

@@ -18,7 +18,7 @@ pub struct Page<T> {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PageQuery {
-    /// `next` of the previous page.
+    /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of items, up to 1,000.
     pub limit: Option<usize>,
@@ -31,7 +31,7 @@ pub struct PageQuery {
 pub struct SearchQuery {
     /// Part of the name, of the address, or of an alias's target; case is ignored.
     pub search: Option<String>,
-    /// `next` of the previous page.
+    /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of items, up to 1,000.
     pub limit: Option<usize>,

@@ -91,7 +91,7 @@ pub struct QueueQuery {
     /// Confirms that an action is meant for every message. An action without any filter is refused unless
     /// `all=true`.
     pub all: Option<bool>,
-    /// `next` of the previous page.
+    /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of items, up to 1,000.
     pub limit: Option<usize>,

@@ -46,7 +46,7 @@ pub struct TraceQuery {
     /// Latest arrival.
     #[schemars(with = "Option<i64>")]
     pub until: Option<Timestamp>,
-    /// `next` of the previous page.
+    /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of items, up to 1,000.
     pub limit: Option<usize>,
