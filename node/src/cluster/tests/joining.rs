@@ -77,7 +77,7 @@ async fn interrupted_init_does_not_create_cluster() {
     let refused = bootstrap::bootstrap(&realm.roster, &folder, &address("two.example:8426"))
         .await
         .expect_err("left from `init`");
-    assert!(refused.to_string().contains("left from an interrupted"), "{refused:#}");
+    assert!(refused.to_string().contains("left over from an interrupted"), "{refused:#}");
 }
 
 #[tokio::test]
