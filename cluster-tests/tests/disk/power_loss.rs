@@ -107,15 +107,15 @@ impl Figures {
     }
 }
 
-/// Runs seeds on several disks, and passes each result to `told` as soon as the result is known. Returns
+/// Runs seeds on several disks, and passes each result to `report` as soon as the result is known. Returns
 /// false if there are no disks.
 fn run_seeds(
     seeds: impl Iterator<Item = u64> + Send,
     acks_early: bool,
-    told: impl Fn(u64, Result<Figures, String>) + Sync,
+    report: impl Fn(u64, Result<Figures, String>) + Sync,
 ) -> bool {
     let disks = disks();
-    on_each(&disks, seeds, |disk, seed| told(seed, History::new(disk, seed, acks_early).run()));
+    on_each(&disks, seeds, |disk, seed| report(seed, History::new(disk, seed, acks_early).run()));
     !disks.is_empty()
 }
 
