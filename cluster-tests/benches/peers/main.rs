@@ -43,11 +43,13 @@ fn main() -> Result<ExitCode> {
     // The data of all servers is deleted only at the end, because deleting one server's data earlier would
     // disturb the measurement of another server.
     let data = folder.path();
+    let path = options.report.clone().unwrap_or_else(default_report);
+    let save = || report::write(&book.lock(), &about(&options, began), &path);
     std::thread::scope(|scope| {
         let threads: Vec<_> = (servers.iter().zip(turns.join(servers.len())))
             .map(|((name, start), turn)| {
                 let start = move || start(data, bench.options.sizes.users);
-                (*name, scope.spawn(move || scenarios::measure_all(bench, name, start, turn)))
+                (*name, scope.spawn(move || scenarios::measure_all(bench, name, start, turn, save)))
             })
             .collect();
         for (name, thread) in threads {
@@ -56,8 +58,8 @@ fn main() -> Result<ExitCode> {
             }
         }
     });
-    let (book, path) = (book.into_inner(), options.report.clone().unwrap_or_else(default_report));
-    report::write(&book, &about(&options, began), &path)?;
+    save()?;
+    let book = book.into_inner();
     report::print(&book);
     report::progress(began, &format!("report written to {}", path.display()));
     Ok(if book.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })

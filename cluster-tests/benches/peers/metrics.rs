@@ -113,7 +113,7 @@ pub(crate) const FIGURES: [Figure; 88] = [
         Goal::Stated,
     ),
     figure("cluster-puts", "writes to the bucket per 1,000 messages of 20 kB", "PUTs", Goal::AtMost(20.0)),
-    figure("cluster-puts-indexed", "the same, if all messages are indexed", "PUTs", Goal::AtMost(20.0)),
+    figure("cluster-puts-indexed", "the same, into mailboxes that are indexed", "PUTs", Goal::AtMost(20.0)),
     figure("cluster-read-first", "FETCH packed bodies, first after a restart", RATE, Goal::Stated),
     figure("cluster-read-again", "the same, cached", RATE, Goal::Stated),
     figure("config-p50", "directory change until all three voters apply it, median", "ms", Goal::Stated),

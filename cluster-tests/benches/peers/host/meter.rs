@@ -96,11 +96,13 @@ pub(crate) fn wait_for_lull(roots: &[u32]) {
 fn wait_for_quiet_steps(roots: &[u32], step: Duration, longest: Duration) {
     const QUIET_STEPS: u32 = 4;
     let deadline = Instant::now() + longest;
+    // Each idle node of a cluster uses some CPU time for heartbeats. The clock has a resolution of 0.01 s.
+    let idle_s = (0.02 * step.as_secs_f64() + 0.01) * roots.len() as f64;
     let (mut quiet, mut before) = (0, cpu_seconds(roots));
     while quiet < QUIET_STEPS && Instant::now() < deadline {
         pause(step);
         let now = cpu_seconds(roots);
-        let is_quiet = now - before <= 0.02 * step.as_secs_f64() + 0.01;
+        let is_quiet = now - before <= idle_s;
         quiet = if is_quiet { quiet + 1 } else { 0 };
         before = now;
     }

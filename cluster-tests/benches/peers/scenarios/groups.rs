@@ -62,12 +62,14 @@ fn measure_fetch(stage: &mut BenchContext<'_>) -> Result<()> {
 }
 
 /// Measures the server `name` with all selected groups, then verifies its stored messages. The server runs
-/// only from its first group to its last.
+/// only from its first group to its last. Calls `save` after each group, so that an interrupted benchmark
+/// keeps its figures.
 pub(crate) fn measure_all(
     Bench { options, library, book, began }: Bench<'_>,
     name: &str,
     start: impl FnOnce() -> Result<Box<dyn Server>>,
     mut turn: Turn<'_>,
+    save: impl Fn() -> Result<()>,
 ) -> Result<()> {
     let wanted = |group: &Group| options.rows.contains(&group.name) && group.servers.contains(&name);
     let groups: Vec<_> = GROUPS.iter().enumerate().filter(|(_, group)| wanted(group)).collect();
@@ -83,6 +85,7 @@ pub(crate) fn measure_all(
     for (number, group) in groups {
         stage.wait_for_group(number);
         stage.attempt(group.name, group.measure);
+        save()?;
     }
     stage.attempt("verify", |stage| stage.server.verify());
     Ok(())

@@ -116,8 +116,8 @@ impl BenchContext<'_> {
         self.settle();
     }
 
-    /// As [`Self::settle_fully`], and also waits for the search index. A running
-    /// indexer would distort the measurements, because it uses CPU time and reads bodies into the caches.
+    /// As [`Self::settle_fully`], and also waits for the search index. A running indexer would distort the
+    /// measurements, because it uses CPU time and reads bodies into the caches.
     pub(crate) fn settle_with_index(&self) {
         self.settle_fully();
         if !self.options.is_quick {
