@@ -13,9 +13,6 @@ pub const ACCOUNT_ID: &str = "account_id";
 /// `ACCOUNT_ID` detail. The trace shows the mailbox's name instead of the id.
 pub const MAILBOX_ID: &str = "mailbox_id";
 
-/// Few steps have more details than this.
-const USUAL_DETAILS: usize = 8;
-
 /// Creates a step that happens now.
 pub fn step(name: &str) -> StepBuilder {
     step_at(name, Timestamp::now())
@@ -23,7 +20,7 @@ pub fn step(name: &str) -> StepBuilder {
 
 /// Creates a step that happened at `at`, by the wall clock.
 pub fn step_at(name: &str, at: Timestamp) -> StepBuilder {
-    StepBuilder(Step { at, name: name.to_owned(), details: Vec::with_capacity(USUAL_DETAILS) })
+    StepBuilder(Step { at, name: name.to_owned(), details: Vec::new() })
 }
 
 /// Builder that adds details to a step.
