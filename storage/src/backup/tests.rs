@@ -390,9 +390,7 @@ async fn verification_names_damaged_objects() {
     };
     let name = |file: &std::path::Path| file.file_name().expect("a name").to_string_lossy().into_owned();
     let body = file("bodies");
-    let mut octets = std::fs::read(&body).expect("reads");
-    octets[1000] ^= 1;
-    std::fs::write(&body, octets).expect("writes");
+    flip_bit(&body, 1000);
     assert_eq!(home.problems(true).await, Vec::<String>::new(), "a quick check compares only lengths");
     let problems = home.problems(false).await;
     assert!(problems.len() == 1 && problems[0].contains(&name(&body)), "{problems:?}");
