@@ -96,7 +96,7 @@ impl LsmStore {
 
     /// Returns the value of an internal key.
     pub(crate) fn get_internal(&self, key: &[u8]) -> Result<Option<Bytes>> {
-        // Not cached, because most internal keys are written past the cache.
+        // Not cached, because writes of most internal keys bypass the cache.
         self.value_of(self.load(self.latest_version(), key)?)
     }
 
