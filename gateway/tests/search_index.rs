@@ -10,7 +10,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use sterna_gateway::message::Summary;
-use sterna_gateway::message::search::{SEARCHED_TEXT_VERSIONS, TextMatch, TextNeedle};
+use sterna_gateway::message::search::{SEARCHED_TEXT_VERSIONS, TEXT_VERSION, TextMatch, TextNeedle};
 use sterna_gateway::search::{Indexer, MessageText, TextSection};
 use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage::kv::{Database, MemoryEngine};
@@ -274,6 +274,28 @@ async fn index_finds_what_direct_search_finds() {
     let later = Timestamp::now().plus(Duration::from_secs(60 + 61 * 24 * 60 * 60));
     mailbox.store.run_due_tasks(later).await.expect("runs");
     assert!(mailbox.store.index_parts(mailbox.mailbox).await.expect("reads").is_empty());
+}
+
+#[tokio::test]
+async fn index_of_earlier_text_version_is_rebuilt() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut test = TestMailbox::create(folder.path()).await;
+    test.add(300).await;
+    let (store, last) = (test.store.clone(), Uid::new(300).expect("not zero"));
+    store.schedule_existing_mail(TEXT_VERSION - 1).await.expect("commits");
+    let mut old = store.write_index_part(test.mailbox, Uid::MIN, TEXT_VERSION - 1).await.expect("begins");
+    old.push(Uid::MIN, "earlier header".into(), "earlier text".into()).await.expect("adds");
+    old.commit(Uid::MIN..=last, &[]).await.expect("commits");
+    for due in store.due_for_indexing(9, true).await.expect("reads") {
+        store.indexing_finished(&due, 301).await.expect("commits");
+    }
+    assert!(store.due_for_indexing(9, true).await.expect("reads").is_empty());
+
+    store.schedule_existing_mail(TEXT_VERSION).await.expect("commits");
+    for due in store.due_for_indexing(9, true).await.expect("reads") {
+        Indexer::new(store.clone(), None).index_mailbox(due.mailbox, due.reason).await.expect("indexes");
+    }
+    assert_eq!(test.compare().await, 300);
 }
 
 #[tokio::test]

@@ -3,10 +3,14 @@
 /// Maximum length of an entity, with `&` and `;`.
 pub(super) const OCTETS: usize = 34;
 
-/// Returns the text of the entity at the start of `html`, and the rest of `html`. Returns `None` if the first
-/// [`OCTETS`] octets contain no `;`.
+/// Returns the text of the entity at the start of `html`, and the rest of `html`. Returns `None` if the `&`
+/// at the start is not followed by a name or number and `;`, within [`OCTETS`] octets.
 pub(super) fn first(html: &str) -> Option<(String, &str)> {
-    let end = html.bytes().take(OCTETS).position(|octet| octet == b';')?;
+    let is_in_name = |octet: &u8| octet.is_ascii_alphanumeric() || *octet == b'#';
+    let end = 1 + html.bytes().take(OCTETS - 1).skip(1).take_while(is_in_name).count();
+    if html.as_bytes().get(end) != Some(&b';') {
+        return None;
+    }
     let mut text = String::new();
     mail_parser::decoders::html::add_html_token(&mut text, &html.as_bytes()[..=end], false);
     Some((text, &html[end + 1..]))
@@ -21,6 +25,8 @@ mod tests {
         for (html, text) in [("&uuml;ber", "ü"), ("&#223;e", "ß"), ("&#xfc;", "ü"), ("&amp;", "&")] {
             assert_eq!(first(html).expect(html).0, text);
         }
-        assert_eq!(first("& b"), None);
+        for html in ["&", "& b", "& b;", "&T<br>&nbsp;", "&a&amp;"] {
+            assert_eq!(first(html), None, "{html}");
+        }
     }
 }

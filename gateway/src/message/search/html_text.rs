@@ -226,6 +226,8 @@ mod tests {
             ("<!doctype html><?xml?>z", "z"),
             ("x<b", "x"),
             ("x&lt", "x&lt"),
+            ("Tom & J&uuml;rgen", "Tom & Jürgen"),
+            ("AT&T<b style='a:b;'>!</b>", "AT&T!"),
         ] {
             assert_eq!(shown(&[html]), text, "{html}");
         }

@@ -29,7 +29,7 @@ pub use text_needle::{TextMatch, TextNeedle};
 /// Version of the searchable text. Raise it whenever a code change alters the text extracted from a message.
 /// Index data of other versions is then rebuilt. In the meantime, searches use the old index data only if its
 /// version is in [`SEARCHED_TEXT_VERSIONS`].
-pub const TEXT_VERSION: u8 = 2;
-/// Text versions that are still searched while the index is rebuilt. Version 1 differs only in that it lacks
-/// the text of documents.
+pub const TEXT_VERSION: u8 = 3;
+/// Text versions that are still searched while the index is rebuilt. Version 1 lacks the text of documents.
+/// Versions 1 and 2 have undecoded HTML between a bare `&` and a `;` that follows closely.
 pub const SEARCHED_TEXT_VERSIONS: std::ops::RangeInclusive<u8> = 1..=TEXT_VERSION;
