@@ -117,7 +117,7 @@ impl AccountRestore<'_> {
         // A backup that was made after the interruption has only the incomplete account.
         if !is_same_account(&old, &account) && self.directory.is_restore_unfinished(account.id).await? {
             self.restore_scripts(old.id, account.id).await?;
-            self.restore_aliases(&old, account.id).await?;
+            self.restore_aliases(&old, &account).await?;
             self.directory.finish_restore(account.id).await?;
         }
         let present = self.mail.mailboxes(account.id).await?;
@@ -224,13 +224,14 @@ impl AccountRestore<'_> {
     }
 
     /// Adds the personal and ordinary aliases that the account lacks.
-    async fn restore_aliases(&self, old: &Account, account: AccountId) -> Result<()> {
+    async fn restore_aliases(&self, old: &Account, account: &Account) -> Result<()> {
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
+            self.directory.release_alias_of_deleted(account.domain, &alias.address).await?;
             // Creating the alias can fail, for example because the domain's limit for personal aliases was
             // lowered after the backup. The alias is then skipped. An alias that has expired is created
             // anyway, and the cleanup deletes it within a minute.
-            match self.directory.create_personal_alias(account, alias).await {
+            match self.directory.create_personal_alias(account.id, alias).await {
                 Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
                 created => created?,
             }

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::bodies::{BodyStore, BodyStoreConfig, Bucket};
-use crate::directory::{Alias, Directory, FilterScript, NewAccount, NewDomain};
+use crate::directory::{Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias};
 use crate::kv::{Database, LocalConfig, LocalEngine};
 use crate::mailstore::{FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
 use crate::migrate::InstallationDatabases;
@@ -111,6 +111,18 @@ impl Installation {
             progress,
         };
         run.run().await
+    }
+
+    /// Allows personal aliases in the domain, and creates one.
+    async fn personal_alias(&self, owner: AccountId, expires: Option<Timestamp>) -> PersonalAlias {
+        let allow = |domain: &mut Domain| {
+            domain.personal_aliases = 1;
+            Ok(())
+        };
+        let personal = PersonalAlias { address: address("shop.1@a.example"), expires };
+        self.directory.update_domain(personal.address.domain(), allow).await.expect("changed");
+        self.directory.create_personal_alias(owner, &personal).await.expect("made");
+        personal
     }
 
     async fn back_up(&self) -> BackupSummary {
@@ -218,14 +230,8 @@ async fn single_message_and_deleted_account_return() {
     home.directory.activate_script(ann.0, Some("main")).await.expect("active");
     let alias = Alias { address: address("info@a.example"), targets: vec![address("ann@a.example")] };
     home.directory.create_alias(&alias).await.expect("made");
-    let allow = |domain: &mut crate::directory::Domain| {
-        domain.personal_aliases = 1;
-        Ok(())
-    };
-    home.directory.update_domain(alias.address.domain(), allow).await.expect("changed");
     let expires = Some(Timestamp::now().plus(Duration::from_secs(3600)));
-    let personal = crate::directory::PersonalAlias { address: address("shop.1@a.example"), expires };
-    home.directory.create_personal_alias(ann.0, &personal).await.expect("made");
+    let personal = home.personal_alias(ann.0, expires).await;
     let before = mail_of(&home.mail, ann.0).await;
     let backup = home.back_up().await;
     home.directory.delete_account(ann.0).await.expect("deleted");
@@ -250,6 +256,23 @@ async fn single_message_and_deleted_account_return() {
 }
 
 #[tokio::test]
+async fn restore_before_cleanup_keeps_personal_aliases() {
+    let home = Installation::new().await;
+    let (directory, (mut ann, _)) = (&home.directory, home.account("ann@a.example").await);
+    let personal = home.personal_alias(ann, None).await;
+    let backup = home.back_up().await;
+    // The second time, the alias belongs to an account that is not in the backup.
+    for _ in 0..2 {
+        directory.delete_account(ann).await.expect("deleted");
+        home.restore(backup.at, wish("ann@a.example")).await;
+        directory.forget_deleted_account(ann).await.expect("forgotten");
+        let restored = directory.account_by_address(&address("ann@a.example")).await.expect("reads");
+        ann = restored.expect("exists again").id;
+        assert_eq!(directory.personal_aliases(ann).await.expect("reads"), std::slice::from_ref(&personal));
+    }
+}
+
+#[tokio::test]
 async fn repeated_restore_completes_scripts_and_aliases() {
     let home = Installation::new().await;
     let (directory, (ann, _)) = (&home.directory, home.account("ann@a.example").await);
@@ -258,13 +281,7 @@ async fn repeated_restore_completes_scripts_and_aliases() {
         directory.put_script(ann, &script(name, "keep;")).await.expect("stored");
     }
     directory.activate_script(ann, Some("main")).await.expect("active");
-    let allow = |domain: &mut crate::directory::Domain| {
-        domain.personal_aliases = 1;
-        Ok(())
-    };
-    let personal = crate::directory::PersonalAlias { address: address("shop.1@a.example"), expires: None };
-    directory.update_domain(personal.address.domain(), allow).await.expect("changed");
-    directory.create_personal_alias(ann, &personal).await.expect("made");
+    let personal = home.personal_alias(ann, None).await;
     let old = directory.account(ann).await.expect("reads").expect("exists");
     let backup = home.back_up().await;
     directory.delete_account(ann).await.expect("deleted");

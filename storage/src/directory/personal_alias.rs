@@ -145,6 +145,18 @@ impl Directory {
         .await
     }
 
+    /// Frees an address that is a personal alias of a deleted account, without waiting for the cleanup.
+    pub(crate) async fn release_alias_of_deleted(&self, domain: DomainId, address: &Address) -> Result<()> {
+        let mut tx = self.shared.database.begin();
+        if let Some(alias) =
+            PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, address)).await?
+            && tx.get(&keys::deleted_account(alias.owner)).await?.is_some()
+        {
+            self.delete_all_indexed(keys::owned_aliases(alias.owner)).await?;
+        }
+        Ok(())
+    }
+
     /// Deletes the personal aliases that have expired at `now`, by the store clock. Returns the count.
     pub async fn delete_expired_aliases(&self, now: Timestamp) -> Result<usize> {
         self.delete_all_indexed(keys::aliases_expired_at(now)).await
