@@ -118,7 +118,7 @@ pub(super) async fn store_upload(
         flags: Flags::default(),
         internal_date: Timestamp::now(),
     };
-    let inbox = store.mailbox(account, &MailboxName::inbox()).await?.id;
+    let inbox = store.mailbox_id(account, &MailboxName::inbox()).await?;
     Ok(BlobId::upload(inbox, store.retain(account, inbox, file).await?))
 }
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use sterna_storage::directory::Account;
-use sterna_storage::mailstore::{Mailbox, MailboxName, Quota, Rights, UserView};
-use sterna_storage::types::{AccountId, MailboxKey};
+use sterna_storage::mailstore::{MailboxName, Quota, Rights, UserView};
+use sterna_storage::types::{AccountId, MailboxId, MailboxKey};
 use sterna_storage::{Error, Result};
 
 use super::context::CommandContext;
@@ -17,14 +17,14 @@ use crate::imap::session::selected::write_permanent_flags;
 /// A mailbox that a command names.
 pub(super) struct FoundMailbox {
     pub(super) path: MailboxPath,
-    pub(super) mailbox: Mailbox,
+    pub(super) mailbox: MailboxId,
     /// The user's rights on the mailbox.
     pub(super) rights: Rights,
 }
 
 impl FoundMailbox {
     pub(super) fn key(&self) -> MailboxKey {
-        MailboxKey { account: self.path.account, mailbox: self.mailbox.id }
+        MailboxKey { account: self.path.account, mailbox: self.mailbox }
     }
 
     /// Whether the user has separate, per-user `\Seen` flags in this mailbox.
@@ -90,7 +90,7 @@ impl CommandContext<'_> {
     /// As [`Self::find`], for a name that is already decoded.
     pub(super) async fn find_at(&self, path: MailboxPath, needed: Rights) -> CommandResult<FoundMailbox> {
         let rights = self.check_rights(&path, needed).await?;
-        let mailbox = self.context.store.mailbox(path.account, &path.name).await?;
+        let mailbox = self.context.store.mailbox_id(path.account, &path.name).await?;
         Ok(FoundMailbox { path, mailbox, rights })
     }
 
@@ -109,7 +109,7 @@ impl CommandContext<'_> {
     pub(super) async fn find_target(&self, raw: &[u8]) -> CommandResult<FoundMailbox> {
         let path = self.path(raw).await?;
         let rights = self.check_rights(&path, Rights::INSERT).await?;
-        match self.context.store.mailbox(path.account, &path.name).await {
+        match self.context.store.mailbox_id(path.account, &path.name).await {
             Ok(mailbox) => Ok(FoundMailbox { path, mailbox, rights }),
             Err(Error::NotFound(_)) if !rights.contains(Rights::CREATE) => Err(nonexistent().into()),
             Err(error) => Err(try_create(error)),

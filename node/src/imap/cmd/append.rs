@@ -65,9 +65,10 @@ pub(crate) async fn admit(
     let limits = call.quota_of(account).await?;
     call.context.store.check_quota(account, octets, limits).await?;
     let target = own_seen::Target::from(&found);
-    let is_shared_sent = found.mailbox.special_use == Some(SpecialUse::Sent)
-        && found.path.is_shared()
-        && call.account_by_id(account).await?.shared;
+    let is_shared_sent = found.path.is_shared() && call.account_by_id(account).await?.shared && {
+        let record = call.context.store.mailbox(account, &found.path.name).await.map_err(try_create)?;
+        record.id == found.mailbox && record.special_use == Some(SpecialUse::Sent)
+    };
     Ok(AppendTarget { mailbox, target, flags: found.rights.flags(), is_shared_sent, replaces })
 }
 

@@ -86,7 +86,8 @@ async fn locate(call: &mut CommandContext<'_>, part: PartUrl) -> CommandResult<O
         Some(name) => {
             let raw = mailbox_name::encode(&name, call.session.enabled.names());
             let found = call.find(raw.as_bytes(), Rights::READ).await?;
-            (found.key(), found.mailbox.uid_validity)
+            let counters = call.context.store.status(found.path.account, found.mailbox).await?;
+            (found.key(), counters.uid_validity)
         }
         None => match &call.session.selected {
             Some(selected) => (selected.key(), selected.client_view.uid_validity),

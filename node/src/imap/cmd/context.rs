@@ -103,7 +103,7 @@ impl CommandContext<'_> {
         if !selected.path.name.is_inbox() {
             return Err(gone());
         }
-        let inbox = store.mailbox(account, &selected.path.name).await?.id;
+        let inbox = store.mailbox_id(account, &selected.path.name).await?;
         let view = match selected.view.own_seen() {
             Some(user) => store.open_with_own_seen(MailboxKey { account, mailbox: inbox }, user).await?,
             None => UserView::common(store.open(account, inbox).await?),

@@ -73,7 +73,7 @@ pub(super) async fn set(
             if shares && !found.rights.contains(Rights::WRITE) {
                 return Err(StatusResponse::no("NOPERM", "Shared annotations need the right w").into());
             }
-            (found.path.account, Some(found.mailbox.id))
+            (found.path.account, Some(found.mailbox))
         }
     };
     if values.iter().flat_map(|(_, value)| value).any(|value| value.len() > METADATA_VALUE_OCTETS) {

@@ -39,7 +39,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: &MultiSearch) ->
         search::prepare(call, &command.search);
     }
     for (path, mailbox, rights) in mailboxes(call, &command.sources).await? {
-        let found = FoundMailbox { path, mailbox, rights };
+        let found = FoundMailbox { path, mailbox: mailbox.id, rights };
         if searches_open && open == Some(found.key()) {
             continue;
         }
@@ -155,7 +155,7 @@ async fn open_unnoticed(call: &CommandContext<'_>, found: FoundMailbox) -> stern
     let view = call.open_view(&found).await?;
     let known = view.snapshot();
     Ok(Selected {
-        mailbox: found.mailbox.id,
+        mailbox: found.mailbox,
         path: found.path,
         rights: found.rights,
         acl_revision: 0,

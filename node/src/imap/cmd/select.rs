@@ -49,7 +49,7 @@ pub(super) async fn run(
     let acl_revision =
         if account == call.user() { 0 } else { call.context.store.acl_revision(account).await? };
     let found = call.find_at(path, Rights::READ).await?;
-    let mailbox = found.mailbox.id;
+    let mailbox = found.mailbox;
     let examines = read_only;
     let read_only = examines || !found.rights.has_any(CHANGING);
     let view = call.open_view(&found).await?;

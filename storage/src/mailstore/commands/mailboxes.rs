@@ -84,6 +84,11 @@ impl MailStore {
         Ok(record.listed(key.mailbox, subscribed))
     }
 
+    /// Like [`Self::mailbox`], but returns only the id, which takes one read instead of three.
+    pub async fn mailbox_id(&self, account: AccountId, name: &MailboxName) -> Result<MailboxId> {
+        find_id(&mut self.inner.db.begin(), account, name).await?.ok_or_else(not_found)
+    }
+
     /// Creates a mailbox and its missing superiors (RFC 9051 §6.3.4). May fail with `Exists`, `NotFound`
     /// (account) or `TooLarge` (too many mailboxes).
     pub async fn create_mailbox(
