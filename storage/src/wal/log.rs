@@ -15,7 +15,7 @@ use super::recovery;
 use super::segment;
 use super::segment_list::{Segment, SegmentList};
 use super::write_queue::{Job, WriteQueue};
-use super::writer::{OnFatal, Writer};
+use super::writer::{self, OnFatal, SharedWriter, Writer};
 use crate::{Error, Result, limits};
 
 /// Settings of a log.
@@ -63,6 +63,7 @@ pub struct Log {
     files: Arc<dyn FileSystem>,
     queue: Arc<WriteQueue>,
     segments: Arc<RwLock<SegmentList>>,
+    writer: SharedWriter,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -88,8 +89,11 @@ impl Log {
             written: Vec::new(),
             has_failed: false,
         };
-        let thread = std::thread::Builder::new().name("log".into()).spawn(move || writer.run())?;
-        Ok(Self { folder, files, queue, segments, thread: Mutex::new(Some(thread)) })
+        let writer = Arc::new(Mutex::new(Some(writer)));
+        let (shared, jobs) = (writer.clone(), queue.clone());
+        let thread =
+            std::thread::Builder::new().name("log".into()).spawn(move || writer::run(&shared, &jobs))?;
+        Ok(Self { folder, files, queue, segments, writer, thread: Mutex::new(Some(thread)) })
     }
 
     /// Appends entries after the last one. Once they are durable, the writer thread calls `done` with the
@@ -104,6 +108,12 @@ impl Log {
         done: impl FnOnce(Result<Vec<Position>>) + Send + 'static,
     ) -> Result<()> {
         self.queue.push(Job::Append(entries, Box::new(done)))
+    }
+
+    /// Like [`Self::append`], but writes on the calling thread, and blocks until the entries are durable.
+    /// That saves two switches between threads. All earlier jobs must have reported their results.
+    pub fn append_now(&self, entries: &[Entry]) -> Result<Vec<Position>> {
+        self.writer.lock().as_mut().ok_or(Error::Closed)?.append_now(entries)
     }
 
     /// Removes all entries after `index`, durably. The removed entries must not have been committed.

@@ -2,7 +2,7 @@
 //! not wait for an entry to be applied: applying the entries is the caller's job.
 //!
 //! Reading order: `FileSystem` and `File`, the record format, the format and recovery of a segment,
-//! `SegmentList`, recovery of the whole log, `WriteQueue`, `Writer` (the thread that appends), `Log`.
+//! `SegmentList`, recovery of the whole log, `WriteQueue`, `Writer` (which appends and syncs), `Log`.
 
 pub mod file_system;
 pub mod log;

@@ -19,6 +19,8 @@ pub(super) enum Job {
     Truncate(u64, Callback<()>),
     /// Moves the end of the log forward to this index and term, which are beyond its last entry.
     SkipTo(u64, u64, Callback<()>),
+    /// Only wakes the thread, so that it writes a sync marker later.
+    Wake,
     /// Stops the thread.
     Close,
 }
@@ -54,10 +56,11 @@ impl WriteQueue {
         Ok(())
     }
 
-    /// Waits for jobs and returns all of them. Returns an empty list if the timeout expires.
+    /// Waits for jobs and returns all of them. Returns an empty list if the timeout expires, or the queue
+    /// is closed.
     pub(super) fn take_all(&self, patience: Option<Duration>) -> VecDeque<Job> {
         let mut waiting = self.state.lock();
-        while waiting.jobs.is_empty() {
+        while waiting.jobs.is_empty() && !waiting.closed {
             match patience {
                 None => self.filled.wait(&mut waiting),
                 Some(patience) if self.filled.wait_for(&mut waiting, patience).timed_out() => break,
@@ -73,13 +76,14 @@ impl WriteQueue {
         let jobs = {
             let mut waiting = self.state.lock();
             waiting.closed = true;
+            self.filled.notify_one();
             std::mem::take(&mut waiting.jobs)
         };
         for job in jobs {
             match job {
                 Job::Append(_, done) => done(Err(Error::Closed)),
                 Job::Truncate(_, done) | Job::SkipTo(_, _, done) => done(Err(Error::Closed)),
-                Job::Close => {}
+                Job::Wake | Job::Close => {}
             }
         }
     }
@@ -88,6 +92,6 @@ impl WriteQueue {
 fn octets_of(job: &Job) -> usize {
     match job {
         Job::Append(entries, _) => entries.iter().map(|entry| entry.payload.len() + HEADER_OCTETS).sum(),
-        Job::Truncate(..) | Job::SkipTo(..) | Job::Close => 0,
+        Job::Truncate(..) | Job::SkipTo(..) | Job::Wake | Job::Close => 0,
     }
 }

@@ -1,11 +1,12 @@
-//! The writer thread: takes all waiting jobs, writes them, syncs once and reports the results.
+//! Writes the log. Its thread takes all waiting jobs, writes them, syncs once and reports the results.
 
+use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
 use super::file_system::{self, File, FileSystem};
 use super::record::{self, Entry, HEADER_OCTETS, Position};
@@ -17,7 +18,7 @@ use crate::{Error, Result, limits};
 /// Called when a sync failed, so that the state on disk is unknown.
 pub type OnFatal = Arc<dyn Fn(&io::Error) + Send + Sync>;
 
-/// State of the writer thread.
+/// Writes to the log's files, and holds the appends that wait for a sync.
 pub(super) struct Writer {
     pub(super) folder: PathBuf,
     pub(super) segment_octets: u64,
@@ -32,7 +33,7 @@ pub(super) struct Writer {
     pub(super) has_failed: bool,
 }
 
-/// How long the writer is idle before it writes a sync marker.
+/// How long the log's thread has no job before it writes a sync marker.
 const SYNC_MARKER_DELAY: Duration = Duration::from_millis(20);
 
 /// The file that entries are appended to.
@@ -53,37 +54,60 @@ pub(super) struct UnsyncedAppend {
     done: Callback<Vec<Position>>,
 }
 
-impl Writer {
-    /// Runs until the log is closed or a sync fails.
-    pub(super) fn run(mut self) {
-        let mut is_open = true;
-        while is_open {
-            let patience = self.needs_sync_marker().then_some(SYNC_MARKER_DELAY);
-            let jobs = self.queue.take_all(patience);
-            if jobs.is_empty() {
-                self.write_sync_marker();
-                is_open &= !self.has_failed;
-                continue;
-            }
-            for job in jobs {
-                match job {
-                    Job::Append(entries, done) => match self.append(&entries) {
-                        Ok(positions) => self.written.push(UnsyncedAppend { positions, done }),
-                        Err(error) => {
-                            // Results arrive in append order, so earlier appends are synced first. The result
-                            // of that sync goes to their callbacks, so it is ignored here.
-                            let _ = self.sync();
-                            done(Err(error));
-                        }
-                    },
-                    Job::Truncate(index, done) => done(self.truncate(index)),
-                    Job::SkipTo(index, term, done) => done(self.skip_to(index, term)),
-                    Job::Close => is_open = false,
-                }
-            }
-            is_open &= self.sync().is_ok();
+/// Shared by the log's thread and callers of [`Writer::append_now`]. `None` once the log is closed.
+pub(super) type SharedWriter = Arc<Mutex<Option<Writer>>>;
+
+/// The log's thread. Runs until the log is closed or a sync fails.
+pub(super) fn run(shared: &SharedWriter, queue: &WriteQueue) {
+    loop {
+        let needs_marker = shared.lock().as_ref().is_some_and(Writer::needs_sync_marker);
+        let jobs = queue.take_all(needs_marker.then_some(SYNC_MARKER_DELAY));
+        let mut writer = shared.lock();
+        if let Some(mut closed) = writer.take_if(|writer| !writer.process(jobs)) {
+            return closed.write_sync_marker();
         }
-        self.write_sync_marker();
+    }
+}
+
+impl Writer {
+    /// Does the jobs, or writes the sync marker if there are none. Returns whether the log is still open.
+    fn process(&mut self, jobs: VecDeque<Job>) -> bool {
+        if jobs.is_empty() {
+            self.write_sync_marker();
+            return !self.has_failed;
+        }
+        let mut is_open = true;
+        for job in jobs {
+            match job {
+                Job::Append(entries, done) => match self.append(&entries) {
+                    Ok(positions) => self.written.push(UnsyncedAppend { positions, done }),
+                    Err(error) => {
+                        // Results arrive in append order, so earlier appends are synced first. The result of
+                        // that sync goes to their callbacks, so it is ignored here.
+                        let _ = self.sync();
+                        done(Err(error));
+                    }
+                },
+                Job::Truncate(index, done) => done(self.truncate(index)),
+                Job::SkipTo(index, term, done) => done(self.skip_to(index, term)),
+                Job::Wake => {}
+                Job::Close => is_open = false,
+            }
+        }
+        self.sync().is_ok() && is_open
+    }
+
+    /// Writes and syncs entries, on a thread other than the log's.
+    pub(super) fn append_now(&mut self, entries: &[Entry]) -> Result<Vec<Position>> {
+        // If a marker is already due, the log's thread wakes by itself.
+        let was_due = self.needs_sync_marker();
+        let outcome = self.append(entries).and_then(|positions| self.sync().map(|()| positions));
+        // A failed append can make a marker due too, because it syncs a full file.
+        if !was_due && self.needs_sync_marker() {
+            // Fails only if the log is closing, which writes the marker too.
+            let _ = self.queue.push(Job::Wake);
+        }
+        outcome
     }
 
     /// Syncs written entries and reports their results. A failure closes the log: it is unknown what is on

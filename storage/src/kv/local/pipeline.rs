@@ -40,6 +40,8 @@ pub(super) struct CommitPipeline {
     resolver: Resolver,
     in_flight: VecDeque<InFlight>,
     next_index: u64,
+    // Whether the last entry had a single transaction, and no other entry was in flight.
+    was_alone: bool,
     // Error of a failed entry. The entries in flight after it fail with the same error; no new entry is
     // created until all of them have failed.
     failed: Option<Error>,
@@ -63,6 +65,7 @@ impl CommitPipeline {
             resolver: Resolver::new(Version(applied.version)),
             in_flight: VecDeque::with_capacity(IN_FLIGHT),
             next_index: applied.index + 1,
+            was_alone: false,
             failed: None,
             is_stopped: false,
             store,
@@ -91,13 +94,18 @@ impl CommitPipeline {
     /// Checks transactions for conflicts, in order, and appends the conflict-free ones to the log.
     fn resolve(&mut self, pending: Vec<PendingCommit>) {
         let floor = Version(self.store.oldest_version());
+        let is_alone = pending.len() == 1 && self.in_flight.is_empty();
         let Some((payload, waiting)) = self.resolver.resolve(pending, floor, &[]) else { return };
         let index = self.next_index;
         self.next_index += 1;
-        let inbox = self.inbox.clone();
         let entry = Entry { index, term: TERM, payload: payload.clone() };
-        let appended = self.store.log.append(vec![entry], move |outcome| inbox.send_event(outcome));
         self.in_flight.push_back(InFlight { index, payload, waiting });
+        // While transactions come one at a time, this thread has nothing else to do during the sync.
+        if std::mem::replace(&mut self.was_alone, is_alone) && is_alone {
+            return self.finish(self.store.log.append_now(&[entry]));
+        }
+        let inbox = self.inbox.clone();
+        let appended = self.store.log.append(vec![entry], move |outcome| inbox.send_event(outcome));
         if let Err(error) = appended {
             self.inbox.send_event(Err(error));
         }

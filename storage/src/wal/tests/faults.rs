@@ -11,7 +11,9 @@ use proptest::prelude::*;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use super::{SEGMENT_OCTETS, append, entry, open, open_from, payload, read_all, skip, truncate};
+use super::{
+    BOTH_APPENDS, SEGMENT_OCTETS, append, entry, open, open_from, payload, read_all, skip, truncate,
+};
 use crate::simulation::disk::SimulatedDisk;
 use crate::wal::file_system::FileSystem;
 use crate::wal::record::HEADER_OCTETS;
@@ -20,44 +22,48 @@ use crate::{Error, Result};
 
 #[test]
 fn log_recovers_when_full_disk_gets_space() {
-    let disk = SimulatedDisk::default();
-    let log = open(&disk).expect("opens");
-    append(&log, vec![entry(1, 100)]).expect("appends");
-    disk.set_free_space(Some(100));
-    let mut next = 2;
-    let refused = loop {
-        match append(&log, vec![entry(next, 1000)]) {
-            Ok(_) => next += 1,
-            Err(error) => break error,
-        }
-    };
-    assert!(matches!(refused, Error::DiskFull(_)), "{refused:?}");
-    assert!(append(&log, vec![entry(next, 1000)]).is_err());
-    disk.set_free_space(None);
-    append(&log, vec![entry(next, 1000)]).expect("the disk has free space again");
-    drop(log);
-    assert_eq!(read_all(&open(&disk.lose_power(7)).expect("opens")).len() as u64, next);
+    for append in BOTH_APPENDS {
+        let disk = SimulatedDisk::default();
+        let log = open(&disk).expect("opens");
+        append(&log, vec![entry(1, 100)]).expect("appends");
+        disk.set_free_space(Some(100));
+        let mut next = 2;
+        let refused = loop {
+            match append(&log, vec![entry(next, 1000)]) {
+                Ok(_) => next += 1,
+                Err(error) => break error,
+            }
+        };
+        assert!(matches!(refused, Error::DiskFull(_)), "{refused:?}");
+        assert!(append(&log, vec![entry(next, 1000)]).is_err());
+        disk.set_free_space(None);
+        append(&log, vec![entry(next, 1000)]).expect("the disk has free space again");
+        drop(log);
+        assert_eq!(read_all(&open(&disk.lose_power(7)).expect("opens")).len() as u64, next);
+    }
 }
 
 #[test]
 fn failed_sync_closes_log() {
-    let disk = SimulatedDisk::default();
-    let fatal = Arc::new(AtomicUsize::new(0));
-    let seen = fatal.clone();
-    let log = open_from(
-        &disk,
-        1,
-        Arc::new(move |_| {
-            seen.fetch_add(1, Ordering::SeqCst);
-        }),
-    )
-    .expect("opens");
-    append(&log, vec![entry(1, 100)]).expect("appends");
-    disk.set_fails_to_sync();
-    assert!(matches!(append(&log, vec![entry(2, 100)]), Err(Error::Closed)));
-    assert_eq!(fatal.load(Ordering::SeqCst), 1);
-    let later = append(&log, vec![entry(2, 100)]);
-    assert!(later.is_err(), "an append after a failed sync must fail");
+    for append in BOTH_APPENDS {
+        let disk = SimulatedDisk::default();
+        let fatal = Arc::new(AtomicUsize::new(0));
+        let seen = fatal.clone();
+        let log = open_from(
+            &disk,
+            1,
+            Arc::new(move |_| {
+                seen.fetch_add(1, Ordering::SeqCst);
+            }),
+        )
+        .expect("opens");
+        append(&log, vec![entry(1, 100)]).expect("appends");
+        disk.set_fails_to_sync();
+        assert!(matches!(append(&log, vec![entry(2, 100)]), Err(Error::Closed)));
+        assert_eq!(fatal.load(Ordering::SeqCst), 1);
+        let later = append(&log, vec![entry(2, 100)]);
+        assert!(later.is_err(), "an append after a failed sync must fail");
+    }
 }
 
 /// After a failed sync and a restart, the unsynced entries are readable although they are not on disk. They
@@ -119,6 +125,23 @@ fn power_loss_keeps_acknowledged_entries() {
     }
 }
 
+#[test]
+fn appends_of_both_threads_survive_power_loss() {
+    for seed in 0..200 {
+        let (disk, mut random) = (SimulatedDisk::default(), StdRng::seed_from_u64(seed));
+        let log = open(&disk).expect("opens");
+        let count = random.random_range(1..30);
+        let entries: Vec<_> = (1..=count).map(|index| entry(index, random.random_range(0..3000))).collect();
+        for entry in &entries {
+            let append = BOTH_APPENDS[random.random_range(0..2)];
+            append(&log, vec![entry.clone()]).expect("appends");
+        }
+        let disk = disk.lose_power(seed);
+        drop(log);
+        assert!(read_all(&open(&disk).expect("opens")) == entries, "seed {seed}");
+    }
+}
+
 /// Callers match results to appends by their order.
 #[test]
 fn append_results_arrive_in_order() {
@@ -140,22 +163,24 @@ fn append_results_arrive_in_order() {
 /// Parts of a failed write must never be taken for an entry or for a damaged entry.
 #[test]
 fn partial_write_leaves_no_entry() {
-    // If `cut` were below `HEADER_OCTETS`, the fault could hit the sync marker instead of the entry.
-    for cut in (HEADER_OCTETS..1150).step_by(7) {
-        let disk = SimulatedDisk::default();
-        let log = open(&disk).expect("opens");
-        append(&log, vec![entry(1, 100)]).expect("appends");
-        // The payload contains a complete record, as an attacker could send.
-        let mut forged = payload(2, 200).to_vec();
-        record::write(&mut forged, &entry(3, 900), 0);
-        disk.cut_next_write(Some(cut));
-        let refused = append(&log, vec![Entry { payload: forged.into(), ..entry(2, 0) }]);
-        assert!(matches!(refused, Err(Error::Unavailable(_))), "cut {cut}: {refused:?}");
-        append(&log, vec![entry(2, 200)]).expect("appends");
-        let next = if cut % 2 == 0 { disk.lose_power(cut as u64) } else { disk.kill_process() };
-        drop(log);
-        let entries = read_all(&open(&next).unwrap_or_else(|error| panic!("cut {cut}: {error}")));
-        assert_eq!(entries, [entry(1, 100), entry(2, 200)], "cut {cut}");
+    for append in BOTH_APPENDS {
+        // If `cut` were below `HEADER_OCTETS`, the fault could hit the sync marker instead of the entry.
+        for cut in (HEADER_OCTETS..1150).step_by(7) {
+            let disk = SimulatedDisk::default();
+            let log = open(&disk).expect("opens");
+            append(&log, vec![entry(1, 100)]).expect("appends");
+            // The payload contains a complete record, as an attacker could send.
+            let mut forged = payload(2, 200).to_vec();
+            record::write(&mut forged, &entry(3, 900), 0);
+            disk.cut_next_write(Some(cut));
+            let refused = append(&log, vec![Entry { payload: forged.into(), ..entry(2, 0) }]);
+            assert!(matches!(refused, Err(Error::Unavailable(_))), "cut {cut}: {refused:?}");
+            append(&log, vec![entry(2, 200)]).expect("appends");
+            let next = if cut % 2 == 0 { disk.lose_power(cut as u64) } else { disk.kill_process() };
+            drop(log);
+            let entries = read_all(&open(&next).unwrap_or_else(|error| panic!("cut {cut}: {error}")));
+            assert_eq!(entries, [entry(1, 100), entry(2, 200)], "cut {cut}");
+        }
     }
 }
 
@@ -177,18 +202,20 @@ fn partial_end_marker_is_not_corruption() {
 /// caller is waiting for a result.
 #[test]
 fn failed_end_marker_closes_log() {
-    // The writer may write the marker before the power loss, and then nothing fails. So try up to 50 times.
-    let ended = (0..50).any(|seed| {
-        let disk = SimulatedDisk::default();
-        let (told, fatal) = mpsc::channel();
-        let log = open_from(&disk, 1, Arc::new(move |_| told.send(()).unwrap_or(()))).expect("opens");
-        append(&log, vec![entry(1, 100)]).expect("appends");
-        disk.lose_power(seed);
-        let has_failed = fatal.recv_timeout(Duration::from_millis(500)).is_ok();
-        log.close();
-        has_failed
-    });
-    assert!(ended);
+    for append in BOTH_APPENDS {
+        // If the marker is written before the power loss, nothing fails. So try up to 50 times.
+        let ended = (0..50).any(|seed| {
+            let disk = SimulatedDisk::default();
+            let (told, fatal) = mpsc::channel();
+            let log = open_from(&disk, 1, Arc::new(move |_| told.send(()).unwrap_or(()))).expect("opens");
+            append(&log, vec![entry(1, 100)]).expect("appends");
+            disk.lose_power(seed);
+            let has_failed = fatal.recv_timeout(Duration::from_millis(500)).is_ok();
+            log.close();
+            has_failed
+        });
+        assert!(ended);
+    }
 }
 
 /// If moving the end of the log forward fails, entries that are appended afterwards must still be found.

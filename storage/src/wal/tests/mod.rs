@@ -46,6 +46,12 @@ pub(super) fn append(log: &Log, entries: Vec<Entry>) -> Result<Vec<Position>> {
     outcome.recv().expect("the writer responds")
 }
 
+/// A function that appends entries and waits for the result.
+pub(super) type Append = fn(&Log, Vec<Entry>) -> Result<Vec<Position>>;
+
+/// Appending by the log's thread, and by the calling thread.
+pub(super) const BOTH_APPENDS: [Append; 2] = [append, |log, entries| log.append_now(&entries)];
+
 pub(super) fn truncate(log: &Log, index: u64) -> Result<()> {
     let (done, outcome) = mpsc::channel();
     log.truncate_after(index, move |result| drop(done.send(result)))?;
