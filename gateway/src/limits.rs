@@ -105,7 +105,7 @@ pub const INDEXER_BURST_MESSAGES_PER_SECOND: u32 = 500;
 /// Longest time by which a burst of mail extends one pause of the indexer.
 pub const INDEXER_BURST_PAUSE: Duration = Duration::from_secs(2);
 /// Octets of messages that the indexer reads ahead.
-pub const INDEXER_BATCH_OCTETS: u64 = 512 * 1024;
+pub const INDEXER_BATCH_OCTETS: u64 = 1024 * 1024;
 /// Number of mailboxes that the indexer lists at once.
 pub const INDEXER_MAILBOXES: usize = 100;
 

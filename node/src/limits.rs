@@ -126,7 +126,7 @@ pub const IMAP_BATCH_MESSAGES: usize = 256;
 pub const IMAP_BATCH_OCTETS: usize = 1 << 20;
 /// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
 /// from the node's budget. When the budget runs low, bodies are read one by one.
-pub const IMAP_READ_AHEAD_OCTETS: usize = 512 * 1024;
+pub const IMAP_READ_AHEAD_OCTETS: usize = 1024 * 1024;
 /// Two requested messages are fetched from the store in one range read if their sequence numbers differ by at
 /// most this much.
 pub const IMAP_RANGE_GAP: u32 = 8;

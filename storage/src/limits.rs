@@ -380,6 +380,9 @@ pub const DOMAIN_KEYS_CACHED: u64 = 10_000;
 pub const BODY_READ_AHEAD_OCTETS: u64 = 512 * 1024;
 /// Maximum bodies opened together. Their records are read in one transaction.
 pub const BODIES_BATCH: usize = 256;
+/// Maximum bodies that are opened together for reading from the local disk. Requests are cheap there, and
+/// with small batches the first one is sent while another thread decodes the second.
+pub const BODIES_LOCAL_BATCH: usize = 64;
 /// A read of at least this many bodies counts as a scan. If the bodies are on the local disk, a scan adds a
 /// body to the cache only if that body was also read a short time ago.
 pub const BODIES_SCAN: usize = 32;
@@ -398,7 +401,9 @@ pub const SEGMENT_GAP_OCTETS: u64 = 4 * 1024;
 /// Like [`SEGMENT_GAP_OCTETS`], but for a bucket, where requests cost more than octets. The octets in the
 /// gaps are read too, and are held in memory together with the bodies.
 pub const REMOTE_GAP_OCTETS: u64 = 32 * 1024;
-/// Segments read in parallel for one reader.
+/// Longest read from the page cache that runs on a thread of the runtime, in octets.
+pub const PAGE_CACHE_READ_OCTETS: u64 = 1024 * 1024;
+/// Segments read in parallel for one batch of bodies.
 pub const SEGMENTS_CONCURRENCY: usize = 8;
 /// Number of local headers that a reader of many messages fetches at once. Each header has at most
 /// [`PREFIX_OCTETS`].

@@ -21,6 +21,7 @@ use object_store::{
 };
 
 use super::name::ObjectName;
+use super::page_cache;
 use crate::durable_fs;
 use crate::limits::ABANDONED_OBJECT_CLEANUP;
 
@@ -28,6 +29,8 @@ use crate::limits::ABANDONED_OBJECT_CLEANUP;
 struct LocalFolder {
     inner: LocalFileSystem,
     path: PathBuf,
+    /// Whether ranges are first looked for in the page cache.
+    tries_page_cache: bool,
 }
 
 /// Opens a folder, and creates it if necessary.
@@ -42,7 +45,11 @@ pub(crate) async fn open(path: &FilePath) -> crate::Result<Arc<dyn ObjectStore>>
             remove_partial_files(&path.join(name))?;
         }
         let inner = LocalFileSystem::new_with_prefix(&path).map_err(std::io::Error::other)?.with_fsync(true);
-        Ok::<_, std::io::Error>(LocalFolder { inner, path })
+        Ok::<_, std::io::Error>(LocalFolder {
+            inner,
+            tries_page_cache: page_cache::is_supported(&path),
+            path,
+        })
     });
     let made = made.await.map_err(|error| crate::Error::Unavailable(error.to_string().into()))?;
     Ok(Arc::new(made?))
@@ -75,11 +82,16 @@ fn remove_old(file: &DirEntry) -> std::io::Result<()> {
     }
 }
 
+/// Returns the file of an object.
+fn file_of(root: PathBuf, object: &Path) -> PathBuf {
+    object.parts().fold(root, |file, part| file.join(part.as_ref()))
+}
+
 /// Syncs the folder of a deleted file, even if the file was already gone: an earlier process may have deleted
 /// it and crashed before the sync.
 async fn deleted(root: PathBuf, outcome: Result<Path>) -> Result<Path> {
     let file = match &outcome {
-        Ok(path) => path.parts().fold(root, |file, part| file.join(part.as_ref())),
+        Ok(path) => file_of(root, path),
         // In this error, `path` is the file system path, not the object's path.
         Err(Error::NotFound { path, .. }) => path.into(),
         Err(_) => return outcome,
@@ -115,6 +127,11 @@ impl ObjectStore for LocalFolder {
     }
 
     async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        if self.tries_page_cache
+            && let Some(read) = page_cache::read(&file_of(self.path.clone(), location), ranges)
+        {
+            return Ok(read);
+        }
         self.inner.get_ranges(location, ranges).await
     }
 

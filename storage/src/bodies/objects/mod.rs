@@ -24,6 +24,7 @@ mod multipart;
 mod name;
 mod named_object;
 mod ownership;
+mod page_cache;
 mod reservation;
 mod service_url;
 #[cfg(test)]

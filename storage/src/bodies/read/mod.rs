@@ -2,4 +2,5 @@
 
 pub(in crate::bodies) mod batch;
 pub(in crate::bodies) mod frame_cache;
+mod helped_map;
 pub(in crate::bodies) mod reader;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 
-use super::frame_cache::{Admission, Frame};
+use super::frame_cache::Frame;
 use crate::bodies::encryption::frame::{self, FRAME_OCTETS, plain_octets};
 use crate::bodies::encryption::keys::{BodyKey, FrameNumber};
 use crate::bodies::objects::ObjectName;
@@ -145,18 +145,10 @@ impl BodyDecoder {
     }
 
     /// Decrypts a whole body, given its sealed octets.
-    pub(in crate::bodies) fn open_whole(
-        &self,
-        bodies: &BodyStore,
-        id: BodyId,
-        sealed: &[u8],
-        admission: Admission,
-    ) -> Result<Bytes> {
+    pub(in crate::bodies) fn open_whole(&self, sealed: &[u8]) -> Result<Bytes> {
         let count = self.header.frames.len() as u32;
         if count == 1 {
-            let frame = self.open_frame(0, sealed)?;
-            bodies.inner.cache.offer(id, &frame, admission);
-            return Ok(frame.plain);
+            return Ok(self.open_frame(0, sealed)?.plain);
         }
         let mut whole = BytesMut::with_capacity(self.header.size as usize);
         for number in 0..count {
@@ -174,8 +166,8 @@ impl BodyReader {
         Self { bodies, id, content: Content::Loaded(octets) }
     }
 
-    pub(in crate::bodies) fn stored_with(bodies: BodyStore, id: BodyId, stored: BodyDecoder) -> Self {
-        Self { bodies, id, content: Content::Stored(Arc::new(stored)) }
+    pub(in crate::bodies) fn stored_with(bodies: BodyStore, id: BodyId, stored: Arc<BodyDecoder>) -> Self {
+        Self { bodies, id, content: Content::Stored(stored) }
     }
 
     /// Returns the id of the body.

@@ -128,6 +128,28 @@ async fn batch_read_respects_memory_limit() {
 }
 
 #[tokio::test]
+async fn two_batches_in_progress_share_memory_limit() {
+    let house = Fixture::new().await;
+    let mut ids = Vec::new();
+    for uid in 1..=20u32 {
+        ids.push(house.put(&noise(u64::from(uid), 50_000), owner(uid)).await);
+    }
+    house.bodies.pack_once().await.expect("packs");
+    let bodies = house.reopened().await;
+    let mut readers = Box::pin(bodies.read_many(ids.clone(), 300_000));
+    assert_eq!(readers.try_next().await.expect("opens").expect("exists").id(), ids[0]);
+    // Only the bodies whose records were read ahead can still be opened.
+    let forget = async |tx: &mut crate::kv::Transaction| {
+        ids.iter().for_each(|id| tx.clear(crate::bodies::records::keys::body(*id)));
+        Ok(())
+    };
+    house.db.run(forget).await.expect("commits");
+    let rest: Vec<_> = readers.map(|reader| reader.ok().map(|reader| reader.id())).collect().await;
+    let expected: Vec<_> = (1..20).map(|at| (at < 6).then_some(ids[at])).collect();
+    assert_eq!(rest, expected);
+}
+
+#[tokio::test]
 async fn wrong_cluster_key_is_rejected_on_open() {
     let house = Fixture::new().await;
     house.put(b"octets", owner(1)).await;

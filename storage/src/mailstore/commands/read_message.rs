@@ -31,8 +31,8 @@ impl MailStore {
     }
 
     /// Opens messages of one mailbox, in the order given; ascending UIDs are fastest. Short bodies are
-    /// prefetched in batches of up to `ahead_octets`, but a batch always has at least one body. If a message
-    /// cannot be read, the stream yields an error for it and continues with the next message.
+    /// prefetched, up to `ahead_octets` but at least one body. If a message cannot be read, the stream yields
+    /// an error for it and continues with the next message.
     pub fn read_many(
         &self,
         records: &[&MessageMetadata],
