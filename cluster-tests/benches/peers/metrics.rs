@@ -33,7 +33,7 @@ const fn figure(key: &'static str, title: &'static str, unit: &'static str, goal
 const RATE: &str = "messages/s";
 
 /// All figures, in the order of the report.
-pub(crate) const FIGURES: [Figure; 88] = [
+pub(crate) const FIGURES: [Figure; 90] = [
     figure("disk-1", "disk: 4 kB write and fdatasync, 1 thread", "writes/s", Goal::Stated),
     figure("disk-16", "the same, 16 threads", "writes/s", Goal::Stated),
     figure("disk-64", "the same, 64 threads", "writes/s", Goal::Stated),
@@ -94,6 +94,8 @@ pub(crate) const FIGURES: [Figure; 88] = [
     figure("attack-locked", "owners locked out", "accounts", Goal::AtMost(0.0)),
     figure("idle-p50", "notification in IDLE after the 250, median", "ms", Goal::Stated),
     figure("idle-p99", "the same, 99th percentile", "ms", Goal::AtMost(50.0)),
+    figure("idle-total-p50", "notification in IDLE after MAIL FROM, median", "ms", Goal::Stated),
+    figure("idle-total-p99", "the same, 99th percentile", "ms", Goal::Stated),
     figure("memory-plain", "memory per IMAP connection in IDLE, plaintext", "KiB", Goal::AtMost(12.0)),
     figure("memory-tls", "memory per IMAP connection in IDLE, TLS", "KiB", Goal::AtMost(30.0)),
     figure("written-text", "disk writes per octet of mail, 20 kB text", "octets", Goal::AtMost(3.5)),

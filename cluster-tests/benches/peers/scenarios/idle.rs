@@ -1,4 +1,5 @@
-//! Time from the `250` for a message until a client in IDLE is notified of it.
+//! Time until a client in IDLE is notified of a message: from the `250`, and from MAIL FROM. The first alone
+//! would also grow if a server only sent its `250` earlier.
 
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
@@ -33,14 +34,15 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
     let mut sender = Smtp::connect(stage.server.ports().smtp)?;
     let (told, tells) = channel();
     let meter = stage.meter();
-    let waits = std::thread::scope(|scope| {
+    let times = std::thread::scope(|scope| {
         scope.spawn(move || watch(watcher, known, |news| told.send(news).is_ok()));
         let (mut random, mut message, to) = (random(0), Vec::new(), address(WATCHER));
         let deadline = Instant::now() + stage.time() * 2;
-        let mut waits = Vec::new();
+        let (mut waits, mut totals) = (Vec::new(), Vec::new());
         for number in 0..MESSAGES {
             let order = MessageSpec { kind: Kind::Text, octets: OCTETS, to: &to, number };
             stage.library.write(&order, &mut random, &mut message);
+            let began = Instant::now();
             sender.send(std::slice::from_ref(&to), &message)?;
             let accepted = Instant::now();
             let news = tells.recv_timeout(Duration::from_secs(60)).context("no notification in IDLE")?;
@@ -53,6 +55,7 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
             }
             // A notification that arrives before the `250` counts as 0 ms.
             waits.push(when.saturating_duration_since(accepted).as_secs_f64() * 1_000.0);
+            totals.push(when.saturating_duration_since(began).as_secs_f64() * 1_000.0);
             if Instant::now() > deadline {
                 break;
             }
@@ -61,12 +64,15 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
         // The watcher stops at the next notification, because nothing receives from the channel any more.
         drop(tells);
         sender.send(&[to], &message)?;
-        Ok(waits)
+        Ok((waits, totals))
     });
-    let (mut waits, load) = (waits?, meter.read());
-    for (key, part) in [("idle-p50", 0.5), ("idle-p99", 0.99)] {
-        let value = percentile(&mut waits, part).context("no message was sent")?;
-        stage.record(key, value, load);
+    let ((waits, totals), load) = (times?, meter.read());
+    for (mut times, median, tail) in
+        [(waits, "idle-p50", "idle-p99"), (totals, "idle-total-p50", "idle-total-p99")]
+    {
+        for (key, part) in [(median, 0.5), (tail, 0.99)] {
+            stage.record(key, percentile(&mut times, part).context("no message was sent")?, load);
+        }
     }
     Ok(())
 }
