@@ -1,5 +1,5 @@
-//! Time until a client in IDLE is notified of a message: from the `250`, and from MAIL FROM. The first alone
-//! would also grow if a server only sent its `250` earlier.
+//! Time until a client in IDLE is notified of a message, measured from the `250` and from MAIL FROM. Both are
+//! needed, because the time from the `250` also grows when a server merely sends that reply earlier.
 
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
