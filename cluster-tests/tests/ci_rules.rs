@@ -58,7 +58,7 @@ fn repeatable_tests_have_reasons_and_check_no_invariant() {
     let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
     assert!(lines.len() <= MOST_REPEATABLE, "the list is too long: make a test reliable instead");
     let sources = all_sources();
-    let promises = read("docs/architecture.md") + &read("docs/security.md");
+    let promises = read("docs/develop/architecture.md") + &read("docs/operate/security.md");
     offenders(lines.into_iter().filter_map(|line| {
         let Some((path, _reason)) = line.split_once(' ') else {
             return Some(format!("{line}: has no reason"));
@@ -75,7 +75,7 @@ fn repeatable_tests_have_reasons_and_check_no_invariant() {
 
 #[test]
 fn each_security_guarantee_names_its_tests() {
-    let page = read("docs/security.md");
+    let page = read("docs/operate/security.md");
     let rows = page.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| ---"));
     let rows: Vec<&str> = rows.filter(|line| !line.ends_with("| tests |")).collect();
     assert!(!rows.is_empty(), "the page has no table");

@@ -188,7 +188,7 @@ fn alerts_and_dashboard_use_existing_metrics() {
     let known = metric_names(&page);
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package is in the workspace");
     let read = |path: &str| fs::read_to_string(root.join(path)).expect(path);
-    let runbook = read("docs/monitoring.md");
+    let runbook = read("docs/operate/monitoring.md");
     for path in ["helm/sterna/files/alerts.yaml", "helm/sterna/files/dashboard.json"] {
         let text = read(path);
         let unknown: Vec<_> = metric_names(&text).difference(&known).copied().collect();
@@ -196,7 +196,7 @@ fn alerts_and_dashboard_use_existing_metrics() {
         for alert in text.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
             assert!(
                 runbook.contains(&format!("| `{alert}` |")),
-                "docs/monitoring.md does not explain {alert}"
+                "docs/operate/monitoring.md does not explain {alert}"
             );
         }
     }

@@ -1,5 +1,5 @@
 //! The server opens data folders that released versions wrote, and clients see the same content as before
-//! (invariant I8 in `docs/architecture.md`).
+//! (invariant I8 in `docs/develop/architecture.md`).
 
 use std::fs;
 use std::path::{Path, PathBuf};

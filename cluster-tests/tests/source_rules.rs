@@ -1,5 +1,5 @@
 //! Rules for the source tree that no compiler checks. They cover module documentation, logic in `mod.rs`, and
-//! dependencies between the layers. Two lists must also be complete: the limits in `docs/limits.md`, and the
+//! dependencies between the layers. Two lists must also be complete: the limits in `docs/reference/limits.md`, and the
 //! files that read the wall clock.
 
 use std::fs;
@@ -110,7 +110,7 @@ fn todo_comments_name_their_issue() {
 }
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
-/// data must depend on the store's own clock, not on the wall clock (`docs/decisions/0014`).
+/// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
 const WALL_CLOCK: [(&str, &str); 67] = [
     ("storage/src/types/time.rs", "defines `Timestamp::now`"),
     ("storage/src/types/ids.rs", "queue ids, which contain the time"),
@@ -219,9 +219,9 @@ fn constants(package: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns the rows of the package's table in `docs/limits.md`: name, value, and the last cell.
+/// Returns the rows of the package's table in `docs/reference/limits.md`: name, value, and the last cell.
 fn rows(package: &str) -> Vec<(String, String, String)> {
-    let page = fs::read_to_string(root().join("docs/limits.md")).expect("the page of limits");
+    let page = fs::read_to_string(root().join("docs/reference/limits.md")).expect("the page of limits");
     let section =
         page.split("\n## ").find(|section| section.lines().next() == Some(package)).expect("a heading");
     let cells = |line: &str| -> Vec<String> {

@@ -203,7 +203,7 @@ pub const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// rarely.
 pub const SOURCE_SUSPECTED: Duration = Duration::from_secs(60 * 60);
 /// How long a node keeps a password hint: 16 bits of a keyed hash of an account's last correct password
-/// (`docs/decisions/0023`).
+/// (`docs/develop/decisions/0023`).
 pub const PASSWORD_HINT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Maximum number of accounts with a password hint. Each hint takes about 80 octets. Beyond this limit the
 /// oldest hint is evicted.

@@ -1,5 +1,5 @@
 # All values with their defaults. Required: hostName and, for more than one node, a bucket. helm/values has complete
-# sets for several platforms, docs/kubernetes.md explains how to use them.
+# sets for several platforms, docs/start/kubernetes.md explains how to use them.
 
 # Public name of the mail server: for greetings, the certificate and MX records. Its IP addresses need PTR
 # records that resolve to this name.
@@ -41,7 +41,7 @@ frontends:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
-# Storage for message bodies: a bucket that only this installation uses (docs/bucket.md). A single node can run without
+# Storage for message bodies: a bucket that only this installation uses (docs/operate/bucket.md). A single node can run without
 # a bucket.
 bodies:
   # s3 (also MinIO, Garage, Ceph), gcs or azure.
@@ -97,7 +97,7 @@ mail:
     pop3s: null
     # For mail programs that edit filter rules (ManageSieve), usually 4190.
     sieve: null
-    # Serves the settings for mail programs that configure themselves (docs/installation.md). Port 80 only redirects to
+    # Serves the settings for mail programs that configure themselves (docs/start/installation.md). Port 80 only redirects to
     # port 443.
     https: 443
     http: null
@@ -134,7 +134,7 @@ outbound:
 join:
   existingSecret: ""
 
-# Two regions, each with an installation of this chart in a Kubernetes cluster of its own (docs/kubernetes.md).
+# Two regions, each with an installation of this chart in a Kubernetes cluster of its own (docs/start/kubernetes.md).
 region:
   # Name of this region, such as south. Leave it empty if there is only one region.
   name: ""

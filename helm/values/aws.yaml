@@ -6,7 +6,7 @@ bodies:
   store: s3
   bucket: example-mail
   region: eu-central-1
-# Role with the rights in docs/bucket.md, for IRSA. With EKS Pod Identity no annotation is needed.
+# Role with the rights in docs/operate/bucket.md, for IRSA. With EKS Pod Identity no annotation is needed.
 serviceAccount:
   annotations:
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/sterna

@@ -1,5 +1,5 @@
 # Metadata in a FoundationDB cluster of the FoundationDB operator, here with the name "example". Read
-# docs/foundationdb.md first. These values start one node, because further nodes need the first node's cluster.key
+# docs/operate/foundationdb.md first. These values start one node, because further nodes need the first node's cluster.key
 # before their first start.
 hostName: mail.example.org
 nodes: {count: 1}

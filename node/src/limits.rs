@@ -1,4 +1,4 @@
-//! Limits, timeouts and intervals of this package, with units and reasons. `docs/limits.md` lists the limits
+//! Limits, timeouts and intervals of this package, with units and reasons. `docs/reference/limits.md` lists the limits
 //! that a client or an operator can run into.
 
 use std::time::Duration;

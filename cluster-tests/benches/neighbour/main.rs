@@ -1,7 +1,7 @@
 //! Measures what the costliest inputs of one account cost another user (invariant I9). For each worst case, one
 //! account sends the input on all its connections at once, while a neighbour sends NOOP and receives mail.
 //!
-//! `cargo bench --bench neighbour [-- PART_OF_A_NAME…]`; `docs/performance.md` has the method.
+//! `cargo bench --bench neighbour [-- PART_OF_A_NAME…]`; `docs/develop/performance.md` has the method.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

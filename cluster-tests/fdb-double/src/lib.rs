@@ -1,6 +1,6 @@
 //! Test double of FoundationDB's client library: it implements the C functions that the Rust bindings call,
 //! and keeps the data in memory. The double follows our understanding of FoundationDB, and has not been
-//! compared with a real cluster (`docs/foundationdb.md`).
+//! compared with a real cluster (`docs/operate/foundationdb.md`).
 //!
 //! Tests load the double by its path, in place of the real library. A cluster file names its database as
 //! `description:id`, and each such name is a separate database. All connections of the process share that

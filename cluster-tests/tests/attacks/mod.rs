@@ -1,4 +1,4 @@
-//! Attacks on the real binary. An ordinary client must be served throughout each attack. `docs/limits.md`
+//! Attacks on the real binary. An ordinary client must be served throughout each attack. `docs/reference/limits.md`
 //! lists which limit each attack exceeds.
 
 mod connections;

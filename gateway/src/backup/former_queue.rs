@@ -77,7 +77,7 @@ async fn merge_entry(
         return Ok(false);
     }
     // `was_held` suppresses failure DSNs. The message may have waited long for this merge, so external
-    // senders get no DSN (invariant I7 in docs/architecture.md). Local users still get one.
+    // senders get no DSN (invariant I7 in docs/develop/architecture.md). Local users still get one.
     envelope.was_held |= envelope.origin.account.is_none();
     if !is_dry_run {
         let message = former.queued_message(entry).await?;

@@ -18,7 +18,7 @@ use crate::limits;
 /// A fact that raises or lowers the spam score of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
-    /// The signal's code, as listed in docs/spam-filtering.md.
+    /// The signal's code, as listed in docs/admin/spam-filtering.md.
     pub code: String,
     /// The signal's contribution to the spam score, in tenths.
     pub score_tenths: u32,

@@ -62,7 +62,7 @@ pub struct Envelope {
     #[serde(default)]
     pub return_path: ReversePath,
     /// Whether DSNs for failures are suppressed. If so, an undeliverable message is not bounced, but is put
-    /// on hold for the operator (invariant I7 in docs/architecture.md). Set in four cases:
+    /// on hold for the operator (invariant I7 in docs/develop/architecture.md). Set in four cases:
     ///
     /// - A backup region held the message while the primary region was unavailable.
     /// - The message is from an external sender, and was merged from the queue of a former primary region.

@@ -227,7 +227,7 @@ pub(super) fn recipient_domains(transaction: &Transaction<Admission>) -> Vec<Dom
 }
 
 /// Returns a `451` reply, because a storage error must never cause a permanent rejection (invariant I6,
-/// docs/architecture.md).
+/// docs/develop/architecture.md).
 fn lookup_failed(error: Error) -> Reply {
     tracing::warn!(%error, "recipient check failed, replying 451");
     storage_reply::TRY_AGAIN

@@ -1,5 +1,5 @@
 //! Builds the steps of the message trace. A step is one event in the handling of a message. It has a name and
-//! named values, called details. `docs/trace.md` describes the steps.
+//! named values, called details. `docs/admin/trace.md` describes the steps.
 
 use sterna_storage::trace::{Step, Term, TracedSteps};
 use sterna_storage::types::{MailboxKey, QueueId, Timestamp};

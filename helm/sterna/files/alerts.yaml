@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/monitoring.md says what to do about each alert.
+# Alert rules for Prometheus. docs/operate/monitoring.md says what to do about each alert.
 # To check this file, run: promtool check rules alerts.yaml
 groups:
   - name: sterna

@@ -34,7 +34,7 @@ pub(super) async fn check_networks(
 ) -> Vec<Finding> {
     if lists.is_empty() {
         let finding = Finding::new(SERVER, "block lists", State::Optional, "not checked: none is configured");
-        return vec![finding.with_cure("add lists to [[policy.dnsbl]]: see docs/doctor.md")];
+        return vec![finding.with_cure("add lists to [[policy.dnsbl]]: see docs/admin/doctor.md")];
     }
     let mut findings = Vec::new();
     for network in networks {
@@ -73,7 +73,7 @@ async fn check_listing(
             let text =
                 format!("listed as {}: receivers that use the list refuse your mail", codes.join(", "));
             let cure = format!(
-                "stop the cause (docs/outgoing-mail.md), then ask the operator of {name} for removal"
+                "stop the cause (docs/admin/outgoing-mail.md), then ask the operator of {name} for removal"
             );
             finding(State::Problem, text).with_values(codes).with_cure(cure)
         }

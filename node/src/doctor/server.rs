@@ -29,7 +29,7 @@ pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&C
         true => {
             let text =
                 format!("{store} is unavailable: messages wait on the nodes, and old ones cannot be read");
-            finding("bodies", State::Problem, text).with_cure("see docs/bucket.md")
+            finding("bodies", State::Problem, text).with_cure("see docs/operate/bucket.md")
         }
         false => finding("bodies", State::Ok, store.clone()),
     };
@@ -40,7 +40,8 @@ fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
     let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
     let silent = cluster.nodes.iter().filter(|node| node.answers == Some(false)).map(|node| {
         let text = format!("node {} at {} cannot be reached", node.id, node.address);
-        finding("cluster", State::Problem, text).with_cure("start it, or replace it: see docs/cluster.md")
+        finding("cluster", State::Problem, text)
+            .with_cure("start it, or replace it: see docs/operate/cluster.md")
     });
     let mut findings: Vec<Finding> = silent.collect();
     if findings.is_empty() {
@@ -72,7 +73,7 @@ pub fn check_versions(nodes: &[Node]) -> Finding {
     let text =
         format!("nodes with an older release: {}; features that need new data are off", older.join(", "));
     Finding::new(SERVER, "versions", State::Problem, text)
-        .with_cure("finish the upgrade: see docs/cluster.md")
+        .with_cure("finish the upgrade: see docs/operate/cluster.md")
 }
 
 #[cfg(test)]

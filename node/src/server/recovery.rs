@@ -1,7 +1,7 @@
 //! Recovery at the first start after data loss (`sterna cluster recover`, `sterna restored`). Before clients
 //! are served, the stores skip all ids that may have been used by the lost commits. In the same step,
-//! accounts that have lost their mailboxes get new ones (invariant I2 in docs/architecture.md,
-//! `docs/decisions/0015`).
+//! accounts that have lost their mailboxes get new ones (invariant I2 in docs/develop/architecture.md,
+//! `docs/develop/decisions/0015`).
 
 use anyhow::bail;
 use sterna_storage::directory::Account;

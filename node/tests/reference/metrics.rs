@@ -69,7 +69,7 @@ impl Recorder for Catalogue {
 fn reference_page_of_metrics_is_current() {
     let catalogue = Catalogue::default();
     metrics::with_local_recorder(&catalogue, sterna_node::metrics::describe);
-    let mut page = "# Metrics\n\nWhat `GET /metrics` returns on the [monitoring port](../monitoring.md#metrics). Labels without \
+    let mut page = "# Metrics\n\nWhat `GET /metrics` returns on the [monitoring port](../operate/monitoring.md#metrics). Labels without \
                     a list of values are named in the text.\n\n"
         .to_owned();
     page += &(row(&["metric", "type", "labels", ""]) + &row(&["---"; 4]));

@@ -1,4 +1,4 @@
-//! The pages in `docs/reference`. Each test generates one page from the code, and either compares the page
+//! The generated pages in `docs/reference`. Each test generates one page from the code, and either compares the page
 //! with its file or writes the file:
 //!
 //! ```sh

@@ -101,8 +101,8 @@ fn documented(protocol: &str, reply: &str) -> BTreeMap<String, BTreeSet<String>>
 
 #[test]
 fn reference_page_of_replies_is_current() {
-    let mut page = "# Reply codes\n\nThe negative and positive replies to mail servers and mail programs. [Limits](../limits.md) says which \
-                    limit leads to which reply, [the message trace](../trace.md) which one a message got.\n"
+    let mut page = "# Reply codes\n\nThe negative and positive replies to mail servers and mail programs. [Limits](limits.md) says which \
+                    limit leads to which reply, [the message trace](../admin/trace.md) which one a message got.\n"
         .to_owned();
     for (heading, replies) in [
         ("SMTP and LMTP", smtp()),

@@ -106,6 +106,6 @@ fn reference_page_of_settings_is_current() {
                 &row(&[&names.join(", "), &values.join(", "), description.trim().trim_start_matches("<br>")]);
         }
     }
-    let links = Regex::new(r"docs/([a-z-]+\.md)").expect("a valid pattern");
-    compare("settings.md", &links.replace_all(&page, "[$1](../$1)"));
+    let links = Regex::new(r"docs/([a-z]+)/([a-z-]+\.md)").expect("a valid pattern");
+    compare("settings.md", &links.replace_all(&page, "[$2](../$1/$2)"));
 }

@@ -126,7 +126,7 @@ impl Queue {
 
     /// Adds an entry with a reference to its body. The same transaction must either commit the body or hold
     /// another reference to the body. Once the transaction commits, Sterna is responsible for the delivery
-    /// (invariant I3, docs/architecture.md). Fails with `TooLarge` if the payload is too long.
+    /// (invariant I3, docs/develop/architecture.md). Fails with `TooLarge` if the payload is too long.
     pub fn put(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         EntryHeader::of(entry).replace(tx, entry.id, None);
         self.inner.bodies.add_reference(tx, entry.body, Owner::Queue(entry.id));

@@ -102,7 +102,7 @@ impl ApiCommands {
         let files = file_checks::check(config, Timestamp::now());
         let problem = |text: String| Finding::new(SERVER, "files", State::Problem, text);
         let problems = files.errors.into_iter().chain(files.warnings);
-        findings.extend(problems.map(|text| problem(text).with_cure("see docs/installation.md")));
+        findings.extend(problems.map(|text| problem(text).with_cure("see docs/start/installation.md")));
         Ok(findings)
     }
 

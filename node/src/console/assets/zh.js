@@ -242,7 +242,7 @@ export const chinese = {
   'There is no domain yet.': '尚无域名。',
   'This applies to all messages that match the filter, also those on further pages.': '此操作将应用于所有匹配的邮件，包括其他页上的。',
   'This filter from another program also stays active.': '其他程序的这个过滤规则也继续有效。',
-  'This is a single server. docs/cluster.md describes how to turn it into a cluster.': '这是单台服务器。docs/cluster.md 介绍如何将其扩展为集群。',
+  'This is a single server. docs/operate/cluster.md describes how to turn it into a cluster.': '这是单台服务器。docs/operate/cluster.md 介绍如何将其扩展为集群。',
   'This is the password. It is not shown again.': '这是密码，不会再次显示。',
   'This node': '本节点',
   'This server does not store your password. Change it in the directory of your organization, or ask an administrator.': '本服务器不保存您的密码。请在所在组织的目录服务中修改，或联系管理员。',

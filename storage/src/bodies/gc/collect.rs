@@ -1,6 +1,6 @@
 //! Runs all steps of garbage collection, and implements the step that deletes bodies without references. In
 //! each step, the transaction that decides to delete an object also checks that nothing needs the object
-//! (invariant I5, docs/architecture.md).
+//! (invariant I5, docs/develop/architecture.md).
 
 use std::time::Duration;
 

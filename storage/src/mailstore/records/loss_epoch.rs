@@ -1,4 +1,4 @@
-//! Loss epochs: the upper bits of a MODSEQ count data losses (`docs/decisions/0015`).
+//! Loss epochs: the upper bits of a MODSEQ count data losses (`docs/develop/decisions/0015`).
 
 use crate::limits::SKIPPED_MODSEQ_BITS;
 use crate::types::ModSeq;

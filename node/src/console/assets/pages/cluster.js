@@ -13,7 +13,7 @@ export async function show() {
     cluster = await get('cluster');
   } catch (error) {
     if (error.status !== 400) throw error;
-    return [head(t('Cluster')), card(undefined, h('div', { class: 'empty' }, t('This is a single server. docs/cluster.md describes how to turn it into a cluster.')))];
+    return [head(t('Cluster')), card(undefined, h('div', { class: 'empty' }, t('This is a single server. docs/operate/cluster.md describes how to turn it into a cluster.')))];
   }
   const nodes = [
     [t('Node'), (node) => [`${node.id}`, node.id === cluster.node && h('span', { class: 'sub' }, t('serves this page'))]],
