@@ -2,6 +2,7 @@
 
 mod failover;
 mod formation;
+mod foundationdb;
 mod maildrop_lock;
 mod membership;
 mod recovery;

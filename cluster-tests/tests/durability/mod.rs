@@ -5,10 +5,11 @@
 //! EXPUNGE), `idler` (IDLE), `workload` (all clients together), `audit` (the final check). The tests are in
 //! `kills` (one server), `cluster` (three nodes, with the faults in `faults`), `old_copies` (old copies of
 //! data folders) and `upgrade` (from the first release). `old_copies` and `upgrade` share the cluster set-up
-//! in `trio`.
+//! in `trio`. `restart`, `clocks` and `released` (data folders of released versions) stand alone.
 
 mod appender;
 mod audit;
+mod clocks;
 mod cluster;
 mod editor;
 mod faults;
@@ -19,6 +20,8 @@ mod ledger;
 mod message;
 mod model;
 mod old_copies;
+mod released;
+mod restart;
 mod sender;
 mod shared;
 mod trio;

@@ -1,4 +1,4 @@
-//! Tests of invalid requests. `cluster-tests/tests/client_setup.rs` parses the answers to valid ones.
+//! Tests of invalid requests. `cluster-tests/tests/access/client_setup.rs` parses the answers to valid ones.
 
 use axum::Router;
 use axum::http::{Method, Request, StatusCode};

@@ -5,7 +5,6 @@ mod customers;
 mod crashes;
 mod groups;
 mod limits;
-mod paths;
 mod scripts;
 mod senders;
 mod worst_cases;

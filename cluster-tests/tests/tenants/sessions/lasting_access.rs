@@ -6,7 +6,7 @@ use sterna_cluster_tests::openldap::OpenLdap;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
 
 use super::steps::{QUICK_LOGINS, TEMPORARY_PASSWORD, add_account, add_second_factor, at, text, with_token};
-use crate::ldap::{log_in, start_searching};
+use crate::login::ldap::{log_in, start_searching};
 
 /// Starts a server with the administrator ann, and the user bob.
 fn start(settings: &str) -> (TestServer, ApiCaller) {

@@ -5,7 +5,7 @@ use sterna_cluster_tests::identity_provider::IdentityProvider;
 use sterna_cluster_tests::server::{Options, TestServer, address};
 
 use super::steps::QUICK_LOGINS;
-use crate::identity_provider::log_in;
+use crate::login::identity_provider::log_in;
 
 struct Setup {
     provider: IdentityProvider,

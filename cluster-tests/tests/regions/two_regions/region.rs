@@ -7,7 +7,7 @@ use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{DOMAIN, Options, TestServer};
 use sterna_cluster_tests::virtual_network::Host;
 
-use crate::regions::status;
+use crate::regions::backup_mx::status;
 
 /// Name of the bucket in each region.
 const BUCKET: &str = "sterna";

@@ -3,7 +3,7 @@
 use sterna_cluster_tests::server::{Options, PASSWORD, TestServer, address};
 use sterna_cluster_tests::sql_server::{Product, READER, READER_PASSWORD, SqlServer};
 
-use crate::ldap::{OUTER_HASH, log_in};
+use super::ldap::{OUTER_HASH, log_in};
 
 /// Rows of the SQL table: the account's name, its hash, and the response to a login with the right password.
 const USERS: [(&str, &str, &str); 7] = [

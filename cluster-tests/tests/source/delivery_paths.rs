@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::source_rules::{offenders, sources};
+use super::source_rules::{offenders, sources};
 
 /// Calls that make an envelope or a recipient.
 const MAKERS: [&str; 4] = ["Envelope::new(", "Recipient::new(", "expand::expand(", "AutomaticMail {"];

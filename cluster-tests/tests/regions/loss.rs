@@ -18,7 +18,7 @@ use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{HOST_NAME, Service, TestServer, address};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 
-use crate::regions::{found, held, in_region, join, status};
+use super::backup_mx::{found, held, in_region, join, status};
 use crate::support::mail::{self, send_text};
 
 /// Pause between two messages.

@@ -5,7 +5,7 @@ use sterna_cluster_tests::host::{free_port, loopback_address};
 use sterna_cluster_tests::server::{DOMAIN, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 
-use crate::outbound;
+use super::outbound;
 use crate::support::mail;
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use crate::source_rules::{offenders, root, sources};
+use super::source_rules::{offenders, root, sources};
 
 /// Most tests that `.ci/run` may repeat.
 const MOST_REPEATABLE: usize = 8;
@@ -42,13 +42,13 @@ fn repeated(failed: &[&str], failed_binaries: usize) -> Option<String> {
 
 #[test]
 fn only_listed_tests_are_repeated() {
-    let listed = "console::administrator_clicks_through_console";
+    let listed = "admin::console::administrator_clicks_through_console";
     let invariant = "durability::kills::repeated_kills_lose_no_acknowledged_mail";
     assert_eq!(repeated(&[listed], 1), Some(format!("{listed}\n")));
     assert_eq!(repeated(&[invariant], 1), None);
     assert_eq!(repeated(&[listed, invariant], 1), None);
     assert_eq!(repeated(&[listed, "test_outside_of_modules"], 1), None);
-    assert_eq!(repeated(&["console::administrator"], 1), None, "part of a listed name");
+    assert_eq!(repeated(&["admin::console::administrator"], 1), None, "part of a listed name");
     assert_eq!(repeated(&[listed], 2), None, "another binary has crashed");
 }
 

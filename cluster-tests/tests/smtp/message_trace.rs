@@ -7,7 +7,7 @@ use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::server::{TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 
-use crate::outbound;
+use super::outbound;
 use crate::support::mail;
 
 /// Repeats `sterna trace` until the trace of the newest matching message ends with the step `last`. Returns

@@ -12,7 +12,7 @@ use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, PASSWORD, Service, TestServer, address};
 
-use crate::regions::{found, in_region, join};
+use crate::regions::backup_mx::{found, in_region, join};
 use crate::support::mail;
 
 const DESKTOP: View = View { width: 1280, height: 800, is_dark: false };

@@ -13,8 +13,8 @@ use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::virtual_network::Router;
 
-const README: &str = include_str!("../../README.md");
-const EXAMPLE: &str = include_str!("../../node/sterna.example.toml");
+const README: &str = include_str!("../../../README.md");
+const EXAMPLE: &str = include_str!("../../../node/sterna.example.toml");
 
 /// An address from the range that is reserved for benchmarks (RFC 2544).
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 7, 1);

@@ -8,8 +8,8 @@ use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::network_faults::{LinkFault, Network};
 use sterna_cluster_tests::server::{Service, TestServer, address};
 
-use crate::region_loss::stated_lag;
-use crate::regions::{found, in_region, join};
+use super::backup_mx::{found, in_region, join};
+use super::loss::stated_lag;
 use crate::support::mail::{self, send_text};
 
 /// Returns the subjects in the INBOX of `ann`, sorted.

@@ -15,10 +15,10 @@ use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 
+use super::backup_mx::{found, held, in_region, join};
+use super::loss::stated_lag;
 use crate::disk::disks::{disks, spread};
 use crate::disk::full::{Mount, deliver_until_refused, incompressible};
-use crate::region_loss::stated_lag;
-use crate::regions::{found, held, in_region, join};
 use crate::support::mail::{self, send_text};
 
 /// Number of interruption points in CI.

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use super::plan::{Heal, Outage, Plan};
 use super::region::{Bucket, start_joined};
-use crate::regions::found;
+use crate::regions::backup_mx::found;
 
 const FAST: Link = Link { delay: Duration::from_millis(10), ..Link::DIRECT };
 const SLOW: Link = Link { bits_per_second: Some(8_000_000), ..FAST };

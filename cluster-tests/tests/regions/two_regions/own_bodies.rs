@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use super::destruction::{readable_messages, wait_for_held_mail};
 use crate::disk::full::incompressible;
-use crate::regions::{found, in_region, join, status};
+use crate::regions::backup_mx::{found, in_region, join, status};
 use crate::support::mail::{self, send_text};
 
 struct Regions {

@@ -12,7 +12,7 @@ use sterna_cluster_tests::server::{Service, TestServer};
 
 use crate::support::mail;
 
-const MANUAL: &str = include_str!("../../docs/start/import.md");
+const MANUAL: &str = include_str!("../../../docs/start/import.md");
 
 /// Each schema's name and expected errors. There is one excerpt of an error message for each line that the
 /// import must reject.
@@ -33,7 +33,7 @@ fn start_database(folder: &Path) -> Background {
     wait_for("MariaDB", || database.log().contains("ready for connections").then_some(()));
     let mut client = Command::new("mariadb");
     client.args(["--no-defaults", "--default-character-set=utf8mb4", "--socket"]).arg(folder.join("socket"));
-    run_with(&mut client, include_bytes!("../clients/sql_schemas.sql")).succeeded();
+    run_with(&mut client, include_bytes!("../../clients/sql_schemas.sql")).succeeded();
     database
 }
 

@@ -14,7 +14,7 @@ use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use super::faults::{FAULTS, Fault};
 use super::installation::Installation;
 use super::mail_program::MailProgram;
-use crate::region_loss::stated_lag;
+use crate::regions::loss::stated_lag;
 use crate::support::load::{Load, subject};
 use crate::support::mail;
 

@@ -1,0 +1,9 @@
+//! Access to mailboxes: client setup, JMAP, search, sharing, and the memory of idle clients. The tests of
+//! IMAP's commands are in `imap`.
+
+mod client_setup;
+mod idle_memory;
+mod jmap;
+mod jmap_push;
+mod search_index;
+mod sharing;

@@ -1,0 +1,15 @@
+//! What an administrator does: set up a server, manage it, watch it, back it up and move it.
+
+mod acme;
+mod certificates;
+mod console;
+mod deleted_mail;
+mod demo;
+mod directory_state;
+mod doctor;
+mod first_tasks;
+mod mail_backup;
+mod migrate;
+mod monitoring;
+mod openapi;
+mod readme;

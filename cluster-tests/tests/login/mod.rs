@@ -1,0 +1,6 @@
+//! Logins with app passwords, and with LDAP, SQL databases and identity providers.
+
+mod app_passwords;
+pub(crate) mod identity_provider;
+pub(crate) mod ldap;
+mod sql;

@@ -1,0 +1,16 @@
+//! Mail by SMTP: incoming mail and its checks, forwarding, and delivery to other servers.
+
+mod dane;
+mod forwarding;
+mod groups;
+mod incoming_checks;
+mod journal;
+mod mail_filters;
+mod message_trace;
+mod outbound;
+mod proxy_protocol;
+mod relay;
+mod relay_domain;
+mod remote_tls;
+mod reports;
+mod smoke;

@@ -1,0 +1,6 @@
+//! Rules for the source tree and for CI that no compiler checks.
+
+mod ci_rules;
+mod delivery_paths;
+mod import_cycles;
+mod source_rules;
