@@ -1,11 +1,15 @@
 //! The `sterna` binary: parses the command line, then runs the server or another command.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use sterna_node::cli::{self, Cli, Command, GlobalOptions};
-use sterna_node::server::node::Node;
-use sterna_node::telemetry::{self, SpanExport};
-use sterna_node::{demo, limits};
+use sterna_node::demo;
+use sterna_node_server::node::Node;
+use sterna_node_server::telemetry::{self, SpanExport};
+
+/// How long remaining tasks may run after the server has stopped.
+const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -14,7 +18,7 @@ fn main() -> ExitCode {
     let Cli { place, mut command } = cli::parse();
     let json = place.json;
     if matches!(command, Command::DocumentText) {
-        return sterna_gateway::documents::run();
+        return sterna_gateway_message::documents::run();
     }
     if let Err(error) = cli::assume_owner(&place, &mut command) {
         cli::print_error(&error, json);
@@ -25,9 +29,9 @@ fn main() -> ExitCode {
         Ok(runtime) => {
             let result = runtime.block_on(run(place, command));
             // A blocking DNS lookup cannot be cancelled, so the runtime is shut down with a timeout.
-            runtime.shutdown_timeout(limits::RUNTIME_SHUTDOWN_TIMEOUT);
+            runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
             #[cfg(feature = "foundationdb")]
-            sterna_storage::kv::foundationdb::stop_client();
+            sterna_storage_kv::foundationdb::stop_client();
             result
         }
         Err(error) => Err(error.into()),

@@ -8,28 +8,29 @@
 
 #![no_main]
 
-use libfuzzer_sys::fuzz_target;
+use sterna_node_imap::{IMAP_COMMAND_OCTETS, IMAP_COMMAND_OCTETS_BEFORE_LOGIN};
+use sterna_node_imap::codec::{IMAP_FETCH_ITEMS, IMAP_PART_DEPTH, IMAP_SEARCH_DEPTH, IMAP_LIST_PATTERNS, date, message_data, parse, writer};
+use sterna_node_imap::codec::sort::IMAP_SORT_CRITERIA;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
-use sterna_gateway::message::Summary;
-use sterna_node::imap::codec::command::{Command, FetchItem, SearchKey};
-use sterna_node::imap::codec::cursor::Cursor;
-use sterna_node::imap::codec::frame::{Frame, Framer, LiteralError, literal_at_end};
-use sterna_node::imap::codec::mailbox_name::{self, NameEncoding};
-use sterna_node::imap::codec::sequence_set::SequenceSet;
-use sterna_node::imap::codec::{date, message_data, parse, writer};
-use sterna_node::limits;
+use sterna_gateway_message::Summary;
+use sterna_node_imap::codec::command::{Command, FetchItem, SearchKey};
+use sterna_node_imap::codec::cursor::Cursor;
+use sterna_node_imap::codec::frame::{Frame, Framer, LiteralError, literal_at_end};
+use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
+use sterna_node_imap::codec::sequence_set::SequenceSet;
+use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: &[u8]| {
     let Some(([mode, seed], wire)) = wire::settings::<2>(input) else { return };
     match mode & 7 {
         6 => memory::bounded(2_000 * wire.len() + (256 << 10), || shown(wire)),
         7 => memory::bounded(200 * wire.len() + (64 << 10), || words(wire)),
-        mode => dialogue(wire, if mode & 1 == 0 { limits::IMAP_COMMAND_OCTETS } else { BEFORE_LOGIN }, seed),
+        mode => dialogue(wire, if mode & 1 == 0 { IMAP_COMMAND_OCTETS } else { BEFORE_LOGIN }, seed),
     }
 });
 
-const BEFORE_LOGIN: usize = limits::IMAP_COMMAND_OCTETS_BEFORE_LOGIN;
+const BEFORE_LOGIN: usize = IMAP_COMMAND_OCTETS_BEFORE_LOGIN;
 
 fn dialogue(wire: &[u8], bound: usize, seed: u8) {
     let most = 200 * wire.len() + (64 << 10);
@@ -131,8 +132,8 @@ fn sound(command: &Command) -> String {
     match command {
         Command::Fetch(fetch) => {
             set(&fetch.set);
-            assert!((1..=limits::IMAP_FETCH_ITEMS).contains(&fetch.items.len()));
-            let deep = |part: &[u32]| part.len() <= limits::IMAP_PART_DEPTH && !part.contains(&0);
+            assert!((1..=IMAP_FETCH_ITEMS).contains(&fetch.items.len()));
+            let deep = |part: &[u32]| part.len() <= IMAP_PART_DEPTH && !part.contains(&0);
             assert!(fetch.items.iter().all(|item| match item {
                 FetchItem::Section { section, .. } => deep(&section.part),
                 FetchItem::Binary { part, .. } | FetchItem::BinarySize { part } => deep(part),
@@ -141,7 +142,7 @@ fn sound(command: &Command) -> String {
         }
         Command::Search(search) => keys(&search.key),
         Command::Sort(sort) => {
-            assert!((1..=limits::IMAP_SORT_CRITERIA).contains(&sort.criteria.len()));
+            assert!((1..=IMAP_SORT_CRITERIA).contains(&sort.criteria.len()));
             keys(&sort.search.key);
         }
         Command::Thread(thread) => keys(&thread.search.key),
@@ -156,7 +157,7 @@ fn sound(command: &Command) -> String {
             name(mailbox);
         }
         Command::List(list) => {
-            assert!((1..=limits::IMAP_LIST_PATTERNS).contains(&list.patterns.len()));
+            assert!((1..=IMAP_LIST_PATTERNS).contains(&list.patterns.len()));
             list.patterns.iter().for_each(|pattern| name(pattern));
         }
         _ => {}
@@ -165,7 +166,7 @@ fn sound(command: &Command) -> String {
 }
 
 fn keys(key: &SearchKey) {
-    assert!(depth(key) <= limits::IMAP_SEARCH_DEPTH + 2);
+    assert!(depth(key) <= IMAP_SEARCH_DEPTH + 2);
     let _ = key.any(&|key| {
         if let SearchKey::Sequence(numbers) | SearchKey::Uid(numbers) = key {
             set(numbers);

@@ -7,21 +7,20 @@
 
 #![no_main]
 
-use libfuzzer_sys::fuzz_target;
+use sterna_gateway_message::address::{HEADER_ADDRESSES, self};
+use sterna_gateway_message::parameter::{MIME_PARAMETERS, self};
+use sterna_gateway_delivery::inbound::REPORT_MEMORY_OCTETS;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, sieve};
-use sterna_gateway::filters::milter;
-use sterna_gateway::message::dsn::{self, Action, Report, ReportedRecipient, Returned};
-use sterna_gateway::message::search::{
-    Needle, PartText, RegionKind, TextMatch, TextNeedle, push_header, push_part_names, regions,
-};
-use sterna_gateway::message::transfer_encoding::{Decoder, decode_part};
-use sterna_gateway::message::{
-    ImapEnvelope, Kind, Part, Section, Structure, Summary, address, authors, cleanup, date, encoded_word,
-    fuzzing, header, parameter, received, seven_bit,
-};
-use sterna_gateway::{checks, limits, reports};
-use sterna_storage::types::Timestamp;
+use sterna_gateway_checks::filters::milter;
+use sterna_gateway_message::dsn::{self, Action, Report, ReportedRecipient, Returned};
+use sterna_gateway_message::search::{Needle, PartText, RegionKind, TextMatch, TextNeedle, push_header, push_part_names, regions};
+use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
+use sterna_gateway_message::{ImapEnvelope, Kind, Part, Section, Structure, Summary, authors, cleanup, date, encoded_word, fuzzing, header, received, seven_bit};
+use sterna_gateway_checks as checks;
+use sterna_gateway_delivery::reports;
+use sterna_storage_types::Timestamp;
+use libfuzzer_sys::fuzz_target;
 
 const WITH_SCRIPT: u8 = 192;
 
@@ -33,7 +32,7 @@ fuzz_target!(|input: &[u8]| {
     // The limit is high because a MIME part of a few octets takes several hundred octets in the parsed
     // structure, and each check copies the text.
     memory::bounded(600 * message.len() + (256 << 10), || look_at(message, seed, position));
-    memory::bounded(limits::REPORT_MEMORY_OCTETS, || reports::parse(message));
+    memory::bounded(REPORT_MEMORY_OCTETS, || reports::parse(message));
 });
 
 fn look_at(message: &[u8], seed: u8, position: u8) {
@@ -68,13 +67,13 @@ fn fields(message: &[u8], summary: &Summary<'_>) {
             text.as_deref().is_none_or(|text| !text.iter().any(|octet| matches!(octet, b'\r' | b'\n' | 0)))
         };
         let addresses = address::parse(field.value);
-        assert!(addresses.len() <= limits::HEADER_ADDRESSES);
+        assert!(addresses.len() <= HEADER_ADDRESSES);
         for entry in &addresses {
             assert!(clean(&entry.name) && clean(&entry.route) && clean(&entry.mailbox) && clean(&entry.host));
             let _ = entry.to_address();
         }
         let (_, parameters) = parameter::parse(field.value);
-        assert!(parameters.len() <= limits::MIME_PARAMETERS);
+        assert!(parameters.len() <= MIME_PARAMETERS);
         assert!(encoded_word::decode(&text).len() <= 4 * text.len() + 16);
         let _ = (date::day(field.value), parameter::decode_extended(field.value));
         if let Some(time) = date::timestamp(field.value) {

@@ -7,16 +7,15 @@
 
 #![no_main]
 
-use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
+use sterna_node_pop3::codec::{POP3_LINE_OCTETS, LineDecoder, Stuffer, TopCutter};
+use sterna_node_pop3::session::{POP3_FAILED_LOGINS, ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
-use sterna_gateway::login::sasl::Mechanisms;
-use sterna_node::limits;
-use sterna_node::pop3::codec::{LineDecoder, Stuffer, TopCutter};
-use sterna_node::pop3::maildrop::Maildrop;
-use sterna_node::pop3::session::{ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
-use sterna_storage::types::Uid;
+use sterna_gateway_login::sasl::Mechanisms;
+use sterna_node_pop3::maildrop::Maildrop;
+use sterna_storage_types::Uid;
+use bytes::BytesMut;
+use libfuzzer_sys::fuzz_target;
 
 const MESSAGES: [&[u8]; 5] = [
     b"Subject: dots\r\n\r\n.\r\n..two\r\nthree.\r\n.",
@@ -77,7 +76,7 @@ impl Dialogue {
                     break 'all;
                 }
             }
-            assert!(self.input.len() <= limits::POP3_LINE_OCTETS, "buffered input exceeds the limit");
+            assert!(self.input.len() <= POP3_LINE_OCTETS, "buffered input exceeds the limit");
         }
         (self.all, open)
     }
@@ -126,12 +125,12 @@ impl Dialogue {
     fn log_in(&mut self) -> bool {
         self.logins += 1;
         assert!(
-            u32::from(self.logins) <= limits::POP3_FAILED_LOGINS,
+            u32::from(self.logins) <= POP3_FAILED_LOGINS,
             "the client was not disconnected after too many failed logins"
         );
         let refusals =
             [LoginRefusal::Invalid, LoginRefusal::Throttled, LoginRefusal::InUse, LoginRefusal::Unavailable];
-        if self.logins <= self.settings >> 5 & 7 && self.logins < limits::POP3_FAILED_LOGINS as u8 {
+        if self.logins <= self.settings >> 5 & 7 && self.logins < POP3_FAILED_LOGINS as u8 {
             let refusal = refusals[usize::from(self.settings >> 3 & 3)];
             return !matches!(self.session.login_failed(refusal, &mut self.output), Step::Close);
         }

@@ -7,21 +7,19 @@
 
 #![no_main]
 
-use std::sync::{Arc, LazyLock};
 use std::time::Instant;
+use std::sync::{Arc, LazyLock};
 
-use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
+use sterna_gateway_smtp::codec::{PEER_REPLY_LINE_OCTETS, EnhancedCode, Reply};
+use sterna_gateway_smtp::session::{LOGIN_LINE_OCTETS, COMMAND_TIMEOUT, CLIENT_ERRORS, REFUSED_RECIPIENTS, MESSAGE_MEMORY_SLACK_OCTETS, ChannelSecurity, Config, Role, Session, Step};
+use sterna_gateway_smtp::CONNECTION_LOGIN_FAILURES;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
-use sterna_gateway::limits;
-use sterna_gateway::login::sasl::Mechanisms;
-use sterna_gateway::net;
-use sterna_gateway::smtp::client::{
-    self, Client, ClientConfig, OutgoingRecipient, OutgoingTransaction, TlsUse,
-};
-use sterna_gateway::smtp::codec::{EnhancedCode, Reply};
-use sterna_gateway::smtp::session::{ChannelSecurity, Config, Role, Session, Step};
+use sterna_gateway_login::sasl::Mechanisms;
+use sterna_gateway_net as net;
+use sterna_gateway_smtp::client::{self, Client, ClientConfig, OutgoingRecipient, OutgoingTransaction, TlsUse};
+use bytes::BytesMut;
+use libfuzzer_sys::fuzz_target;
 
 /// The session reads no clock; everything happens at this time.
 static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
@@ -85,8 +83,8 @@ impl Dialogue {
             starttls: policy & 4 != 0,
             mechanisms: Mechanisms::PASSWORDS,
             trusted_networks: Vec::new(),
-            command_timeout: limits::COMMAND_TIMEOUT,
-            reply_timeout: limits::COMMAND_TIMEOUT,
+            command_timeout: COMMAND_TIMEOUT,
+            reply_timeout: COMMAND_TIMEOUT,
         };
         let channel = match (policy & 8 != 0, policy & 16 != 0) {
             (true, _) => ChannelSecurity::Tls,
@@ -106,7 +104,7 @@ impl Dialogue {
             self.input.extend_from_slice(piece);
             self.received += piece.len();
             let goes_on = self.take_all(wire, octets);
-            assert!(self.input.len() <= limits::LOGIN_LINE_OCTETS, "buffered input exceeds the limit");
+            assert!(self.input.len() <= LOGIN_LINE_OCTETS, "buffered input exceeds the limit");
             assert!(self.session.granted_octets() <= message_octets(self.policy) + (32 << 10));
             if !goes_on {
                 self.events.push(Event::Closed);
@@ -182,7 +180,7 @@ impl Dialogue {
     /// split.
     fn memory(&mut self, octets: usize) {
         let limit = message_octets(self.policy);
-        assert!(octets <= limit + limits::MESSAGE_MEMORY_SLACK_OCTETS, "requested too much: {octets} octets");
+        assert!(octets <= limit + MESSAGE_MEMORY_SLACK_OCTETS, "requested too much: {octets} octets");
         let first = self.session.granted_octets() == 0;
         let granted = !first || self.verdict(400).is_ok();
         self.session.memory_granted(granted.then_some(octets));
@@ -241,9 +239,9 @@ impl Dialogue {
         });
         let codes: Vec<u16> = said.flat_map(replies::smtp).collect();
         let count = |wanted: &[u16]| codes.iter().filter(|code| wanted.contains(code)).count();
-        assert!(count(&[500, 501, 504, 538, 555]) <= limits::CLIENT_ERRORS as usize);
-        assert!(count(&[551]) <= limits::REFUSED_RECIPIENTS as usize);
-        assert!(count(&[535]) <= limits::CONNECTION_LOGIN_FAILURES as usize);
+        assert!(count(&[500, 501, 504, 538, 555]) <= CLIENT_ERRORS as usize);
+        assert!(count(&[551]) <= REFUSED_RECIPIENTS as usize);
+        assert!(count(&[535]) <= CONNECTION_LOGIN_FAILURES as usize);
         let last = self.events.iter().rev().find(|event| !matches!(event, Event::Closed));
         if self.events.last() == Some(&Event::Closed) {
             let Some(Event::Said(_)) = last else { panic!("closed without a reply") };
@@ -342,7 +340,7 @@ fn talk(policy: u8, wire: &[u8], cut: Cut) -> Talk {
                 }
             }
         }
-        assert!(input.len() <= limits::PEER_REPLY_LINE_OCTETS);
+        assert!(input.len() <= PEER_REPLY_LINE_OCTETS);
     }
     talk
 }

@@ -52,7 +52,7 @@ class Seeds:
 
 
 def dialogues(seeds):
-    for path in sorted(HOUSE.glob("gateway/tests/transcripts/smtp/*.txt")):
+    for path in sorted(HOUSE.glob("gateway/smtp/tests/transcripts/*.txt")):
         for role in range(3):
             # One seed has TLS from the start, so that AUTH is available. The other has no TLS, and a policy that
             # sometimes rejects.
@@ -63,12 +63,12 @@ def dialogues(seeds):
     for replies in SERVERS:
         for policy in (0, 0x1C, 0x3D, 0x26):
             seeds.add("smtp", (3, policy, 5), replies.replace("|", "\r\n").encode() + b"\r\n")
-    for path in sorted(HOUSE.glob("node/tests/transcripts/imap/*.txt")):
+    for path in sorted(HOUSE.glob("node/imap/tests/transcripts/*.txt")):
         for mode in (0, 1):
             seeds.add("imap", (mode, 3), client_lines(path))
         for settings in (0x04, 0x03, 0x0D):
             seeds.add("session", (settings,), client_lines(path))
-    for path in sorted(HOUSE.glob("node/tests/transcripts/pop3/*.txt")):
+    for path in sorted(HOUSE.glob("node/pop3/tests/transcripts/*.txt")):
         for settings in (0x03, 0x06, 0x4B):
             seeds.add("pop3", (settings, 3), client_lines(path))
 

@@ -1,7 +1,7 @@
 //! Compiles and runs a Sieve script, and compares its memory with what the server reserves for it.
 
-use sterna_gateway::sieve::{Answers, Facts, Folder, Question, SIEVE_MEMORY_OCTETS, Script, run};
-use sterna_storage::types::Timestamp;
+use sterna_gateway_sieve::{Answers, Facts, Folder, Question, SIEVE_MEMORY_OCTETS, Script, run};
+use sterna_storage_types::Timestamp;
 
 use crate::memory;
 

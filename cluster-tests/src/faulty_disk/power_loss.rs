@@ -1,7 +1,7 @@
 //! Simulates a power loss: everything that was synced remains, and any part of the unsynced changes may be
 //! lost.
 //!
-//! - Unsynced file contents are lost as described in `sterna_storage::simulation::file`.
+//! - Unsynced file contents are lost as described in `sterna_storage_kv::simulation::file`.
 //! - Changes of names (create, remove, rename) since the folder's last sync may be lost. In half of the power
 //!   losses, a random subset of these changes is lost, as POSIX allows. In the other half, the changes up to
 //!   a random point remain and all later ones are lost, as on ext4 and XFS.
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use rand::Rng;
 use rand::rngs::StdRng;
-use sterna_storage::simulation::file::PowerLoss;
+use sterna_storage_kv::simulation::file::PowerLoss;
 
 use super::volume::{Inode, ROOT, Volume};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 
 use fuser::Errno;
-use sterna_storage::simulation::file::SimulatedFile;
+use sterna_storage_kv::simulation::file::SimulatedFile;
 
 /// Identifies a file or folder; never reused.
 pub(super) type Inode = u64;

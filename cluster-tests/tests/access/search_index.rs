@@ -121,7 +121,7 @@ fn found(server: &TestServer, key: &str) -> String {
 
 #[test]
 fn text_of_documents_is_found_once_indexed() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../gateway/tests/documents");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../gateway/message/tests/documents");
     let sample = |name| (name, fs::read(format!("{folder}/{name}")).expect("a sample"));
     let bomb = ("bomb.docx", unpacks_to_much());
     let server = TestServer::start(&["ann"]);

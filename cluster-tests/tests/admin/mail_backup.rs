@@ -10,7 +10,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
-use sterna_storage::bodies::RequestKind;
+use sterna_storage_stores::bodies::RequestKind;
 
 use crate::support::mail as support;
 

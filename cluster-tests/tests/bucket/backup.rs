@@ -13,7 +13,7 @@ use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::S3Server;
 use sterna_cluster_tests::server::TestServer;
-use sterna_storage::kv::{Database, LocalConfig, LocalEngine};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 
 use super::server::{assert_messages, deliver, options, wait_until_packed};
 use super::support::BUCKET;

@@ -4,9 +4,11 @@
 use std::time::Duration;
 
 use sterna_cluster_tests::s3::{Fault, S3Server};
-use sterna_storage::Error;
-use sterna_storage::bodies::{BodyStoreConfig, BucketConfig, ConditionalPut, Credentials, RequestKind};
-use sterna_storage::kv::{Database, MemoryEngine};
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_stores::bodies::{
+    BodyStoreConfig, BucketConfig, ConditionalPut, Credentials, RequestKind,
+};
+use sterna_storage_types::Error;
 
 use super::support::{BUCKET, BucketFixture, DOMAIN, bucket_config, noise, open, owner, read, settings};
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use sterna_cluster_tests::garage::{self, Garage};
 use sterna_cluster_tests::test_env::print_uncaptured;
-use sterna_storage::bodies::{BucketConfig, BucketKind, Credentials};
-use sterna_storage::kv::{Database, MemoryEngine};
-use sterna_storage::types::BodyId;
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_stores::bodies::{BucketConfig, BucketKind, Credentials};
+use sterna_storage_types::BodyId;
 
 use super::check::refusal;
 use super::support::{BUCKET, DOMAIN, commit, credentials, noise, open, owner, read, settings};

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use futures::TryStreamExt as _;
 use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
-use sterna_storage::bodies::{
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_stores::bodies::{
     BodyStore, BodyStoreConfig, Bucket, BucketConfig, BucketKind, Credentials, Owner, Problem, VerifyOptions,
 };
-use sterna_storage::kv::{Database, MemoryEngine};
-use sterna_storage::types::{AccountId, BodyId, DomainId, MailboxId, MailboxKey, Secret, Uid};
+use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxId, MailboxKey, Secret, Uid};
 
 pub(crate) const BUCKET: &str = "mail";
 pub(crate) const DOMAIN: DomainId = DomainId(1);
@@ -119,11 +119,15 @@ pub(crate) async fn open(database: &Database, config: &BucketConfig, settings: B
     BodyStore::open(database.clone(), bucket, Secret::new([42; 32]), settings).await.expect("opens")
 }
 
-pub(crate) async fn commit(database: &Database, staged: &sterna_storage::bodies::StagedBody, owner: Owner) {
+pub(crate) async fn commit(
+    database: &Database,
+    staged: &sterna_storage_stores::bodies::StagedBody,
+    owner: Owner,
+) {
     database.run(async |tx| staged.commit_into(tx, owner).await).await.expect("committed");
 }
 
-pub(crate) async fn read(bodies: &BodyStore, id: BodyId) -> sterna_storage::Result<Vec<u8>> {
+pub(crate) async fn read(bodies: &BodyStore, id: BodyId) -> sterna_storage_types::Result<Vec<u8>> {
     let chunks: Vec<_> = bodies.open_body(id).await?.read(0..u64::MAX).try_collect().await?;
     Ok(chunks.concat())
 }

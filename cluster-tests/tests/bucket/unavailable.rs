@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use sterna_storage::Error;
-use sterna_storage::bodies::{BodyStoreConfig, RequestKind};
+use sterna_storage_stores::bodies::{BodyStoreConfig, RequestKind};
+use sterna_storage_types::Error;
 
 use super::support::{BucketFixture, commit, noise, owner, read, settings};
 

@@ -10,7 +10,7 @@ use sterna_cluster_tests::binary;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::{wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, TestServer};
-use sterna_storage::kv::DataFormat;
+use sterna_storage_kv::DataFormat;
 
 use super::shared::SharedState;
 use super::trio::{self, STEPS, stop};

@@ -6,6 +6,6 @@ mod folder_races;
 mod model;
 mod naive_account;
 mod synchronizing_client;
-#[path = "../../../node/tests/imap/transcript_format.rs"]
+#[path = "../../../node/imap/tests/transcript_format.rs"]
 mod transcript_format;
 mod transcripts;

@@ -21,7 +21,7 @@ fn server(settings: &str) -> TestServer {
 /// Returns the warnings about connections.
 fn warnings(server: &TestServer) -> Vec<String> {
     let log = server.log();
-    log.lines().filter(|line| line.contains(" WARN sterna_gateway::net")).map(str::to_owned).collect()
+    log.lines().filter(|line| line.contains(" WARN sterna_gateway_net")).map(str::to_owned).collect()
 }
 
 #[test]

@@ -15,8 +15,8 @@ fn received_reports_appear_in_tables() {
         wire.send(format!("Subject: Report Domain: example.test\r\n{text}\r\n.\r\n").as_bytes());
         wire.line().expect("a reply")
     };
-    let dmarc = include_str!("../../../gateway/tests/data/dmarc-report.xml").replace('\n', "\r\n");
-    let tls = include_str!("../../../gateway/tests/data/tls-report.json").replace('\n', "\r\n");
+    let dmarc = include_str!("../../../gateway/delivery/tests/data/dmarc-report.xml").replace('\n', "\r\n");
+    let tls = include_str!("../../../gateway/delivery/tests/data/tls-report.json").replace('\n', "\r\n");
     assert!(send(&format!("Content-Type: text/xml\r\n\r\n{dmarc}")).starts_with("250"));
     assert!(send(&format!("Content-Type: application/tlsrpt+json\r\n\r\n{tls}")).starts_with("250"));
     let reply = send("\r\nHello.");

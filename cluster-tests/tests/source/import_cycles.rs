@@ -215,8 +215,8 @@ fn import_cycle_through_reexport_is_found() {
         source("queue/store.rs", "use super::lease;\nfn next() -> crate::Entry {}"),
         source("queue/lease.rs", "// use super::store::Queue;\n#[cfg(test)]\nuse super::store::Queue;"),
     ];
-    let expected = "2 files import each other:\n  storage/src/entry.rs -> storage/src/queue/store.rs: Queue\n  \
-                    storage/src/queue/store.rs -> storage/src/entry.rs: Entry\n";
+    let expected = "2 files import each other:\n  storage/src/entry.rs -> storage/stores/src/queue/store.rs: Queue\n  \
+                    storage/stores/src/queue/store.rs -> storage/src/entry.rs: Entry\n";
     assert_eq!(cycles(&sources), [expected]);
     sources[1].1.clear();
     assert_eq!(cycles(&sources), [""; 0]);

@@ -14,15 +14,20 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde::Serialize;
 use serde_json::Value;
-use sterna_storage::types::Secret;
+use sterna_node_admin::http::auth;
+use sterna_node_api::{ProgressLine, ProofView};
+use sterna_node_config::Config;
+use sterna_storage_types::Secret;
 
 use super::args::GlobalOptions;
 use super::failure::{Refusal, Temporary};
 use super::output::Output;
-use crate::config::Config;
-use crate::http::auth;
-use crate::http::types::{ProgressLine, ProofView};
-use crate::limits;
+
+/// Maximum size of an admin API response that the command-line client reads, in octets. In a streamed
+/// response the limit applies to each line.
+pub(super) const ADMIN_ANSWER_OCTETS: usize = 16 * 1024 * 1024;
+/// Page size that the command-line client requests for listings.
+const CLI_PAGE_ITEMS: usize = 500;
 
 /// Client of one server's admin API.
 pub(super) struct Client {
@@ -74,7 +79,7 @@ impl Client {
         let mut items = Vec::new();
         let mut after = String::new();
         loop {
-            let page = self.get(&format!("{path}?limit={}{query}{after}", limits::CLI_PAGE_ITEMS)).await?;
+            let page = self.get(&format!("{path}?limit={}{query}{after}", CLI_PAGE_ITEMS)).await?;
             items.extend(page["items"].as_array().into_iter().flatten().cloned());
             match page["next"].as_str() {
                 Some(next) => after = format!("&after={}", percent_encode(next)),
@@ -113,7 +118,7 @@ impl Client {
                     ProgressLine::Error(error) => bail!("{}", error.message),
                 }
             }
-            if pending.len() > limits::ADMIN_ANSWER_OCTETS {
+            if pending.len() > ADMIN_ANSWER_OCTETS {
                 bail!("a line of the response is too long");
             }
         }
@@ -159,7 +164,7 @@ impl Client {
             return Ok(response);
         }
         let status = response.status();
-        let body = Limited::new(response.into_body(), limits::ADMIN_ANSWER_OCTETS).collect().await;
+        let body = Limited::new(response.into_body(), ADMIN_ANSWER_OCTETS).collect().await;
         let octets = body.map_err(|error| anyhow::anyhow!("{status}: {error}"))?.to_bytes();
         let answer: Value = serde_json::from_slice(&octets).unwrap_or_default();
         let message = match answer["error"]["message"].as_str() {
@@ -184,7 +189,7 @@ impl Client {
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             bail!(Temporary(format!("{} is not accepting requests now", self.base)));
         }
-        let body = Limited::new(response.into_body(), limits::ADMIN_ANSWER_OCTETS).collect().await;
+        let body = Limited::new(response.into_body(), ADMIN_ANSWER_OCTETS).collect().await;
         let octets = body.map_err(|error| Temporary(format!("{}: {error}", self.base)))?.to_bytes();
         let right = auth::proof(&self.token, &nonce);
         let is_known = serde_json::from_slice::<ProofView>(&octets)
@@ -213,7 +218,7 @@ impl Client {
 }
 
 async fn read_json(response: Response<Incoming>) -> anyhow::Result<Value> {
-    let body = Limited::new(response.into_body(), limits::ADMIN_ANSWER_OCTETS).collect().await;
+    let body = Limited::new(response.into_body(), ADMIN_ANSWER_OCTETS).collect().await;
     let octets = body.map_err(|error| Temporary(format!("reading the response: {error}")))?.to_bytes();
     serde_json::from_slice(&octets).context("the response is not JSON")
 }

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
-use sterna_storage::types::DomainName;
+use sterna_node_api::PropagationView;
+use sterna_storage_types::DomainName;
 
 use super::api_client::{Client, percent_encode};
 use super::output::{Column, Output};
-use crate::http::types::PropagationView;
 
 /// Runs the commands that need a running server.
 pub(super) struct ApiCommands {

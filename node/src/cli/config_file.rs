@@ -4,10 +4,10 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::Context as _;
+use sterna_node_cluster::ClusterFolder;
+use sterna_node_config::Config;
 
 use super::args::GlobalOptions;
-use crate::cluster::ClusterFolder;
-use crate::config::Config;
 
 /// Configuration file if neither `--config` nor `STERNA_CONFIG` is set.
 pub(super) const DEFAULT_CONFIG: &str = "/etc/sterna/sterna.toml";

@@ -4,12 +4,11 @@ use std::collections::HashMap;
 use std::ops::Deref;
 
 use serde_json::Value;
-use sterna_storage::types::Address;
+use sterna_storage_types::Address;
 
 use super::api_client::percent_encode;
 use super::api_commands::ApiCommands;
-use super::output::Column;
-use super::output::cell;
+use super::output::{Column, cell};
 
 const COLUMNS: &[Column] =
     &[("ADDRESS", |item| cell(item, "address")), ("LEADS TO", |item| cell(item, "missing_target"))];

@@ -1,5 +1,7 @@
 //! Runs the subcommand that was typed.
 
+use sterna_node_server::recovery::mark_restored;
+
 use super::api_client::Client;
 use super::api_commands::ApiCommands;
 use super::args::{
@@ -8,7 +10,6 @@ use super::args::{
 use super::commands::{backup, check, cluster, migrate, recovery, sieve};
 use super::mail_export;
 use super::output::{Output, must_finish};
-use crate::server::recovery::mark_restored;
 
 /// Runs any command except `serve`, `demo` and `probe`.
 pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> {

@@ -5,11 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::sign::CertifiedKey;
-use sterna_gateway::net::{CertificateFiles, TlsError, is_valid_for, load_certificate};
-use sterna_storage::types::Timestamp;
+use sterna_gateway_net::{CertificateFiles, TlsError, is_valid_for, load_certificate};
+use sterna_node_config::Config;
+use sterna_storage_types::Timestamp;
 use x509_parser::prelude::{FromDer, X509Certificate};
-
-use crate::config::Config;
 
 /// A certificate that expires within this time is reported.
 const EXPIRY_NOTICE_SECONDS: i64 = 14 * 24 * 60 * 60;

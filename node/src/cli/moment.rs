@@ -4,8 +4,8 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use sterna_storage::types::Timestamp;
-use sterna_storage::types::calendar::Day;
+use sterna_storage_types::Timestamp;
+use sterna_storage_types::calendar::Day;
 
 /// A point in time, by the wall clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,12 +5,12 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
-use sterna_storage::types::Timestamp;
-use sterna_storage::types::calendar::{DateTime, Day};
+use sterna_node_mailbox::printable;
+use sterna_storage_types::Timestamp;
+use sterna_storage_types::calendar::{DateTime, Day};
 
 use super::byte_size::Octets;
 use super::failure::{Refusal, Temporary};
-use crate::printable;
 
 /// Whether a JSON document was printed. A command prints at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);

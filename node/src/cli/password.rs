@@ -8,11 +8,11 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use rand::seq::IndexedRandom;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
-use sterna_storage::types::Secret;
+use sterna_node_mailbox::printable;
+use sterna_storage_types::Secret;
 use zeroize::Zeroizing;
 
 use super::args::PasswordSource;
-use crate::printable;
 
 /// A password, and whether it was generated. A generated password has to be printed for the user.
 pub(super) struct PasswordInput {

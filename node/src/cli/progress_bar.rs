@@ -3,7 +3,10 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-use crate::{limits, printable};
+use sterna_node_mailbox::printable;
+
+/// Interval of progress lines of a migration when the output is not a terminal.
+const MIGRATION_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Width of the bar in characters.
 const CELLS: u64 = 24;
@@ -21,7 +24,7 @@ pub(super) struct Bar {
 impl Bar {
     pub(super) fn new() -> Self {
         let is_terminal = io::stderr().is_terminal();
-        let every = if is_terminal { DRAWN_EVERY } else { limits::MIGRATION_PROGRESS_INTERVAL };
+        let every = if is_terminal { DRAWN_EVERY } else { MIGRATION_PROGRESS_INTERVAL };
         Self { is_terminal, every, drawn: None, last: String::new() }
     }
 

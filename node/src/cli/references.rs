@@ -2,10 +2,10 @@
 
 use serde::Deserialize as _;
 use serde_json::Value;
-use sterna_storage::types::Address;
+use sterna_node_api::{Empty, WithReferences};
+use sterna_storage_types::Address;
 
 use super::api_commands::ApiCommands;
-use crate::http::types::{Empty, WithReferences};
 
 impl ApiCommands {
     /// Warns of everything that already leads to a new account. `reply` is the reply to its creation.

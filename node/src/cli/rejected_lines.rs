@@ -4,7 +4,9 @@ use anyhow::bail;
 use serde_json::{Value, json};
 
 use super::output::Output;
-use crate::limits;
+
+/// Maximum number of rejected lines that an import lists in its JSON output.
+const IMPORT_REFUSED_LINES: usize = 1_000;
 
 /// Counts the rejected lines, and keeps the first ones for `--json`.
 #[derive(Default)]
@@ -18,7 +20,7 @@ impl RejectedLines {
     /// Reports a line on standard error.
     pub(super) fn add(&mut self, output: &Output, number: u64, reason: &str) -> anyhow::Result<()> {
         self.count += 1;
-        if self.listed.len() < limits::IMPORT_REFUSED_LINES {
+        if self.listed.len() < IMPORT_REFUSED_LINES {
             self.listed.push(json!({ "line": number, "message": reason }));
         }
         Ok(output.warn(format!("line {number}: {reason}"))?)

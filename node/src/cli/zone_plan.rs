@@ -1,7 +1,7 @@
 //! Decides which records to add to a zone and which to delete, to give a domain the records that it needs.
 //! Each plan covers one name and type. A record is deleted only if Sterna appears to have written it.
 
-use sterna_gateway::dns::RecordKind;
+use sterna_gateway_net::dns::RecordKind;
 
 /// What to do with the records of one name and type.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -137,7 +137,7 @@ async fn tagged(client: &mut Client, tag: &str) -> anyhow::Result<Vec<String>> {
 /// Finds the queue id, a word of 16 letters and digits, in the reply to DATA.
 fn queue_id(reply: &str) -> Option<String> {
     let words = reply.split(|character: char| !character.is_ascii_alphanumeric());
-    let mut ids = words.filter(|word| word.parse::<sterna_storage::types::QueueId>().is_ok());
+    let mut ids = words.filter(|word| word.parse::<sterna_storage_types::QueueId>().is_ok());
     ids.next_back().map(str::to_owned)
 }
 
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn queue_id_is_read_from_reply() {
-        let id = sterna_storage::types::QueueId::new(sterna_storage::types::Timestamp::now()).to_string();
+        let id = sterna_storage_types::QueueId::new(sterna_storage_types::Timestamp::now()).to_string();
         assert_eq!(queue_id(&format!("250 2.0.0 accepted as {id}")), Some(id));
         assert_eq!(queue_id("250 2.0.0 accepted"), None);
     }

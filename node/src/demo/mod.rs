@@ -12,8 +12,8 @@ mod environment;
 mod instructions;
 mod keyboard;
 mod mail;
-mod probe;
-mod run;
+pub mod probe;
+pub mod run;
 #[cfg(feature = "demo-cluster")]
 mod s3;
 mod server;

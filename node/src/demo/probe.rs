@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use sterna_storage::types::Address;
+use sterna_storage_types::Address;
 
 use super::client::Endpoint;
 use super::environment::Person;

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
-use crate::printable;
+use sterna_node_mailbox::printable;
 
 /// Standard output. Text is highlighted if the output is a terminal.
 #[derive(Debug, Clone, Copy)]

@@ -68,7 +68,7 @@ impl Recorder for Catalogue {
 #[test]
 fn reference_page_of_metrics_is_current() {
     let catalogue = Catalogue::default();
-    metrics::with_local_recorder(&catalogue, sterna_node::metrics::describe);
+    metrics::with_local_recorder(&catalogue, sterna_node_admin::metrics::describe);
     let mut page = "# Metrics\n\nWhat `GET /metrics` returns on the [monitoring port](../operate/monitoring.md#metrics). Labels without \
                     a list of values are named in the text.\n\n"
         .to_owned();

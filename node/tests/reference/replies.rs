@@ -20,6 +20,7 @@ fn sources(folder: &Path) -> String {
     let read = |path: &std::path::PathBuf| match path.file_name().and_then(|name| name.to_str()) {
         Some("tests" | "tests.rs" | "client") => String::new(),
         _ if path.is_dir() => sources(path),
+        Some(name) if !name.ends_with(".rs") => String::new(),
         _ => {
             let text = fs::read_to_string(path).expect("a source file");
             text.split("#[cfg(test)]").next().unwrap_or_default().to_owned()
@@ -40,7 +41,7 @@ fn shown(text: &str) -> String {
 
 /// Returns the replies of SMTP and LMTP: codes and texts.
 fn smtp() -> BTreeMap<String, BTreeSet<String>> {
-    let source = sources(&workspace().join("gateway/src"));
+    let source = sources(&workspace().join("gateway"));
     let mut found: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let mut add = |codes: [&str; 4], text: &str| {
         let [code, class, subject, detail] = codes;
@@ -71,7 +72,7 @@ fn smtp() -> BTreeMap<String, BTreeSet<String>> {
 
 /// Returns the response codes of IMAP with the texts that follow them.
 fn imap() -> BTreeMap<String, BTreeSet<String>> {
-    let source = sources(&workspace().join("node/src/imap"));
+    let source = sources(&workspace().join("node/imap/src"));
     let mut found: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let response = pattern(&format!(r#"StatusResponse::no\(\s*"([A-Z-]+)",\s*(?:format!\(\s*)?{TEXT}"#));
     for (_, [code, text]) in response.captures_iter(&source).map(|found| found.extract()) {
@@ -82,7 +83,7 @@ fn imap() -> BTreeMap<String, BTreeSet<String>> {
 
 /// Returns the variants of a protocol's `enum ResponseCode`, each with the text of its doc comment.
 fn documented(protocol: &str, reply: &str) -> BTreeMap<String, BTreeSet<String>> {
-    let source = fs::read_to_string(workspace().join("node/src").join(protocol).join("codec/reply.rs"));
+    let source = fs::read_to_string(workspace().join("node").join(protocol).join("src/codec/reply.rs"));
     let source = source.expect("a source file");
     let names = pattern(r#"Self::(\w+) => "\[?([A-Z/-]+)\]? ?""#);
     let meanings = pattern(r"/// (.+)\n    (\w+),");

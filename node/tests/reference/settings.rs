@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use regex::Regex;
-use sterna_node::config::Config;
+use sterna_node_config::Config;
 
 use super::page::{compare, row, workspace};
 

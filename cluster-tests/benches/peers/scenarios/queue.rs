@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
-use sterna_storage::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage::kv::{Database, LocalConfig, LocalEngine};
-use sterna_storage::queue::{Entry, Queue, QueueConfig};
-use sterna_storage::types::{BodyId, QueueId, Secret, Timestamp};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_stores::queue::{Entry, Queue, QueueConfig};
+use sterna_storage_types::{BodyId, QueueId, Secret, Timestamp};
 
 use super::BenchContext;
 use crate::results::percentile;

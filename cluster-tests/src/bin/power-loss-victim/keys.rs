@@ -21,8 +21,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use sterna_storage::Error;
-use sterna_storage::kv::{Database, KeyRange, LocalEngine, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, KeyRange, LocalEngine, RangeOptions, Transaction};
+use sterna_storage_types::Error;
 
 use crate::Task;
 use crate::speech::say;
@@ -110,7 +110,7 @@ impl Content {
         slots
     }
 
-    async fn read(&self, tx: &mut Transaction) -> sterna_storage::Result<Pairs> {
+    async fn read(&self, tx: &mut Transaction) -> sterna_storage_types::Result<Pairs> {
         let mut pairs =
             tx.range(KeyRange::new("a", "p"), RangeOptions { snapshot: true, ..RangeOptions::default() });
         let mut read = Vec::new();
@@ -216,7 +216,7 @@ impl Client {
 
     /// Runs the client's transaction `number`. Returns false if data from the client's earlier transactions
     /// is missing or wrong. Repeating a committed transaction changes nothing.
-    async fn transact(&self, tx: &mut Transaction, number: u64) -> sterna_storage::Result<bool> {
+    async fn transact(&self, tx: &mut Transaction, number: u64) -> sterna_storage_types::Result<bool> {
         let client = self.number;
         let header = tx.get(&[b'h', client]).await?.map(|value| value.to_vec());
         if header.as_deref() == Some(&number.to_le_bytes()) {

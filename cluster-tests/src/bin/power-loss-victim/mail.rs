@@ -9,14 +9,13 @@ use anyhow::{Context, Result, ensure};
 use futures::TryStreamExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use sterna_storage::Error;
-use sterna_storage::bodies::{BodyStore, BodyStoreConfig, VerifyOptions};
-use sterna_storage::kv::{Database, LocalConfig, LocalEngine};
-use sterna_storage::mailstore::{
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, VerifyOptions};
+use sterna_storage_stores::mailstore::{
     Counters, Delivered, Delivery, MailStore, MailStoreConfig, MailboxTarget, NewMessage, Quota,
 };
-use sterna_storage::types::{
-    AccountId, DomainId, Flags, MailboxId, OperationId, Secret, SystemFlag, Timestamp, Uid, UidSet,
+use sterna_storage_types::{
+    AccountId, DomainId, Error, Flags, MailboxId, OperationId, Secret, SystemFlag, Timestamp, Uid, UidSet,
 };
 
 use crate::Task;
@@ -104,7 +103,7 @@ impl Stores {
         let name = "INBOX".parse().context("a name")?;
         let inbox = match store.mailbox(ACCOUNT, &name).await {
             Err(Error::NotFound(_)) => {
-                let create = async |tx: &mut sterna_storage::kv::Transaction| {
+                let create = async |tx: &mut sterna_storage_kv::Transaction| {
                     store.init_account_in(tx, ACCOUNT, DOMAIN);
                     Ok(())
                 };

@@ -25,7 +25,7 @@ mod speech;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use sterna_storage::kv::LocalConfig;
+use sterna_storage_kv::LocalConfig;
 
 use crate::speech::say;
 
@@ -73,7 +73,7 @@ fn main() -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            let is_devices = error.downcast_ref().is_some_and(sterna_storage::Error::is_temporary);
+            let is_devices = error.downcast_ref().is_some_and(sterna_storage_types::Error::is_temporary);
             say(&format!("{} {error:#}", if is_devices { "refused" } else { "damage" }));
             ExitCode::FAILURE
         }

@@ -8,7 +8,7 @@ use sterna_cluster_tests::server::{Service, TestServer, address};
 use super::support::{append, ask, is_ok, of_ann};
 use crate::support::mail;
 
-const PARSER: &str = include_str!("../../../../node/src/imap/codec/parse.rs");
+const PARSER: &str = include_str!("../../../../node/imap/src/codec/parse.rs");
 const ALL_RIGHTS: &str = "lrswipkxtea";
 
 /// Commands that need no login.

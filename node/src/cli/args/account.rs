@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use sterna_gateway::login::Protocol;
-use sterna_storage::mailstore::{MailboxName, Rights};
-use sterna_storage::types::{Address, DomainName};
+use sterna_gateway_login::Protocol;
+use sterna_node_api::TypedAddress;
+use sterna_storage_stores::mailstore::{MailboxName, Rights};
+use sterna_storage_types::{Address, DomainName};
 
 use crate::cli::byte_size::Quota;
 use crate::cli::moment::Moment;
-use crate::http::types::TypedAddress;
 
 /// `sterna account`
 #[derive(Debug, Subcommand)]

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use sterna_storage::types::{Address, DomainName};
-
-use crate::http::types::TypedAddress;
+use sterna_node_api::TypedAddress;
+use sterna_storage_types::{Address, DomainName};
 
 /// `sterna alias`
 #[derive(Debug, Subcommand)]

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use sterna_storage::types::{Address, Secret};
+use sterna_node_config::cluster_key;
+use sterna_storage_types::{Address, Secret};
 
 use crate::cli::moment::Moment;
-use crate::cluster_key;
 
 /// `sterna backup`
 #[derive(Debug, Subcommand)]

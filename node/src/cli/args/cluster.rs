@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use clap::Subcommand;
-use sterna_storage::cluster::{Fingerprint, JoinSecret, NodeAddress};
+use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NodeAddress};
 
 /// Source of a join token.
 #[derive(Debug, Clone)]
@@ -15,7 +15,7 @@ pub enum TokenSource {
 }
 
 impl FromStr for TokenSource {
-    type Err = sterna_storage::Error;
+    type Err = sterna_storage_types::Error;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text == "-" { Ok(Self::Stdin) } else { text.parse().map(Self::Argument) }

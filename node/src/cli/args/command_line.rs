@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
-use sterna_storage::types::Address;
+use sterna_storage_types::Address;
 
 use super::account::AccountCommand;
 use super::alias::AliasCommand;

@@ -1,7 +1,7 @@
 //! Arguments of `sterna doctor`.
 
 use clap::Args;
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 /// `sterna doctor`
 #[derive(Debug, Args)]

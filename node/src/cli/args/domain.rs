@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand, ValueEnum};
-use sterna_storage::directory::{FailureAction, ListedAction, MailRule, StsMode};
-use sterna_storage::types::DomainName;
+use sterna_node_api::{AlgorithmView, RelayTarget, TypedAddress};
+use sterna_storage_stores::directory::{FailureAction, ListedAction, MailRule, StsMode};
+use sterna_storage_types::DomainName;
 
 use crate::cli::byte_size::Quota;
-use crate::http::types::{AlgorithmView, RelayTarget, TypedAddress};
 
 /// `sterna domain`
 #[derive(Debug, Subcommand)]

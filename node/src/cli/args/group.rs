@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use sterna_storage::directory::{GroupSenders, SendAs};
-use sterna_storage::types::{Address, DomainName};
-
-use crate::http::types::TypedAddress;
+use sterna_node_api::TypedAddress;
+use sterna_storage_stores::directory::{GroupSenders, SendAs};
+use sterna_storage_types::{Address, DomainName};
 
 /// `sterna group`
 #[derive(Debug, Subcommand)]

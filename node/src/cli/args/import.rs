@@ -3,11 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::{Address, DomainName};
-
-use crate::mail_sources::imap::Security;
-use crate::mail_sources::mbox::Quoting;
+use sterna_node_import::imap::Security;
+use sterna_node_import::mbox::Quoting;
+use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_types::{Address, DomainName};
 
 /// `sterna import`
 #[derive(Debug, Subcommand)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use sterna_storage::types::QueueId;
+use sterna_storage_types::QueueId;
 
 use crate::cli::moment;
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use sterna_storage::types::QueueId;
+use sterna_storage_types::QueueId;
 
 /// `sterna region`
 #[derive(Debug, Subcommand)]

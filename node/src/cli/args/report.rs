@@ -1,7 +1,7 @@
 //! Arguments of `sterna report`.
 
 use clap::{Args, Subcommand};
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 /// `sterna report`
 #[derive(Debug, Subcommand)]

@@ -1,7 +1,7 @@
 //! Arguments of `sterna search`.
 
 use clap::Subcommand;
-use sterna_storage::types::Address;
+use sterna_storage_types::Address;
 
 /// `sterna search`
 #[derive(Debug, Subcommand)]

@@ -1,9 +1,8 @@
 //! Arguments of `sterna settings`.
 
 use clap::Subcommand;
-use sterna_storage::types::DomainName;
-
-use crate::http::types::TypedAddress;
+use sterna_node_api::TypedAddress;
+use sterna_storage_types::DomainName;
 
 /// `sterna settings`
 #[derive(Debug, Subcommand)]

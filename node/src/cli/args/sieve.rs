@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Subcommand;
-use sterna_storage::types::{Address, AddressError, DomainName};
+use sterna_storage_types::{Address, AddressError, DomainName};
 
 /// The account or domain of a script: `ann@example.org` or `example.org`.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Arguments of `sterna trace`.
 
 use clap::Args;
-use sterna_storage::types::QueueId;
+use sterna_storage_types::QueueId;
 
 use crate::cli::moment::Moment;
 

@@ -4,7 +4,11 @@ use std::io::{self, IsTerminal as _};
 
 use hyper::Method;
 use serde_json::{Value, json};
-use sterna_storage::types::Address;
+use sterna_node_api::{
+    AccountChange, AccountDetails, AccountRename, NewAccountView, NewApiTokenView, RoleView,
+};
+use sterna_node_config::Config;
+use sterna_storage_types::Address;
 
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, switch};
@@ -12,10 +16,6 @@ use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArgum
 use crate::cli::failure::Refusal;
 use crate::cli::output::{Column, cell};
 use crate::cli::password::{self, PasswordInput};
-use crate::config::Config;
-use crate::http::types::{
-    AccountChange, AccountDetails, AccountRename, NewAccountView, NewApiTokenView, RoleView,
-};
 
 const ACCOUNT_COLUMNS: &[Column] = &[
     ("ADDRESS", |item| cell(item, "address")),

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use hyper::Method;
-use sterna_storage::types::Address;
+use sterna_node_api::{AccountChange, AccountDetails, AliasView};
+use sterna_storage_types::Address;
 
 use super::account::at_account;
 use super::import::open;
@@ -15,7 +16,6 @@ use crate::cli::directory_files::aliases::{self, AliasLine};
 use crate::cli::failure::{Refusal, Temporary};
 use crate::cli::output::{Column, cell, must_finish};
 use crate::cli::rejected_lines::RejectedLines;
-use crate::http::types::{AccountChange, AccountDetails, AliasView};
 
 const ALIAS_COLUMNS: &[Column] =
     &[("ALIAS", |item| cell(item, "address")), ("TARGETS", |item| cell(item, "targets"))];

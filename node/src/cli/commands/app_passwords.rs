@@ -1,13 +1,13 @@
 //! `sterna account app-password`.
 
 use hyper::Method;
+use sterna_node_api::NewAppPasswordView;
 
 use super::account::at_account;
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::AppPasswordArgs;
 use crate::cli::output::{Column, cell};
-use crate::http::types::NewAppPasswordView;
 
 const COLUMNS: &[Column] = &[
     ("ID", |item| cell(item, "id")),

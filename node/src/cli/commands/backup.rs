@@ -1,14 +1,13 @@
 //! `sterna backup`
 
 use hyper::Method;
+use sterna_node_config::{Config, cluster_key, data_folder};
+use sterna_node_server::migrate::restore_all as restore_all_mail;
 
 use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
 use crate::cli::output::{Column, Output, cell};
-use crate::config::Config;
-use crate::migrate::restore_all as restore_all_mail;
-use crate::{cluster_key, data_folder};
 
 const COLUMNS: &[Column] = &[
     ("TIME", |item| cell(item, "at")),

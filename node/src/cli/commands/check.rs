@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
-use sterna_storage::types::Timestamp;
+use sterna_node_config::Config;
+use sterna_storage_types::Timestamp;
 
 use crate::cli::args::{CheckArgs, GlobalOptions};
 use crate::cli::config_file::DEFAULT_CONFIG;
 use crate::cli::file_checks::{self, FileFindings};
 use crate::cli::output::Output;
-use crate::config::Config;
 
 /// Prints warnings about the configuration and about the files that it names. The configuration itself has
 /// already been validated. Fails if the server would be unable to use one of the files.

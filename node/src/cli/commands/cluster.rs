@@ -4,20 +4,19 @@
 use anyhow::Context;
 use hyper::Method;
 use serde_json::{Value, json};
-use sterna_storage::cluster::{Fingerprint, NodeAddress};
-use sterna_storage::types::Timestamp;
+use sterna_node_api::NewTokenView;
+use sterna_node_cluster::NodeCertificate;
+use sterna_node_cluster::join::bootstrap;
+use sterna_node_cluster::join::client::{self, JoinOptions};
+use sterna_node_cluster::pki::certificate::public_key_fingerprint;
+use sterna_node_config::{Config, cluster_key};
+use sterna_storage_raft::cluster::{Fingerprint, NodeAddress};
+use sterna_storage_types::Timestamp;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ClusterCommand, TokenSource};
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::password;
-use crate::cluster::NodeCertificate;
-use crate::cluster::join::bootstrap;
-use crate::cluster::join::client::{self, JoinOptions};
-use crate::cluster::pki::certificate::public_key_fingerprint;
-use crate::cluster_key;
-use crate::config::Config;
-use crate::http::types::NewTokenView;
 
 const NODE_COLUMNS: &[Column] = &[
     ("NODE", |item| cell(item, "id")),

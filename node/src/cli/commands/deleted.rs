@@ -4,14 +4,14 @@ use anyhow::bail;
 use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::json;
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::Address;
+use sterna_node_api::{DeletedMailView, NewHoldView, Page, UndeleteRequest, UndeletedView};
+use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_types::Address;
 
 use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::UndeleteArgs;
 use crate::cli::output::{Column, cell};
-use crate::http::types::{DeletedMailView, NewHoldView, Page, UndeleteRequest, UndeletedView};
 
 const MAILBOX_COLUMNS: &[Column] = &[
     ("MAILBOX", |item| cell(item, "name")),

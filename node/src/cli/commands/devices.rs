@@ -1,6 +1,6 @@
 //! `sterna account sessions`, `logins` and `identity`, and the revocation of all credentials.
 
-use sterna_storage::types::Address;
+use sterna_storage_types::Address;
 
 use super::account::at_account;
 use crate::cli::api_client::percent_encode;

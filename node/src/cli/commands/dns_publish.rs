@@ -6,7 +6,9 @@ use std::io::{self, IsTerminal as _, Read as _};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize as _, Serialize};
 use serde_json::json;
-use sterna_gateway::dns::{DnsUpdater, RecordKind, SetChange, TsigKey, ZoneContent, ZoneEditor};
+use sterna_gateway_net::dns::{DnsUpdater, RecordKind, SetChange, TsigKey, ZoneContent, ZoneEditor};
+use sterna_node_api::DnsRecord;
+use sterna_node_config::Config;
 
 use super::domain::at_domain;
 use crate::cli::api_commands::ApiCommands;
@@ -14,9 +16,9 @@ use crate::cli::args::PublishArgs;
 use crate::cli::directory_files::utf8::read_text;
 use crate::cli::password::confirm;
 use crate::cli::zone_plan::{SetPlan, plan};
-use crate::config::Config;
-use crate::http::types::DnsRecord;
-use crate::limits::TSIG_KEY_FILE_OCTETS;
+
+/// Maximum size of a TSIG key file, in octets.
+const TSIG_KEY_FILE_OCTETS: u64 = 64 * 1024;
 
 /// What happens to a record.
 #[derive(Debug, Clone, Copy, Serialize)]

@@ -7,7 +7,12 @@ use futures::stream::{self, StreamExt as _};
 use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use sterna_storage::types::{DomainName, Timestamp};
+use sterna_node_admin::doctor::{
+    CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts,
+};
+use sterna_node_api::{AcceptanceView, DnsRecord, RelayTarget};
+use sterna_node_config::Config;
+use sterna_storage_types::{DomainName, Timestamp};
 
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
@@ -15,10 +20,6 @@ use crate::cli::args::DoctorArgs;
 use crate::cli::failure::Refusal;
 use crate::cli::file_checks;
 use crate::cli::output::{Column, cell, format_value};
-use crate::config::Config;
-use crate::doctor::{CheckSettings, Checker, Finding, SERVER, State, mail_hosts};
-use crate::http::types::{AcceptanceView, DnsRecord, RelayTarget};
-use crate::limits::DOCTOR_PARALLEL;
 
 const ACCEPTED: &str = "/checks/accepted";
 

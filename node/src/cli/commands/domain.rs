@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use hyper::Method;
-use sterna_storage::types::DomainName;
+use sterna_node_api::{AliasDomainView, DomainChange, NewDkimView, NewDomainView};
+use sterna_node_config::Config;
+use sterna_storage_types::DomainName;
 
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, has_fields, switch};
 use crate::cli::args::{DomainChanges, DomainCommand, FailureChoice, ListedChoice, StsChoice};
 use crate::cli::output::{Column, cell};
-use crate::config::Config;
-use crate::http::types::{AliasDomainView, DomainChange, NewDkimView, NewDomainView};
 
 const DOMAIN_COLUMNS: &[Column] = &[
     ("DOMAIN", |item| cell(item, "name")),

@@ -5,15 +5,15 @@ use std::path::Path;
 
 use hyper::Method;
 use serde_json::json;
-use sterna_storage::limits::GROUP_MEMBERS_BATCH;
-use sterna_storage::types::Address;
+use sterna_node_api::{GroupChange, MembersChange, NewGroupView, TypedAddress};
+use sterna_storage_stores::directory::GROUP_MEMBERS_BATCH;
+use sterna_storage_types::Address;
 
 use super::import::open;
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change};
 use crate::cli::args::{GroupChanges, GroupCommand, MemberArgs};
 use crate::cli::output::{Column, cell};
-use crate::http::types::{GroupChange, MembersChange, NewGroupView, TypedAddress};
 
 const GROUP_COLUMNS: &[Column] = &[
     ("GROUP", |item| cell(item, "address")),

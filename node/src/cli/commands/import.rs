@@ -8,8 +8,10 @@ use anyhow::Context;
 use hyper::Method;
 use serde::Deserialize;
 use serde_json::Value;
-use sterna_gateway::login::password::{HashCost, PasswordPool};
-use sterna_storage::limits::ACCOUNTS_BATCH;
+use sterna_gateway_login::password::{HashCost, PasswordPool};
+use sterna_node_admin::http::ADMIN_REQUEST_OCTETS;
+use sterna_node_api::{ImportView, ImportedAccountView, PropagationView, WithPropagation};
+use sterna_storage_stores::directory::ACCOUNTS_BATCH;
 
 use super::import_remarks::Remarks;
 use crate::cli::api_commands::ApiCommands;
@@ -18,8 +20,9 @@ use crate::cli::directory_files::account_line::{AccountLine, FileAccount};
 use crate::cli::directory_files::accounts::{self, AccountFile};
 use crate::cli::output::must_finish;
 use crate::cli::rejected_lines::RejectedLines;
-use crate::http::types::{ImportView, ImportedAccountView, PropagationView, WithPropagation};
-use crate::limits;
+
+/// Number of accounts that an import processes between two progress lines.
+const IMPORT_PROGRESS_STEP: u64 = 10_000;
 
 /// Accounts of one request, with their line numbers.
 #[derive(Default)]
@@ -48,7 +51,7 @@ impl ImportBatch {
 
     /// Returns whether one more account could make the request exceed its limit of accounts or of octets.
     fn is_full(&self) -> bool {
-        self.accounts.len() == ACCOUNTS_BATCH || self.octets > limits::ADMIN_REQUEST_OCTETS / 2
+        self.accounts.len() == ACCOUNTS_BATCH || self.octets > ADMIN_REQUEST_OCTETS / 2
     }
 }
 
@@ -134,7 +137,7 @@ impl ApiCommands {
         let before = sum.made + sum.existed;
         (sum.made, sum.existed, sum.in_force) = (sum.made + made, sum.existed + existed, in_force);
         let done = sum.made + sum.existed;
-        if done / limits::IMPORT_PROGRESS_STEP > before / limits::IMPORT_PROGRESS_STEP {
+        if done / IMPORT_PROGRESS_STEP > before / IMPORT_PROGRESS_STEP {
             self.output.progress("accounts", done)?;
         }
         Ok(())
@@ -142,7 +145,7 @@ impl ApiCommands {
 
     fn print_totals(&self, sum: &ImportTotals) -> anyhow::Result<()> {
         let ImportTotals { made, existed, rejected, remarks, in_force } = sum;
-        if made + existed >= limits::IMPORT_PROGRESS_STEP {
+        if made + existed >= IMPORT_PROGRESS_STEP {
             self.output.progress_ends()?;
         }
         let mut value = rejected.totals(*made, *existed);

@@ -1,15 +1,15 @@
 //! `sterna import`: copies mail from a Maildir, from mbox files or from an IMAP server.
 
-use sterna_storage::types::Address;
+use sterna_node_import::imap::{ImapServer, ImapSource, LoginProof, Security};
+use sterna_node_import::maildir::Maildir;
+use sterna_node_import::mbox::Mbox;
+use sterna_storage_types::Address;
 
 use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand};
 use crate::cli::mail_import::{ImportOptions, message_limit, run};
 use crate::cli::password;
-use crate::mail_sources::imap::{ImapServer, ImapSource, LoginProof, Security};
-use crate::mail_sources::maildir::Maildir;
-use crate::mail_sources::mbox::Mbox;
 
 impl ApiCommands {
     pub(in crate::cli) async fn import_mail(&self, command: ImportCommand) -> anyhow::Result<()> {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use sterna_gateway::login::password::is_usable_hash;
-use sterna_storage::types::DomainName;
+use sterna_gateway_login::password::is_usable_hash;
+use sterna_storage_types::DomainName;
 
 use super::import_remarks::Remarks;
 use crate::cli::api_client::percent_encode;

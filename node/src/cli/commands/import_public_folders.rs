@@ -6,17 +6,17 @@ use anyhow::bail;
 use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::json;
-use sterna_storage::mailstore::{MailboxName, Rights};
-use sterna_storage::types::{Address, DomainName};
+use sterna_node_api::{NewMailboxView, Page, ShareChange, ShareView};
+use sterna_node_import::hmailserver::backup::Backup;
+use sterna_node_import::hmailserver::{Entries, public_rights, source_folders};
+use sterna_storage_stores::mailstore::{MailboxName, Rights};
+use sterna_storage_types::{Address, DomainName};
 
 use super::account::at_account;
 use super::domain::at_domain;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::failure::Refusal;
 use crate::cli::mail_import::mailbox_names;
-use crate::http::types::{NewMailboxView, Page, ShareChange, ShareView};
-use crate::mail_sources::hmailserver::backup::Backup;
-use crate::mail_sources::hmailserver::{Entries, public_rights, source_folders};
 
 impl ApiCommands {
     /// Creates the shared mailbox and sets the rights of its folders. Until a folder has rights of its own,

@@ -4,16 +4,16 @@
 use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::json;
-use sterna_gateway::sieve::Script;
-use sterna_storage::types::Address;
+use sterna_gateway_sieve::Script;
+use sterna_node_api::{MailboxView, Page, ScriptEntryView, ScriptView};
+use sterna_node_import::hmailserver::backup::{Account, Naming};
+use sterna_node_import::hmailserver::{Folders, Translation, source_folders, translate};
+use sterna_node_import::source::SourceFolder;
+use sterna_storage_types::Address;
 
 use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::mail_import::mailbox_names;
-use crate::http::types::{MailboxView, Page, ScriptEntryView, ScriptView};
-use crate::mail_sources::hmailserver::backup::{Account, Naming};
-use crate::mail_sources::hmailserver::{Folders, Translation, source_folders, translate};
-use crate::mail_sources::source::SourceFolder;
 
 const SCRIPT: &str = "hMailServer";
 

@@ -6,14 +6,14 @@ use std::time::Instant;
 use anyhow::Context;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use sterna_storage::migrate::SubspaceChecksum;
+use sterna_node_config::Config;
+use sterna_node_server::migrate::{Migration, MigrationProgress, MigrationResult, undo};
+use sterna_storage_transfer::migrate::SubspaceChecksum;
 
 use crate::cli::args::MigrateArgs;
 use crate::cli::byte_size::Octets;
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::progress_bar::Bar;
-use crate::config::Config;
-use crate::migrate::{Migration, MigrationProgress, MigrationResult, undo};
 
 const SUM_COLUMNS: &[Column] = &[
     ("KEYS", |item| cell(item, "subspace")),

@@ -3,14 +3,14 @@
 
 use anyhow::{Context, bail};
 use serde_json::json;
-use sterna_storage::raft::GroupConfig;
-use sterna_storage::raft::membership::quorum_loss::SurvivorState;
-use sterna_storage::standby::MissingBodies;
-use sterna_storage::types::Timestamp;
+use sterna_node_cluster::recovery;
+use sterna_node_config::Config;
+use sterna_storage_raft::GroupConfig;
+use sterna_storage_raft::membership::quorum_loss::SurvivorState;
+use sterna_storage_transfer::standby::MissingBodies;
+use sterna_storage_types::Timestamp;
 
 use crate::cli::output::{Column, Output, cell};
-use crate::cluster::recovery;
-use crate::config::Config;
 
 const REMAINS_COLUMNS: &[Column] = &[
     ("GROUP", |item| cell(item, "name")),

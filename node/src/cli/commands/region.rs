@@ -3,12 +3,12 @@
 use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::json;
+use sterna_node_api::{BackupView, BodyCopyView, RegionView};
 
 use super::queue::QUEUE_COLUMNS;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::RegionCommand;
 use crate::cli::output::cell;
-use crate::http::types::{BackupView, BodyCopyView, RegionView};
 
 impl ApiCommands {
     pub(in crate::cli) async fn region(&self, command: RegionCommand) -> anyhow::Result<()> {

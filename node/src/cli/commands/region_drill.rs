@@ -1,17 +1,21 @@
 //! `sterna region drill`
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::Deserialize as _;
 use serde_json::json;
-use sterna_gateway::dns::Resolver;
-use sterna_gateway::outbound::StrictSender;
+use sterna_gateway_delivery::outbound::StrictSender;
+use sterna_gateway_net::dns::Resolver;
+use sterna_node_admin::doctor::{Finding, State, check_tls};
+use sterna_node_api::DrillView;
+use sterna_node_config::Config;
 
 use crate::cli::api_commands::ApiCommands;
-use crate::config::Config;
-use crate::doctor::{Finding, State, check_tls};
-use crate::http::types::DrillView;
-use crate::limits::STANDBY_COPY_AGE_ALARM;
+
+/// If a standby's copy of the metadata or of the bodies lags by this much, `sterna region drill` reports a
+/// problem. The alerts use the same threshold.
+const STANDBY_COPY_AGE_ALARM: Duration = Duration::from_secs(300);
 
 /// Subject of the findings about the standby itself.
 const STANDBY: &str = "standby";

@@ -5,11 +5,11 @@ use std::path::{Path, absolute};
 use anyhow::{Context as _, bail};
 use hyper::Method;
 use serde::Deserialize as _;
+use sterna_node_api::{MergeView, MergedCountsView};
 
 use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::output::{Column, cell};
-use crate::http::types::{MergeView, MergedCountsView};
 
 const COLUMNS: &[Column] = &[
     ("ACCOUNT", |item| cell(item, "account")),

@@ -5,14 +5,14 @@ use std::path::Path;
 
 use hyper::Method;
 use serde_json::{Value, json};
-use sterna_storage::limits::RELAY_RECIPIENTS_BATCH;
-use sterna_storage::types::DomainName;
+use sterna_node_api::TypedAddress;
+use sterna_storage_stores::directory::RELAY_RECIPIENTS_BATCH;
+use sterna_storage_types::DomainName;
 
 use super::domain::at_domain;
 use super::import::open;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::directory_files::recipients::{self, RecipientFile};
-use crate::http::types::TypedAddress;
 
 fn at_recipients(domain: &DomainName) -> String {
     format!("{}/recipients", at_domain(domain))

@@ -1,10 +1,10 @@
 //! `sterna settings`
 
 use hyper::Method;
+use sterna_node_api::SettingsChange;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::SettingsCommand;
-use crate::http::types::SettingsChange;
 
 impl ApiCommands {
     pub(in crate::cli) async fn settings(&self, command: SettingsCommand) -> anyhow::Result<()> {

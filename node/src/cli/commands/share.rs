@@ -1,14 +1,14 @@
 //! `sterna account share` and `sterna account shares`.
 
 use hyper::Method;
-use sterna_storage::mailstore::Rights;
-use sterna_storage::types::Address;
+use sterna_node_api::ShareChange;
+use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_types::Address;
 
 use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ShareArgs;
 use crate::cli::output::{Column, cell};
-use crate::http::types::ShareChange;
 
 const SHARE_COLUMNS: &[Column] = &[
     ("MAILBOX", |item| if item["mailbox"].is_null() { "(all)".to_owned() } else { cell(item, "mailbox") }),

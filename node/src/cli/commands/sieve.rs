@@ -5,14 +5,14 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use hyper::Method;
-use sterna_gateway::sieve::Script;
+use sterna_gateway_sieve::Script;
+use sterna_node_api::{ActiveScriptChange, DomainScriptsChange, ScriptView};
 
 use super::account::at_account;
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ScriptOwner, SieveCommand};
 use crate::cli::output::{Column, Output, cell};
-use crate::http::types::{ActiveScriptChange, DomainScriptsChange, ScriptView};
 
 const COLUMNS: &[Column] = &[
     ("SCRIPT", |item| cell(item, "name")),

@@ -1,12 +1,12 @@
 //! `sterna trace`
 
 use serde_json::Value;
+use sterna_node_admin::http::ADMIN_TRACE_ITEMS;
 
 use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::TraceArgs;
 use crate::cli::output::{Column, cell, format_value};
-use crate::limits;
 
 const COLUMNS: &[Column] = &[
     ("ID", |item| cell(item, "id")),
@@ -51,7 +51,7 @@ impl ApiCommands {
     ) -> anyhow::Result<Vec<Value>> {
         let (mut items, mut after) = (Vec::new(), String::new());
         while items.len() < limit {
-            let limit = (limit - items.len()).min(limits::ADMIN_TRACE_ITEMS);
+            let limit = (limit - items.len()).min(ADMIN_TRACE_ITEMS);
             let page = self.client.get(&format!("{path}?limit={limit}{query}{after}")).await?;
             items.extend(page["items"].as_array().into_iter().flatten().cloned());
             match page["next"].as_str() {

@@ -1,11 +1,11 @@
 //! One account in an import file. Every format gathers its [`Fields`], so that the same rules apply to all.
 
-use sterna_storage::types::{DomainName, Secret};
+use sterna_node_api::{ImportedAccountView, TypedAddress};
+use sterna_storage_types::{DomainName, Secret};
 
 use super::password::{Password, PasswordField};
 use super::quota;
 use super::words::value;
-use crate::http::types::{ImportedAccountView, TypedAddress};
 
 /// A line, or an entry of several lines, in an import file.
 pub(in crate::cli) struct AccountLine {

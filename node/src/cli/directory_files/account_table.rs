@@ -3,7 +3,7 @@
 use std::io::BufRead;
 
 use anyhow::{Context as _, bail};
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 use super::account_line::{AccountLine, Fields, FileAccount, addresses, complete};
 use super::address_column::{self, PRINCIPAL_NAME};

@@ -4,15 +4,14 @@ use std::io::{BufRead, BufReader, Read};
 
 use anyhow::{Context as _, bail};
 use serde_json::Value;
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 use super::account_line::AccountLine;
 use super::account_table::{Columns, TableAccounts};
-use super::ldif::{LdifAccounts, is_ldif};
+use super::ldif::{IMPORT_LINE_OCTETS, LdifAccounts, is_ldif};
 use super::lines::Lines;
-use super::utf8::Utf8Reader;
+use super::utf8::{IMPORT_ARRAY_OCTETS, Utf8Reader};
 use super::{json, passwd};
-use crate::limits;
 
 type AccountLines<'a> = Box<dyn Iterator<Item = anyhow::Result<AccountLine>> + 'a>;
 
@@ -32,7 +31,7 @@ pub(in crate::cli) fn read<'a>(
     domain: Option<DomainName>,
     address_column: Option<&str>,
 ) -> anyhow::Result<AccountFile<'a>> {
-    let mut input = BufReader::with_capacity(limits::IMPORT_LINE_OCTETS, Utf8Reader::new(input)?);
+    let mut input = BufReader::with_capacity(IMPORT_LINE_OCTETS, Utf8Reader::new(input)?);
     let start = String::from_utf8_lossy(input.fill_buf()?).into_owned();
     let mut texts = start.lines().map(str::trim).filter(|line| !line.is_empty());
     let first = texts.clone().next().unwrap_or_default();
@@ -57,8 +56,8 @@ pub(in crate::cli) fn read<'a>(
 }
 
 fn json_array<'a>(input: impl Read) -> anyhow::Result<AccountLines<'a>> {
-    let accounts: Vec<Value> = serde_json::from_reader(input.take(limits::IMPORT_ARRAY_OCTETS))
-        .context("the file is not a JSON array")?;
+    let accounts: Vec<Value> =
+        serde_json::from_reader(input.take(IMPORT_ARRAY_OCTETS)).context("the file is not a JSON array")?;
     let line = |(number, value)| Ok(AccountLine { number, account: json::of_value(value) });
     Ok(Box::new((1..).zip(accounts).map(line)))
 }
@@ -175,7 +174,7 @@ mod tests {
 
     #[test]
     fn import_rejects_overlong_lines() {
-        let long = [b"{}\n".as_slice(), &vec![b' '; limits::IMPORT_LINE_OCTETS + 1]].concat();
+        let long = [b"{}\n".as_slice(), &vec![b' '; IMPORT_LINE_OCTETS + 1]].concat();
         let mut lines = read(&long[..], None, None).expect("reads").lines;
         assert!(lines.next().expect("a line").is_ok());
         assert!(lines.next().expect("a line").err().expect("too long").to_string().contains("line 2"));

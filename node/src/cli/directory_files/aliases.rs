@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
+use sterna_node_api::{AliasView, TypedAddress};
+
 use super::account_line::addresses;
 use super::address_column;
 use super::state::{StateField, is_enabled};
 use super::table::{Heading, Table};
 use super::utf8::read_text;
 use super::words::{fold, value};
-use crate::http::types::{AliasView, TypedAddress};
 
 /// Names of the column with the aliases.
 const ADDRESS_COLUMNS: [&str; 4] = ["address", "alias", "source", "email"];

@@ -1,7 +1,7 @@
 //! Parses the time at which an account expires, in the forms of databases and directories.
 
-use sterna_storage::types::Timestamp;
-use sterna_storage::types::calendar::Day;
+use sterna_storage_types::Timestamp;
+use sterna_storage_types::calendar::Day;
 
 /// Seconds from 1601, where Active Directory begins to count, to 1970.
 const FILETIME_OFFSET_SECONDS: i64 = 11_644_473_600;

@@ -1,12 +1,12 @@
 //! Accounts as JSON objects, with the fields of the admin API.
 
 use serde_json::{Map, Value};
+use sterna_node_api::ImportedAccountView;
 
 use super::account_line::{Fields, FileAccount};
 use super::password::{self, Expected};
 use super::quota;
 use super::state::{StateField, is_enabled};
-use crate::http::types::ImportedAccountView;
 
 const EXPECTED: &str = "expected one account, such as {\"address\": \"ann@example.org\"}";
 

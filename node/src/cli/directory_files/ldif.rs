@@ -6,12 +6,14 @@ use std::io::{self, BufRead, Read as _};
 
 use anyhow::Context as _;
 use base64::Engine as _;
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 use super::account_line::{AccountLine, Fields, complete};
 use super::password::{self, Expected};
 use super::state::{StateField, is_enabled};
-use crate::limits;
+
+/// Maximum line length in an import file, in octets: enough for an address, a name and a hash, with a margin.
+pub(super) const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 
 /// Attributes that are read, in lower case, besides those about the state of the account.
 const ATTRIBUTES: [&str; 6] = ["mail", "userprincipalname", "uid", "displayname", "cn", "userpassword"];
@@ -69,7 +71,7 @@ impl<R: BufRead> LdifAccounts<R> {
     /// photo, is truncated.
     fn next_line(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.number += 1;
-        let (mut line, most) = (Vec::new(), limits::IMPORT_LINE_OCTETS as u64);
+        let (mut line, most) = (Vec::new(), IMPORT_LINE_OCTETS as u64);
         if (&mut self.input).take(most).read_until(b'\n', &mut line)? == 0 {
             return Ok(None);
         }
@@ -141,7 +143,7 @@ mod tests {
 
     #[test]
     fn entries_with_address_are_accounts() {
-        let photo = "x".repeat(limits::IMPORT_LINE_OCTETS + 5);
+        let photo = "x".repeat(IMPORT_LINE_OCTETS + 5);
         let text = format!(
             "# extended LDIF\n#\n\ndn: ou=people,dc=example\nou: people\n\n\
              dn: uid=ann,ou=people,dc=example\njpegPhoto:: {photo}\n abc\ndisplayName:: QW5u\n IE3DvGxsZXI=\n\

@@ -4,7 +4,7 @@ use std::io::{BufRead, Read as _};
 
 use anyhow::{Context as _, bail};
 
-use crate::limits;
+use super::ldif::IMPORT_LINE_OCTETS;
 
 /// The lines of a file that are not empty, with their numbers. The length of a line is limited.
 pub(super) struct Lines<R> {
@@ -20,7 +20,7 @@ impl<R: BufRead> Lines<R> {
     fn next_line(&mut self) -> anyhow::Result<Option<(u64, Vec<u8>)>> {
         loop {
             self.number += 1;
-            let (number, most, mut line) = (self.number, limits::IMPORT_LINE_OCTETS, Vec::new());
+            let (number, most, mut line) = (self.number, IMPORT_LINE_OCTETS, Vec::new());
             let read = (&mut self.input).take(most as u64 + 1).read_until(b'\n', &mut line);
             read.with_context(|| format!("reading line {number}"))?;
             if line.len() > most {

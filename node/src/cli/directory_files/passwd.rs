@@ -1,7 +1,7 @@
 //! Lines of a passwd-file, `user:password:uid:gid:name:home:shell:extra fields`, and of `/etc/shadow`,
 //! `user:password:changed:minimum:maximum:warning:inactivity:expiry:`.
 
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 use super::account_line::{Fields, FileAccount, complete};
 use super::password::{self, Expected};

@@ -1,8 +1,8 @@
 //! Interprets the password field of an import file. Exports put many things there that are no password, and
 //! whoever has seen such a file could log in with them.
 
-use sterna_gateway::login::password::{is_usable_hash, normalize};
-use sterna_storage::types::Secret;
+use sterna_gateway_login::password::{is_usable_hash, normalize};
+use sterna_storage_types::Secret;
 
 use super::words::{fold, value};
 

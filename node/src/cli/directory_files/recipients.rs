@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use anyhow::bail;
-use sterna_storage::types::{Address, DomainName};
+use sterna_node_api::TypedAddress;
+use sterna_storage_types::{Address, DomainName};
 
 use super::utf8::read_text;
-use crate::http::types::TypedAddress;
 
 /// The recipients of one domain.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,9 @@ use std::io::{self, Read};
 use anyhow::{Context as _, bail};
 use encoding_rs::{CoderResult, Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
-use crate::limits;
+/// Maximum size of a file that an import reads as a whole, in octets. Such a file contains aliases, or a JSON
+/// array of accounts.
+pub(super) const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
 
 const BUFFER_OCTETS: usize = 16 * 1024;
 
@@ -85,10 +87,10 @@ impl<R: Read> Read for Utf8Reader<R> {
 /// Reads a whole file of limited length.
 pub(in crate::cli) fn read_text(input: impl Read) -> anyhow::Result<String> {
     let mut text = String::new();
-    let read = Utf8Reader::new(input)?.take(limits::IMPORT_ARRAY_OCTETS + 1).read_to_string(&mut text);
+    let read = Utf8Reader::new(input)?.take(IMPORT_ARRAY_OCTETS + 1).read_to_string(&mut text);
     read.context("the file is not UTF-8")?;
-    if text.len() as u64 > limits::IMPORT_ARRAY_OCTETS {
-        bail!("the file has more than {} octets", limits::IMPORT_ARRAY_OCTETS);
+    if text.len() as u64 > IMPORT_ARRAY_OCTETS {
+        bail!("the file has more than {} octets", IMPORT_ARRAY_OCTETS);
     }
     Ok(text)
 }

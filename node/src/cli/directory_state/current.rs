@@ -6,12 +6,12 @@ use anyhow::Context as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use sterna_storage::types::DomainName;
+use sterna_node_api::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress};
+use sterna_storage_types::DomainName;
 
 use super::file::fields;
 use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
 use crate::cli::api_client::{Client, percent_encode};
-use crate::http::types::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress};
 
 /// Reads all domains, or only the given ones.
 pub(super) async fn current(

@@ -6,17 +6,17 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::str::FromStr;
 
-use sterna_gateway::login::password::{HashCost, PasswordPool, is_usable_hash};
-use sterna_storage::directory::GroupSenders;
-use sterna_storage::types::{DomainName, Secret};
+use sterna_gateway_login::password::{HashCost, PasswordPool, is_usable_hash};
+use sterna_node_api::TypedAddress;
+use sterna_node_import::hmailserver::backup::{Account, Backup, Domain, List, ListSenders, Password};
+use sterna_storage_stores::directory::GroupSenders;
+use sterna_storage_types::{DomainName, Secret};
 
 use super::current::current;
 use super::model::{DirectoryState, GroupState, Quota};
 use super::plan::{Removal, plan};
 use super::run::Applied;
 use crate::cli::api_commands::ApiCommands;
-use crate::http::types::TypedAddress;
-use crate::mail_sources::hmailserver::backup::{Account, Backup, Domain, List, ListSenders, Password};
 
 impl ApiCommands {
     /// Changes the directory, and warns of what is left out.

@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
-use sterna_storage::directory::{FailureAction, GroupSenders, ListedAction, MailRule, SendAs, StsMode};
-use sterna_storage::limits::NEW_DOMAIN_TRASH_DAYS;
-use sterna_storage::types::DomainName;
+use sterna_node_api::{RelayTarget, RoleView, TypedAddress};
+use sterna_storage_stores::directory::{
+    FailureAction, GroupSenders, ListedAction, MailRule, NEW_DOMAIN_TRASH_DAYS, SendAs, StsMode,
+};
+use sterna_storage_types::DomainName;
 
 use crate::cli::byte_size::Octets;
-use crate::http::types::{RelayTarget, RoleView, TypedAddress};
 
 /// The directory of domains and accounts, or a part of it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::bail;
 use serde::Serialize;
 use serde_json::{Map, Value};
-use sterna_storage::types::DomainName;
+use sterna_storage_types::DomainName;
 
 use super::file::fields;
 use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};

@@ -6,17 +6,20 @@ use futures::{StreamExt, stream};
 use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
-use sterna_storage::limits::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
+use sterna_node_api::PropagationView;
+use sterna_storage_stores::directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
 
 use super::current::current;
+use super::file;
+use super::model::DirectoryState;
 use super::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
-use super::{file, model::DirectoryState};
 use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ApplyArgs;
 use crate::cli::directory_files::quota::SMALLEST_QUOTA_OCTETS;
-use crate::http::types::PropagationView;
-use crate::limits::APPLY_REQUESTS;
+
+/// Number of changes that `sterna apply` requests at the same time.
+const APPLY_REQUESTS: usize = 8;
 
 /// A request to the API: method, path and JSON body (null for no body).
 type Request = (Method, String, Value);

@@ -1,7 +1,7 @@
 //! Chooses the name of the folder into which a mailbox is exported. A mailbox name can be much longer than a
 //! file name.
 
-use crate::mail_sources::maildir::maildir_name;
+use sterna_node_import::maildir::maildir_name;
 
 /// Longest file name of the usual file systems, in octets.
 const FILE_NAME_OCTETS: usize = 255;

@@ -8,10 +8,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
-
-use sterna_storage::types::Timestamp;
-
-use crate::http::types::ExportedMessageView;
+use sterna_node_api::ExportedMessageView;
+use sterna_storage_types::Timestamp;
 
 /// Maximum number of keywords in a folder. File names encode each keyword as one lower-case letter.
 const KEYWORDS: usize = 26;

@@ -5,9 +5,9 @@ use anyhow::{Context as _, bail};
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use sterna_node_api::ExportedMessageView;
 
-use crate::http::types::ExportedMessageView;
-use crate::limits;
+use crate::cli::api_client::ADMIN_ANSWER_OCTETS;
 
 /// The messages of a mailbox.
 pub(super) struct MessageStream {
@@ -33,7 +33,7 @@ impl MessageStream {
                 self.left = message.octets;
                 return Ok(Some(message));
             }
-            if self.pending.len() > limits::ADMIN_ANSWER_OCTETS {
+            if self.pending.len() > ADMIN_ANSWER_OCTETS {
                 bail!("a line of the response is too long");
             }
             if !self.fill().await? {

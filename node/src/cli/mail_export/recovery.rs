@@ -10,15 +10,20 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
-use sterna_gateway::message::{address, header};
-use sterna_storage::bodies::{BucketRecovery, Owner, RecoverableBody};
-use sterna_storage::types::AccountId;
+use sterna_gateway_message::{address, header};
+use sterna_node_config::{Config, cluster_key};
+use sterna_node_server::migrate;
+use sterna_storage_stores::bodies::{BucketRecovery, Owner, RecoverableBody};
+use sterna_storage_types::AccountId;
 
 use super::maildir_folder::NewFile;
 use crate::cli::output::{Column, Output, cell};
-use crate::config::Config;
-use crate::limits::{RECOVERY_ADDRESSES, RECOVERY_READS};
-use crate::{cluster_key, migrate};
+
+/// Number of messages that `sterna bodies recover` reads at once.
+const RECOVERY_READS: usize = 16;
+/// Maximum distinct addresses that `sterna bodies recover` counts in the mail of each account, to find the
+/// account's own address.
+const RECOVERY_ADDRESSES: usize = 100;
 
 const COLUMNS: &[Column] = &[
     ("MAILDIR", |item| cell(item, "maildir")),
@@ -182,7 +187,7 @@ impl Recovered {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage::types::{MailboxId, MailboxKey, QueueId, Uid};
+    use sterna_storage_types::{MailboxId, MailboxKey, QueueId, Uid};
 
     use super::*;
 

@@ -7,8 +7,9 @@ use std::path::Path;
 use anyhow::bail;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::Address;
+use sterna_node_api::{DeletedMailView, MailboxView, Page};
+use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_types::Address;
 
 use super::folder_name;
 use super::maildir_folder::{MaildirFolder, replace};
@@ -17,7 +18,6 @@ use crate::cli::api_client::Client;
 use crate::cli::commands::account::at_account;
 use crate::cli::output::Output;
 use crate::cli::progress_bar::Bar;
-use crate::http::types::{DeletedMailView, MailboxView, Page};
 
 /// Results so far.
 #[derive(Default)]

@@ -2,9 +2,8 @@
 
 use std::collections::HashSet;
 
-use sterna_storage::types::ImportId;
-
-use crate::mail_sources::source::{ListedMessage, MailSource};
+use sterna_node_import::source::{ListedMessage, MailSource};
+use sterna_storage_types::ImportId;
 
 /// What tells that two folders show the same message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

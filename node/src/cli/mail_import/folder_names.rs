@@ -1,11 +1,9 @@
 //! Chooses the mailbox for each folder of the source. A special-use folder, such as the one for sent mail or
 //! drafts, goes to the mailbox with the same special use, whatever the folder's name.
 
-use sterna_storage::limits::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
-use sterna_storage::mailstore::MailboxName;
-
-use crate::http::types::MailboxView;
-use crate::mail_sources::source::SourceFolder;
+use sterna_node_api::MailboxView;
+use sterna_node_import::source::SourceFolder;
+use sterna_storage_stores::mailstore::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS, MailboxName};
 
 /// Usual names of special-use folders. A folder is matched by name if the source does not mark its special
 /// use.

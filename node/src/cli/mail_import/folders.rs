@@ -4,13 +4,13 @@
 //! that are nowhere else. It comes last, and only those messages are copied, into the archive.
 
 use anyhow::bail;
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::ImportId;
+use sterna_node_api::MailboxView;
+use sterna_node_import::source::SourceFolder;
+use sterna_node_import::text;
+use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_types::ImportId;
 
 use super::folder_names;
-use crate::http::types::MailboxView;
-use crate::mail_sources::source::SourceFolder;
-use crate::mail_sources::text;
 
 /// Special use of the virtual folder that shows all messages.
 const ALL: &str = "\\All";

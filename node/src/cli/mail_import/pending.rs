@@ -11,12 +11,12 @@
 
 use std::collections::HashMap;
 
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::ImportId;
+use sterna_node_import::source::{Identity, ListedMessage};
+use sterna_node_import::text;
+use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_types::ImportId;
 
 use super::target::Target;
-use crate::mail_sources::source::{Identity, ListedMessage};
-use crate::mail_sources::text;
 
 /// Counts how often each message text occurs in a folder.
 #[derive(Default)]

@@ -3,8 +3,11 @@
 
 use anyhow::bail;
 use serde_json::{Value, json};
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::Address;
+use sterna_node_admin::http::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
+use sterna_node_api::{ImportIdView, ImportOutcomeView, ImportedMessageView, NewMailboxView, parse_flags};
+use sterna_node_import::source::{ListedMessage, MailSource, SourceMessage, Unreadable};
+use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_types::Address;
 
 use super::covered::{Covered, Mark};
 use super::folders::{self, Choice, Folder};
@@ -14,9 +17,6 @@ use crate::cli::api_client::Client;
 use crate::cli::byte_size::Octets;
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::progress_bar::Bar;
-use crate::http::types::{ImportIdView, ImportOutcomeView, ImportedMessageView, NewMailboxView, parse_flags};
-use crate::limits;
-use crate::mail_sources::source::{ListedMessage, MailSource, SourceMessage, Unreadable};
 
 /// Options of every import.
 #[derive(Debug, Clone)]
@@ -420,9 +420,9 @@ fn batches(mut messages: &[ListedMessage]) -> impl Iterator<Item = &[ListedMessa
         let mut octets = 0;
         let fits = |message: &&ListedMessage| {
             octets += message.size_octets;
-            octets <= limits::IMPORT_REQUEST_OCTETS as u64 / 2
+            octets <= IMPORT_REQUEST_OCTETS as u64 / 2
         };
-        let most = limits::IMPORT_REQUEST_MESSAGES / 2;
+        let most = IMPORT_REQUEST_MESSAGES / 2;
         let count = messages.iter().take(most).take_while(fits).count().max(1).min(messages.len());
         let (batch, rest) = messages.split_at(count);
         messages = rest;

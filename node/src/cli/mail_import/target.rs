@@ -9,18 +9,18 @@ use hyper::Method;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use sterna_storage::limits::IMPORT_LOOKUPS;
-use sterna_storage::mailstore::MailboxName;
-use sterna_storage::types::{Address, ImportId};
+use sterna_node_api::{
+    ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView, ImportedMessageView,
+    ImportedView, MailboxView, NewMailboxView, Page,
+};
+use sterna_node_import::{IMPORT_FIRST_BACKOFF, IMPORT_MAX_BACKOFF};
+use sterna_node_mailbox::printable;
+use sterna_storage_stores::mailstore::{IMPORT_LOOKUPS, MailboxName};
+use sterna_storage_types::{Address, ImportId};
 
 use crate::cli::api_client::Client;
 use crate::cli::commands::account::at_account;
 use crate::cli::failure::Temporary;
-use crate::http::types::{
-    ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView, ImportedMessageView,
-    ImportedView, MailboxView, NewMailboxView, Page,
-};
-use crate::{limits, printable};
 
 /// An account of the server.
 pub(super) struct Target<'a> {
@@ -108,13 +108,11 @@ pub(in crate::cli) async fn message_limit(client: &Client, account: &Address) ->
 
 /// Retries a request for about two minutes while the server is unavailable.
 async fn persist<T: DeserializeOwned>(request: impl AsyncFn() -> anyhow::Result<Value>) -> anyhow::Result<T> {
-    let mut wait = limits::IMPORT_FIRST_BACKOFF;
+    let mut wait = IMPORT_FIRST_BACKOFF;
     loop {
         match request().await {
             Ok(value) => return Ok(T::deserialize(value)?),
-            Err(error)
-                if error.downcast_ref::<Temporary>().is_some() && wait <= limits::IMPORT_MAX_BACKOFF =>
-            {
+            Err(error) if error.downcast_ref::<Temporary>().is_some() && wait <= IMPORT_MAX_BACKOFF => {
                 // A write error is ignored, because there is nowhere else to report it.
                 let _ = writeln!(
                     io::stderr(),

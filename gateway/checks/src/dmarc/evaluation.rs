@@ -1,0 +1,130 @@
+//! Compares the domain in From with the domains that SPF and DKIM confirm (RFC 9989 §5.3).
+
+use sterna_gateway_net::dns::{LookupError, Resolver};
+use sterna_storage_types::DomainName;
+
+use super::discovery::{self, AppliedPolicy};
+use super::record::Policy;
+use crate::domain_names::is_same_or_below;
+
+/// Result of DMARC (RFC 9989 §5.3.5).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum DmarcResult {
+    /// The domain publishes no policy.
+    #[default]
+    None,
+    /// SPF or DKIM confirms the domain.
+    Pass,
+    /// Neither SPF nor DKIM confirms the domain.
+    Fail,
+    /// A DNS lookup failed.
+    TempError,
+}
+
+/// Result for the domain in From.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DmarcOutcome {
+    /// The result.
+    pub result: DmarcResult,
+    /// The domain in From; empty if there is none.
+    pub domain: String,
+    /// The action that the domain's owner requests if the result is [`DmarcResult::Fail`]; `None` if there is
+    /// no policy.
+    pub policy: Option<Policy>,
+    /// Whether SPF or DKIM confirms the domain. This is evaluated even if the domain has no policy.
+    pub is_aligned: bool,
+    /// Whether SPF confirms the domain, regardless of the DKIM result.
+    pub is_aligned_by_spf: bool,
+    /// The policy record, if it requests reports.
+    pub reported: Option<ReportedPolicy>,
+}
+
+/// A policy record that asks for reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReportedPolicy {
+    /// The domain that publishes the record.
+    pub domain: String,
+    /// Whether DKIM alignment is strict: the signing domain must equal the domain in From.
+    pub is_dkim_strict: bool,
+    /// Whether SPF alignment is strict.
+    pub is_spf_strict: bool,
+}
+
+impl ReportedPolicy {
+    fn of(applied: &AppliedPolicy) -> Option<Self> {
+        let (domain, record) = (applied.domain.clone(), &applied.record);
+        let (is_dkim_strict, is_spf_strict) = (record.is_dkim_strict, record.is_spf_strict);
+        record.wants_reports.then_some(Self { domain, is_dkim_strict, is_spf_strict })
+    }
+}
+
+/// A domain that SPF or DKIM may confirm.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Identifier {
+    /// The domain, in lower case.
+    pub domain: String,
+    /// Whether the domain comes from SPF rather than from DKIM.
+    pub is_spf: bool,
+    /// Whether the check passed; `None` if it failed temporarily.
+    pub is_confirmed: Option<bool>,
+}
+
+/// Evaluates the policy of the author's domain. The caller must apply a timeout.
+pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[Identifier]) -> DmarcOutcome {
+    let domain = author.as_str();
+    let outcome = DmarcOutcome { domain: domain.to_owned(), ..DmarcOutcome::default() };
+    let failed = |_: LookupError| DmarcOutcome { result: DmarcResult::TempError, ..outcome.clone() };
+    let applied = match discovery::policy(resolver, domain).await {
+        Ok(applied) => applied,
+        Err(error) => return failed(error),
+    };
+    let policy = applied.as_ref().map(|applied| applied.policy);
+    let outcome = DmarcOutcome { reported: applied.as_ref().and_then(ReportedPolicy::of), ..outcome };
+    let mut is_unknown = false;
+    for identifier in identifiers.iter().filter(|identifier| identifier.is_confirmed != Some(false)) {
+        match is_aligned(resolver, domain, identifier, applied.as_ref()).await {
+            Ok(true) if identifier.is_confirmed == Some(true) => {
+                let result = if policy.is_some() { DmarcResult::Pass } else { DmarcResult::None };
+                let is_aligned_by_spf = identifier.is_spf;
+                return DmarcOutcome { result, policy, is_aligned: true, is_aligned_by_spf, ..outcome };
+            }
+            Ok(is_aligned) => is_unknown |= is_aligned,
+            Err(_) => is_unknown = true,
+        }
+    }
+    let result = match policy {
+        None => DmarcResult::None,
+        // RFC 9989 §5.3.6.
+        Some(_) if is_unknown => DmarcResult::TempError,
+        Some(_) => DmarcResult::Fail,
+    };
+    DmarcOutcome { result, policy, ..outcome }
+}
+
+/// Returns whether the identifier is aligned with the author's domain. Strict alignment requires equal
+/// domains; relaxed alignment requires the same organizational domain.
+async fn is_aligned(
+    resolver: &Resolver,
+    author: &str,
+    identifier: &Identifier,
+    applied: Option<&AppliedPolicy>,
+) -> Result<bool, LookupError> {
+    if identifier.domain == author {
+        return Ok(true);
+    }
+    let Some(applied) = applied else {
+        // Without a policy record, alignment is decided by comparing the names alone.
+        return Ok(
+            is_same_or_below(&identifier.domain, author) || is_same_or_below(author, &identifier.domain)
+        );
+    };
+    let is_strict =
+        if identifier.is_spf { applied.record.is_spf_strict } else { applied.record.is_dkim_strict };
+    if is_strict {
+        return Ok(false);
+    }
+    let organization = discovery::organization(resolver, author).await?;
+    // Compare the names first, so that a failed lookup for an unrelated domain cannot change the result.
+    Ok(is_same_or_below(&identifier.domain, &organization)
+        && discovery::organization(resolver, &identifier.domain).await? == organization)
+}

@@ -1,0 +1,67 @@
+//! Client for clamd's `INSTREAM` command (clamd(8)).
+
+use std::io;
+
+use bytes::Bytes;
+
+use super::config::FilterAddress;
+use super::exchange::{RequestEnd, exchange, invalid};
+use super::request::ScanResult;
+
+/// Octets per chunk that is sent to clamd.
+const CLAMD_CHUNK_OCTETS: usize = 256 * 1024;
+
+pub(super) async fn scan(address: &FilterAddress, message: &Bytes) -> io::Result<ScanResult> {
+    let mut request = vec![Bytes::from_static(b"zINSTREAM\0")];
+    for start in (0..message.len()).step_by(CLAMD_CHUNK_OCTETS) {
+        let chunk = message.slice(start..message.len().min(start + CLAMD_CHUNK_OCTETS));
+        let length = u32::try_from(chunk.len()).unwrap_or(u32::MAX);
+        request.extend([Bytes::copy_from_slice(&length.to_be_bytes()), chunk]);
+    }
+    request.push(Bytes::from_static(&[0; 4]));
+    let reply = exchange(address, &request, RequestEnd::Length).await?;
+    parse(&reply).ok_or_else(|| invalid(&reply))
+}
+
+fn parse(reply: &[u8]) -> Option<ScanResult> {
+    let text = std::str::from_utf8(reply).ok()?.trim_end_matches('\0').trim();
+    // The message exceeds clamd's StreamMaxLength. clamd will never scan it, so deferring it would not help.
+    if text.contains("size limit exceeded") {
+        return Some(ScanResult::NotScanned { reason: "too-large", defers: false });
+    }
+    let result = text.strip_prefix("stream: ")?;
+    if result == "OK" {
+        return Some(ScanResult::Clean);
+    }
+    let name = result.strip_suffix(" FOUND")?.to_owned();
+    let is_guess = ["Heuristics.", "PUA."].iter().any(|prefix| name.starts_with(prefix));
+    Some(if is_guess { ScanResult::Suspicious(name) } else { ScanResult::Infected(name) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_names_of_malware_are_infections() {
+        for (reply, expected) in [
+            ("stream: OK\0", Some(ScanResult::Clean)),
+            (
+                "stream: Win.Test.EICAR_HDB-1 FOUND\0",
+                Some(ScanResult::Infected("Win.Test.EICAR_HDB-1".into())),
+            ),
+            (
+                "stream: Heuristics.Encrypted.PDF FOUND\0",
+                Some(ScanResult::Suspicious("Heuristics.Encrypted.PDF".into())),
+            ),
+            (
+                "INSTREAM size limit exceeded. ERROR\0",
+                Some(ScanResult::NotScanned { reason: "too-large", defers: false }),
+            ),
+            ("stream: Can't allocate memory ERROR\0", None),
+            ("", None),
+        ] {
+            assert_eq!(parse(reply.as_bytes()), expected, "{reply}");
+        }
+    }
+}

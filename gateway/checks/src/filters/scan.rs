@@ -1,0 +1,138 @@
+//! Scans a message with all configured filters in parallel.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use sterna_storage_types::spans::span;
+use tokio::time::timeout;
+use tracing::Instrument;
+
+use super::breaker::{CircuitBreaker, Permit};
+use super::config::{FilterAddress, FilterConfig, FiltersConfig, UnavailableAction};
+use super::learning::SPAMD_OCTETS;
+use super::request::{Scan, ScanRequest, ScanResult};
+use super::{clamd, rspamd, spamd};
+
+/// The protocol of a filter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Protocol {
+    Rspamd,
+    Spamd,
+    Clamd,
+}
+
+/// The configured filters, each with its circuit breaker.
+#[derive(Debug, Default)]
+pub struct Filters(Vec<Filter>);
+
+#[derive(Debug)]
+struct Filter {
+    protocol: Protocol,
+    address: FilterAddress,
+    timeout: Duration,
+    unavailable: UnavailableAction,
+    breaker: CircuitBreaker,
+}
+
+impl Filters {
+    /// Creates the filters without connecting to them.
+    pub fn new(config: &FiltersConfig) -> Self {
+        let filter = |protocol, config: &FilterConfig| {
+            let by_default = if protocol == Protocol::Clamd {
+                UnavailableAction::Defer
+            } else {
+                UnavailableAction::Accept
+            };
+            Filter {
+                protocol,
+                address: config.address.clone(),
+                timeout: Duration::from_secs(config.timeout_seconds),
+                unavailable: config.unavailable.unwrap_or(by_default),
+                breaker: CircuitBreaker::default(),
+            }
+        };
+        let FiltersConfig { rspamd, spamd, clamd, milter: _, outgoing: _, learning: _ } = config;
+        let configured =
+            [(Protocol::Rspamd, rspamd), (Protocol::Spamd, spamd), (Protocol::Clamd, clamd)].into_iter();
+        Self(configured.filter_map(|(protocol, config)| Some(filter(protocol, config.as_ref()?))).collect())
+    }
+
+    /// Scans a message. Never fails: a filter that fails or times out yields `NotScanned`.
+    pub async fn scan(&self, request: ScanRequest<'_>) -> Vec<Scan> {
+        join_all(self.0.iter().map(async |filter| Scan {
+            filter: filter.protocol.name(),
+            result: filter.scan(request).instrument(span("check", filter.protocol.name())).await,
+        }))
+        .await
+    }
+}
+
+impl Protocol {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Rspamd => "rspamd",
+            Self::Spamd => "spamd",
+            Self::Clamd => "clamd",
+        }
+    }
+
+    /// Returns the size of the largest message that is sent to the filter.
+    fn largest_octets(self) -> usize {
+        match self {
+            Self::Spamd => SPAMD_OCTETS,
+            Self::Rspamd | Self::Clamd => usize::MAX,
+        }
+    }
+}
+
+impl Filter {
+    async fn scan(&self, request: ScanRequest<'_>) -> ScanResult {
+        if request.message.len() > self.protocol.largest_octets() {
+            return ScanResult::NotScanned { reason: "too-large", defers: false };
+        }
+        let unavailable = ScanResult::NotScanned {
+            reason: "unavailable",
+            defers: self.unavailable == UnavailableAction::Defer,
+        };
+        match self.breaker.permit(Instant::now()) {
+            Permit::Scan => {}
+            Permit::Skip => return unavailable,
+            Permit::Test => {
+                let message = Bytes::from_static(b"From: test@localhost\r\nSubject: test\r\n\r\ntest\r\n");
+                if self.ask(ScanRequest { message: &message, ..request }).await.is_none() {
+                    return unavailable;
+                }
+                tracing::info!(filter = self.protocol.name(), "filter is available again");
+            }
+        }
+        self.ask(request).await.unwrap_or(unavailable)
+    }
+
+    /// Returns the filter's answer, or `None` if the filter gave no valid answer.
+    async fn ask(&self, request: ScanRequest<'_>) -> Option<ScanResult> {
+        let answer = async {
+            match self.protocol {
+                Protocol::Rspamd => rspamd::scan(&self.address, request).await,
+                Protocol::Spamd => spamd::scan(&self.address, request).await,
+                Protocol::Clamd => clamd::scan(&self.address, request.message).await,
+            }
+        };
+        let answer = timeout(self.timeout, answer).await;
+        match answer.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+            Ok(result) => {
+                self.breaker.succeeded();
+                Some(result)
+            }
+            Err(error) => {
+                let (filter, id) = (self.protocol.name(), request.id);
+                tracing::warn!(filter, id, %error, "message not scanned");
+                if self.breaker.failed(Instant::now()) {
+                    tracing::warn!(filter, "filter unavailable, circuit breaker open");
+                }
+                None
+            }
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Gathers the facts about a message. The lookups run in parallel and share one deadline.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::join_all;
+use sterna_gateway_message::{authors, header};
+use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
+use sterna_storage_types::spans::span;
+use sterna_storage_types::{DomainId, DomainName, Timestamp};
+use tokio::time::{Instant, timeout_at};
+use tracing::Instrument;
+
+use super::blocklist::Blocklists;
+use super::dmarc::{self, DmarcOutcome, DmarcResult, Identifier};
+use super::facts::{Addressees, Facts, ReverseName, SpfFact};
+use super::signatures::{self, DkimSignature, SignatureResult};
+use super::spf::{self, SpfRequest, SpfResult};
+use crate::filters::{Filters, ScanRequest};
+
+/// Timeout for the DNS lookups about an incoming message (RFC 7208 §4.6.4: at least 20 seconds). A client
+/// waits ten minutes for the reply (RFC 5321 §4.5.3.2.6).
+pub(super) const CHECKS_TIMEOUT: Duration = Duration::from_secs(20);
+/// Timeout for the DMARC lookups, which follow the other lookups.
+const DMARC_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of domains in From that are checked. A well-formed message has one.
+pub(super) const AUTHOR_DOMAINS: usize = 4;
+/// Maximum PTR names of a client that are checked by a forward lookup.
+const CLIENT_NAMES: usize = 3;
+
+/// A message that has been received but not yet accepted.
+#[derive(Debug, Clone, Copy)]
+pub struct Arrival<'a> {
+    /// The queue id.
+    pub id: &'a str,
+    /// The client's address.
+    pub client: IpAddr,
+    /// The name that the client gave in HELO or EHLO.
+    pub helo_name: &'a str,
+    /// The envelope sender.
+    pub sender: &'a ReversePath,
+    /// The recipients.
+    pub recipients: &'a [SmtpAddress],
+    /// The local domains of the recipients, without duplicates.
+    pub domains: &'a [DomainId],
+    /// What the recipients have in common.
+    pub addressees: Addressees,
+    /// This server's Received field.
+    pub received_field: &'a str,
+    /// The message.
+    pub message: &'a Bytes,
+    /// When the message arrived.
+    pub received: Timestamp,
+}
+
+/// Returns the distinct domains in From, at most `AUTHOR_DOMAINS` + 1. The extra domain is counted,
+/// but not checked.
+pub(super) fn author_domains(message: &[u8]) -> Vec<DomainName> {
+    let mut domains: Vec<DomainName> = Vec::new();
+    for author in authors::authors(&message[..header::length(message)]).from {
+        let domain = author.host.and_then(|host| std::str::from_utf8(&host).ok()?.parse().ok());
+        domains.extend(domain.filter(|domain| !domains.contains(domain)));
+        if domains.len() > AUTHOR_DOMAINS {
+            break;
+        }
+    }
+    domains
+}
+
+/// The services that are queried for facts.
+pub(super) struct Sources {
+    pub(super) resolver: Resolver,
+    pub(super) blocklists: Blocklists,
+    pub(super) allow_lists: Blocklists,
+    pub(super) filters: Filters,
+}
+
+/// Gathers the facts. A lookup that is not finished after `CHECKS_TIMEOUT` counts as failed.
+pub(super) async fn gather(
+    sources: &Sources,
+    arrival: Arrival<'_>,
+    authors: &[DomainName],
+    is_own_domain: bool,
+) -> Facts {
+    let deadline = Instant::now() + CHECKS_TIMEOUT;
+    let Sources { resolver, blocklists, allow_lists, filters } = sources;
+    let Arrival { client, message, received, .. } = arrival;
+    let (scans, reverse_name, listings, allowances, spf, dkim, arc) = tokio::join!(
+        // Each filter has a timeout of its own.
+        filters.scan(scan_request(arrival)),
+        timeout_at(deadline, reverse_name(resolver, client)).instrument(span("check", "reverse name")),
+        blocklists.listings_until(resolver, client, deadline).instrument(span("check", "blocklists")),
+        allow_lists.listings_until(resolver, client, deadline).instrument(span("check", "allow lists")),
+        spf(resolver, arrival, deadline).instrument(span("check", "spf")),
+        signatures::verify_dkim(resolver, message, received, deadline).instrument(span("check", "dkim")),
+        signatures::verify_arc(resolver, message, received, deadline).instrument(span("check", "arc")),
+    );
+    // DMARC gets its own deadline, so that slow lookups for the envelope sender's domain cannot prevent the
+    // lookup of the author's policy.
+    let deadline = Instant::now() + DMARC_TIMEOUT;
+    let identifiers = identifiers(&spf, &dkim);
+    let outcomes = join_all(authors.iter().take(AUTHOR_DOMAINS).map(async |author| {
+        let failed = || DmarcOutcome {
+            result: DmarcResult::TempError,
+            domain: author.as_str().to_owned(),
+            ..DmarcOutcome::default()
+        };
+        timeout_at(deadline, dmarc::evaluate(resolver, author, &identifiers))
+            .await
+            .unwrap_or_else(|_| failed())
+    }));
+    let dmarc = worst(outcomes.instrument(span("check", "dmarc")).await);
+    // If a domain of this system publishes neither DMARC nor SPF, its mail is not expected to be
+    // authenticated.
+    let is_own_domain =
+        is_own_domain && (dmarc.policy.is_some() || publishes_spf(resolver, authors, deadline).await);
+    Facts {
+        client,
+        reverse_name: reverse_name.unwrap_or(ReverseName::TempError),
+        spf,
+        dkim,
+        scans,
+        listings,
+        allowances,
+        arc,
+        dmarc,
+        author_domains: authors.len(),
+        is_own_domain,
+        addressees: arrival.addressees,
+    }
+}
+
+/// Returns whether any of the domains has an SPF record.
+async fn publishes_spf(resolver: &Resolver, domains: &[DomainName], deadline: Instant) -> bool {
+    let lookups =
+        domains.iter().take(AUTHOR_DOMAINS).map(|domain| spf::has_record(resolver, domain.as_str()));
+    timeout_at(deadline, join_all(lookups)).await.is_ok_and(|found| found.contains(&true))
+}
+
+/// Returns the outcome that is least favourable to the message.
+fn worst(outcomes: Vec<DmarcOutcome>) -> DmarcOutcome {
+    let rank = |outcome: &DmarcOutcome| match outcome.result {
+        DmarcResult::Fail => 3,
+        DmarcResult::TempError => 2,
+        DmarcResult::None if !outcome.is_aligned => 1,
+        DmarcResult::None | DmarcResult::Pass => 0,
+    };
+    outcomes.into_iter().max_by_key(|outcome| (rank(outcome), outcome.policy)).unwrap_or_default()
+}
+
+fn scan_request(arrival: Arrival<'_>) -> ScanRequest<'_> {
+    let Arrival { id, client, helo_name, sender, recipients, received_field, message, .. } = arrival;
+    ScanRequest { id, client, helo_name, login: None, sender, recipients, received_field, message }
+}
+
+async fn spf(resolver: &Resolver, arrival: Arrival<'_>, deadline: Instant) -> SpfFact {
+    let Arrival { client, helo_name, sender, .. } = arrival;
+    let (domain, local_part) = match sender {
+        Some(sender) => match sender.domain() {
+            MailDomain::Name(name) => (name.as_str().to_owned(), sender.local_part()),
+            literal @ MailDomain::Literal(_) => (literal.to_string(), sender.local_part()),
+        },
+        None => (helo_name.to_ascii_lowercase(), ""),
+    };
+    let request = SpfRequest { client, helo_name, domain: &domain, local_part };
+    let result =
+        timeout_at(deadline, spf::check_host(resolver, request)).await.unwrap_or(SpfResult::TempError);
+    SpfFact { result, domain, is_helo: sender.is_none() }
+}
+
+/// Returns the domains that SPF and DKIM have checked, each with its result, for the DMARC evaluation.
+fn identifiers(spf: &SpfFact, dkim: &[DkimSignature]) -> Vec<Identifier> {
+    let is_confirmed = match spf.result {
+        SpfResult::Pass => Some(true),
+        SpfResult::TempError => None,
+        _ => Some(false),
+    };
+    let mut identifiers = vec![Identifier { domain: spf.domain.clone(), is_spf: true, is_confirmed }];
+    identifiers.extend(dkim.iter().map(|signature| Identifier {
+        domain: signature.domain.clone(),
+        is_spf: false,
+        is_confirmed: match signature.result {
+            SignatureResult::Pass => Some(true),
+            SignatureResult::TempError(_) => None,
+            _ => Some(false),
+        },
+    }));
+    identifiers
+}
+
+/// Returns the client's PTR name if that name resolves back to the client's address (RFC 8601 §3).
+async fn reverse_name(resolver: &Resolver, client: IpAddr) -> ReverseName {
+    let client = client.to_canonical();
+    let Ok(names) = resolver.host_names(client).await else { return ReverseName::TempError };
+    if names.is_empty() {
+        return ReverseName::Missing;
+    }
+    let mut result = ReverseName::Mismatch;
+    for name in names.into_iter().take(CLIENT_NAMES) {
+        match resolver.host_addresses(&name, client.is_ipv6()).await {
+            Ok(addresses) if addresses.contains(&client) => return ReverseName::Confirmed(name),
+            Ok(_) => {}
+            Err(_) => result = ReverseName::TempError,
+        }
+    }
+    result
+}

@@ -1,0 +1,230 @@
+//! Judges a message from another server: gathers facts, decides, and writes the header fields that record the
+//! results.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_gateway_message::offload;
+use sterna_gateway_net::Drain;
+use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_kv::Database;
+use sterna_storage_stores::directory::{Directory, Domain};
+use sterna_storage_types::{DomainId, DomainName};
+
+use super::blocklist::Blocklists;
+use super::decision::{
+    Judgement, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed, is_sender_confirmed,
+};
+use super::domain_verdicts::combine;
+use super::facts::{Facts, ReverseName};
+use super::gather::{Arrival, Sources, author_domains, gather};
+use super::observation::{Observation, observe};
+use super::policy::{DomainPolicy, Greylisting, PolicyConfig};
+use super::rules::{MatchedRule, RuleView, Senders};
+use super::verdict::{Action, DomainVerdict, Verdict, VirusScan};
+use super::{greylist, header_fields};
+use crate::filters::{Filters, FiltersConfig};
+use crate::gather::AUTHOR_DOMAINS;
+
+/// Interval at which a node checks whether a switched-off list is due for its next test.
+const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Judges mail from other servers.
+#[derive(Clone)]
+pub struct Judge {
+    sources: Arc<Sources>,
+    directory: Directory,
+    policy: PolicyConfig,
+    /// Host names of this server. The first one is used in the header fields that the server adds.
+    names: Vec<DomainName>,
+}
+
+/// A judged message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Judged {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The verdict of each recipient domain whose verdict differs from `verdict`.
+    pub domain_verdicts: Vec<DomainVerdict>,
+    /// Header fields for the message, each with its CRLF.
+    pub header: String,
+    /// The client's PTR name, if that name resolves back to the client's address.
+    pub client_name: Option<String>,
+    /// Whether SPF, DKIM or a trusted ARC sealer confirms the domain in From.
+    pub is_author_confirmed: bool,
+    /// Whether a forwarded copy would fail DMARC. That happens if the domain in From has a policy of
+    /// quarantine or reject, and no aligned DKIM signature is valid.
+    pub fails_dmarc_elsewhere: bool,
+    /// Data for the DMARC report to the domain in From; `None` if that domain requests no reports.
+    pub observation: Option<Observation>,
+}
+
+impl Judged {
+    /// Returns whether the message is junk for recipients in this domain.
+    pub fn is_junk(&self, domain: DomainId) -> bool {
+        let own = self.domain_verdicts.iter().find(|one| one.domain == domain);
+        own.map_or(&self.verdict, |own| &own.verdict).action == Action::Junk
+    }
+
+    /// Returns the result for a message that a milter has put into quarantine: all recipients get it as junk.
+    pub fn quarantined(judged: Option<Self>) -> Self {
+        let verdict = Verdict {
+            action: Action::Junk,
+            reason: "milter-quarantine".to_owned(),
+            score_tenths: 0,
+            is_sender_confirmed: false,
+            virus_scan: VirusScan::NotScanned,
+        };
+        match judged {
+            Some(judged) => {
+                let reason = verdict.reason;
+                let verdict = Verdict { action: Action::Junk, reason, ..judged.verdict };
+                Self { verdict, domain_verdicts: Vec::new(), ..judged }
+            }
+            None => Self {
+                verdict,
+                domain_verdicts: Vec::new(),
+                header: String::new(),
+                client_name: None,
+                is_author_confirmed: false,
+                fails_dmarc_elsewhere: false,
+                observation: None,
+            },
+        }
+    }
+}
+
+impl Judge {
+    /// Creates a judge. `names` are the host names of this server. The first one is used in the fields that
+    /// the judge adds. An incoming Authentication-Results field with any of these names is forged.
+    pub fn new(
+        resolver: Resolver,
+        directory: Directory,
+        policy: PolicyConfig,
+        filters: &FiltersConfig,
+        names: Vec<DomainName>,
+    ) -> Self {
+        let (blocklists, allow_lists) = (Blocklists::new(&policy.dnsbl), Blocklists::new(&policy.dnswl));
+        let sources = Arc::new(Sources { resolver, blocklists, allow_lists, filters: Filters::new(filters) });
+        Self { sources, directory, policy, names }
+    }
+
+    /// Periodically retests the DNS lists that were switched off after an error. Runs until shutdown starts.
+    pub async fn watch_lists(self, drain: Drain) {
+        let Sources { resolver, blocklists, allow_lists, .. } = &*self.sources;
+        let watch = async {
+            loop {
+                tokio::time::sleep(BLOCKLIST_WATCH_INTERVAL).await;
+                tokio::join!(blocklists.test_switched_off(resolver), allow_lists.test_switched_off(resolver));
+            }
+        };
+        tokio::select! {
+            () = drain.started() => {}
+            () = watch => {}
+        }
+    }
+
+    /// Returns whether mail from this client is judged.
+    pub fn applies_to(&self, client: IpAddr) -> bool {
+        self.policy.enabled && !self.trusts(client)
+    }
+
+    /// Returns whether this client is in `unchecked_networks`. Such a client is trusted to have checked the
+    /// mail already.
+    pub fn trusts(&self, client: IpAddr) -> bool {
+        self.policy.unchecked_networks.iter().any(|network| network.contains(client))
+    }
+
+    /// Returns whether the client must send a judged message again later. The greylist is kept in `store`.
+    pub async fn greylists(
+        &self,
+        store: &Database,
+        judged: &Judged,
+        client: IpAddr,
+        sender: &ReversePath,
+    ) -> bool {
+        self.policy.greylisting == Greylisting::Suspicious
+            && greylist::is_suspicious(&judged.verdict)
+            && greylist::must_wait(store, client, sender).await
+    }
+
+    /// Judges a message. Never fails: a check that cannot be completed does not count against the message.
+    pub async fn judge(&self, arrival: Arrival<'_>) -> Judged {
+        let authors = author_domains(arrival.message);
+        let mut is_own_domain = false;
+        for author in authors.iter().take(AUTHOR_DOMAINS) {
+            is_own_domain |= matches!(self.directory.domain(author).await, Ok(Some(_)));
+        }
+        let facts = gather(&self.sources, arrival, &authors, is_own_domain).await;
+        let (judgement, domain_verdicts) = self.decide_for(&facts, arrival).await;
+        let header = header_fields::fields(
+            self.names.first().map_or("localhost", DomainName::as_str),
+            &facts,
+            &judgement,
+        );
+        let Judgement { verdict, .. } = judgement;
+        let observation = observe(&facts, verdict.action, arrival.message);
+        let is_author_confirmed = is_author_confirmed(&facts, &self.policy);
+        let fails_dmarc_elsewhere = fails_dmarc_elsewhere(&facts);
+        let client_name = match facts.reverse_name {
+            ReverseName::Confirmed(name) => Some(name),
+            _ => None,
+        };
+        Judged {
+            verdict,
+            domain_verdicts,
+            header,
+            client_name,
+            is_author_confirmed,
+            fails_dmarc_elsewhere,
+            observation,
+        }
+    }
+
+    /// Judges the message by the policy and the rules of each recipient domain.
+    async fn decide_for(&self, facts: &Facts, arrival: Arrival<'_>) -> (Judgement, Vec<DomainVerdict>) {
+        let mut domains = Vec::with_capacity(arrival.domains.len());
+        for id in arrival.domains {
+            // If the directory is unavailable, the server-wide settings apply.
+            domains.push(self.directory.domain_by_id(*id).await.ok().flatten());
+        }
+        let mut rules = matched_rules(&domains, facts, arrival).await.into_iter();
+        let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
+            let policy = domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy);
+            (*id, decide_with_rule(facts, &self.policy.of_domain(&policy), rules.next().flatten()))
+        };
+        let judged = arrival.domains.iter().zip(&domains).map(decide).collect();
+        combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))
+    }
+
+    /// Removes header fields that falsely claim to contain this server's check results.
+    pub fn remove_forged_results(&self, message: &mut Vec<u8>) {
+        header_fields::remove_forged(message, &self.names);
+    }
+}
+
+/// Returns, for each domain, the first of its rules that the message matches. The result is empty if no
+/// domain has rules.
+async fn matched_rules(
+    domains: &[Option<Arc<Domain>>],
+    facts: &Facts,
+    arrival: Arrival<'_>,
+) -> Vec<Option<MatchedRule>> {
+    if domains.iter().flatten().all(|domain| domain.rules.is_empty()) {
+        return Vec::new();
+    }
+    let is_author_aligned = facts.dmarc.is_aligned && facts.author_domains == 1;
+    let senders = Senders {
+        envelope: arrival.sender.as_ref().and_then(SmtpAddress::address),
+        is_envelope_confirmed: is_sender_confirmed(facts),
+        confirmed_author_domain: is_author_aligned.then(|| facts.dmarc.domain.clone()),
+    };
+    let domains = domains.to_vec();
+    let matched = offload::run(arrival.message.clone(), move |message| {
+        let view = RuleView::new(message, &senders);
+        domains.iter().map(|domain| view.first_match(&domain.as_ref()?.rules)).collect()
+    });
+    matched.await.unwrap_or_default()
+}

@@ -1,0 +1,35 @@
+//! Judges mail from other servers: facts are gathered in parallel, then a pure function decides.
+//!
+//! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
+//! [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
+
+pub mod blocklist;
+pub mod decision;
+pub mod dmarc;
+mod domain_names;
+mod domain_verdicts;
+pub mod facts;
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
+mod gather;
+pub mod greylist;
+mod header_fields;
+pub mod judge;
+pub mod metrics;
+pub mod observation;
+pub mod policy;
+pub mod rules;
+pub mod signatures;
+pub mod spf;
+mod tag_list;
+pub mod verdict;
+
+pub mod filters;
+
+pub use domain_names::is_same_or_below;
+pub use domain_verdicts::DOMAIN_VERDICTS;
+pub use gather::Arrival;
+pub use judge::{Judge, Judged};
+pub use observation::{Disposition, Observation, ObservedMessage};
+pub use policy::{FailureAction, ListedAction, PolicyConfig};
+pub use verdict::{Action, DomainVerdict, Verdict, VirusScan};

@@ -1,0 +1,127 @@
+//! Settings that decide what happens to mail.
+
+use serde::Deserialize;
+use sterna_gateway_net::ip_network::Network;
+pub use sterna_storage_stores::directory::{DomainPolicy, FailureAction, ListedAction};
+use sterna_storage_types::DomainName;
+
+use super::blocklist::BlocklistConfig;
+
+/// Settings for mail from other servers.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct PolicyConfig {
+    /// Whether mail is checked at all.
+    pub enabled: bool,
+    /// Networks that are exempt from the checks.
+    pub unchecked_networks: Vec<Network>,
+    /// Action for mail that fails DMARC, if the domain in From has a policy of quarantine or reject.
+    pub dmarc_fail: FailureAction,
+    /// Action for mail that claims to come from a domain of this system, if neither SPF nor DKIM confirms it.
+    pub own_domain_unauthenticated: FailureAction,
+    /// Domains whose ARC seals are trusted, such as those of mailing lists.
+    pub arc_sealers: Vec<DomainName>,
+    /// Action for mail in which a virus scanner identifies known malware.
+    pub malware: MalwareAction,
+    /// Score at or above which mail is junk.
+    pub junk_score: f32,
+    /// Action for mail from clients that are on a block list.
+    pub listed_clients: ListedAction,
+    /// Which mail is greylisted. The client must send such mail again after a minute.
+    pub greylisting: Greylisting,
+    /// Maximum number of unknown recipients that a client may try within an hour; 0 means no limit.
+    pub unknown_recipients: u32,
+    /// DNS block lists.
+    pub dnsbl: Vec<BlocklistConfig>,
+    /// DNS allow lists. Their scores are subtracted.
+    pub dnswl: Vec<BlocklistConfig>,
+    /// Action for junk that is sent to an address that only forwards to other systems.
+    pub junk_without_mailbox: UnforwardedAction,
+    /// Rate limits for mail from other servers.
+    pub messages_per_hour: MessagesPerHour,
+}
+
+/// Maximum number of messages that other servers may send within an hour; 0 means no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MessagesPerHour {
+    /// Limit for one IPv4 address or IPv6 /64.
+    pub client: u32,
+    /// Limit for one IPv4 /24 or IPv6 /48.
+    pub network: u32,
+    /// Limit for one envelope sender.
+    pub sender: u32,
+    /// Limit for all envelope senders of one domain together.
+    pub sender_domain: u32,
+}
+
+/// What happens to junk that is sent to an address that only forwards. This needs a setting because junk is
+/// never forwarded, and the address has no mailbox to store it in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum UnforwardedAction {
+    /// The message is put on hold in the queue.
+    Hold,
+    /// The message is refused, unless another of its recipients has a mailbox.
+    Refuse,
+}
+
+/// Which mail is greylisted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Greylisting {
+    /// No mail is greylisted.
+    Off,
+    /// Mail that reaches the spam score for greylisting and has no SPF or DMARC pass.
+    Suspicious,
+}
+
+/// What happens to mail with malware.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MalwareAction {
+    /// The message is delivered to Junk.
+    Junk,
+    /// The message is refused.
+    Refuse,
+}
+
+impl Default for PolicyConfig {
+    fn default() -> Self {
+        let local = ["127.0.0.0/8", "::1", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"];
+        Self {
+            enabled: true,
+            unchecked_networks: local.map(|network| network.parse().expect("a valid network")).into(),
+            dmarc_fail: FailureAction::Junk,
+            own_domain_unauthenticated: FailureAction::Junk,
+            arc_sealers: Vec::new(),
+            malware: MalwareAction::Refuse,
+            junk_score: 5.0,
+            listed_clients: ListedAction::Score,
+            greylisting: Greylisting::Off,
+            unknown_recipients: 100,
+            dnsbl: Vec::new(),
+            dnswl: Vec::new(),
+            junk_without_mailbox: UnforwardedAction::Hold,
+            messages_per_hour: MessagesPerHour::default(),
+        }
+    }
+}
+
+impl PolicyConfig {
+    /// Returns the score at or above which mail is junk, in tenths.
+    pub fn junk_score_tenths(&self) -> u32 {
+        (self.junk_score * 10.0).round().clamp(10.0, 1_000.0) as u32
+    }
+
+    /// Returns the effective policy of a domain: these settings, overridden by the settings in `domain`.
+    pub fn of_domain(&self, domain: &DomainPolicy) -> Self {
+        let mut policy = self.clone();
+        policy.dmarc_fail = domain.dmarc_fail.unwrap_or(policy.dmarc_fail);
+        let own_domain = domain.own_domain_unauthenticated;
+        policy.own_domain_unauthenticated = own_domain.unwrap_or(policy.own_domain_unauthenticated);
+        policy.junk_score = domain.junk_score_tenths.map_or(policy.junk_score, |tenths| tenths as f32 / 10.0);
+        policy.listed_clients = domain.listed_clients.unwrap_or(policy.listed_clients);
+        policy
+    }
+}

@@ -1,0 +1,123 @@
+//! Deletes a message that was handed over, once it would survive the loss of the primary region (invariant
+//! I11 in docs/develop/architecture.md). After such a loss, supplies what the standby's copies lack: the whole
+//! message, or only its body.
+
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use sterna_storage_transfer::standby::Protection;
+use sterna_storage_types::{Error, Result};
+use tokio::time::Instant;
+
+use super::accept::{BackupMx, Inner};
+use super::hand_over::{HAND_OVER_BATCH, HAND_OVERS_PARALLEL, HELD_CHECK_INTERVAL, PRIMARY_PROBE_INTERVAL};
+use super::kept::Kept;
+use super::primary::PrimaryStores;
+
+/// Shortest interval at which a backup node reads the standbys' answers about its kept messages.
+const KEPT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+impl BackupMx {
+    /// Checks the kept messages at intervals, and never returns.
+    pub(super) async fn release_forever(&self) {
+        loop {
+            let begun = Instant::now();
+            let checked = if self.inner.primary.is_available() { self.check_kept().await } else { Ok(()) };
+            let pause = match checked {
+                // The checks take at most a fifth of the time, however many messages are kept.
+                Ok(()) => (begun.elapsed() * 4).clamp(KEPT_CHECK_INTERVAL, HELD_CHECK_INTERVAL),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot check the mail that is kept for the standby, retrying");
+                    PRIMARY_PROBE_INTERVAL
+                }
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Writes the bodies of held messages that a promotion has left without one. [`Self::run`] does the same
+    /// in the background, so this call may fail or be cancelled. It only serves to finish that work before
+    /// users and the queue read the messages.
+    pub async fn complete_promotion(&self) -> Result<()> {
+        let Inner { store, primary, .. } = &*self.inner;
+        let mut after = None;
+        loop {
+            let page = store.page(after, HAND_OVER_BATCH).await?;
+            let Some(last) = page.last() else { return self.check_kept().await };
+            after = Some(last.id);
+            for entry in &page {
+                // The reply to a hand-over may have been lost together with the primary region.
+                if !store.is_kept(entry.body).await?
+                    && let Some(receipt) = primary.receipt(entry.body).await?
+                    && receipt.is_awaited
+                {
+                    store.keep(entry, receipt).await?;
+                }
+            }
+        }
+    }
+
+    /// Checks each kept message once. A failure for one message does not stop the checks of the others.
+    pub(super) async fn check_kept(&self) -> Result<()> {
+        let Inner { store, primary, .. } = &*self.inner;
+        let (mut after, mut outcome) = (None, Ok(()));
+        loop {
+            let page = store.kept_page(after).await?;
+            let Some(last) = page.last() else { return outcome };
+            after = Some(last.body);
+            let receipts: Vec<_> = page.iter().map(|kept| (kept.body, kept.receipt)).collect();
+            let protections = primary.protection(&receipts).await?;
+            let mut results = stream::iter(page.into_iter().zip(protections))
+                .map(|(kept, protection)| self.release(kept, protection))
+                .buffer_unordered(HAND_OVERS_PARALLEL);
+            while let Some(result) = results.next().await {
+                outcome = outcome.and(result);
+            }
+        }
+    }
+
+    /// Gives up as much of a message as its protection allows.
+    async fn release(&self, kept: Kept, protection: Protection) -> Result<()> {
+        let Inner { store, primary, held, .. } = &*self.inner;
+        match protection {
+            Protection::Missing => return Ok(()),
+            // No promotion can lose the hand-over any more, so only the body may be needed again.
+            Protection::Staged => return store.remove(kept.id).await,
+            Protection::Safe => {}
+            Protection::AfterLoss if primary.has_hand_over(kept.body, kept.receipt).await? => {
+                Box::pin(self.supply_body(&kept)).await?;
+            }
+            Protection::AfterLoss => {
+                store.forget(kept.body).await?;
+                held.notify_one();
+                return Ok(());
+            }
+        }
+        // In the opposite order, a crash in between would cause another hand-over.
+        store.remove(kept.id).await?;
+        store.forget(kept.body).await
+    }
+
+    /// Writes the message's body again if it cannot be read. Adds no message, so a message that its recipient
+    /// has moved or deleted stays where it is.
+    async fn supply_body(&self, kept: &Kept) -> Result<()> {
+        let PrimaryStores { bodies, queue, .. } = self.inner.primary.stores()?;
+        let _memory = self.reserve(kept.body_size).await?;
+        if !bodies.is_damaged(kept.receipt.body).await? {
+            return Ok(());
+        }
+        let write =
+            async { bodies.rewrite(kept.receipt.body, &self.inner.store.load(kept.body).await?).await };
+        match write.await {
+            Ok(()) => tracing::info!(id = %kept.id, "missing body written from the held message"),
+            // The message was deleted meanwhile.
+            Err(Error::NotFound(_)) => return Ok(()),
+            Err(error) => return Err(error),
+        }
+        // A delivery may have failed for lack of the body, before this node joined the promoted cluster.
+        if let Err(error) = queue.retry_now(kept.id, queue.now()).await {
+            tracing::debug!(id = %kept.id, %error, "no queue entry to retry");
+        }
+        Ok(())
+    }
+}

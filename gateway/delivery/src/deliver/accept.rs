@@ -1,0 +1,411 @@
+//! Accepts messages. A message for a single local recipient is usually stored in that recipient's mailbox at
+//! once. Any other message becomes a queue entry first; its local recipients get their copies right after the
+//! SMTP reply, without waiting for the queue worker.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_gateway_net::Drain;
+use sterna_gateway_net::budget::{Budget, Payer, Reservation};
+use sterna_storage_kv::Database;
+use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_stores::bodies::{BodyStore, Owner};
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_stores::queue::{Entry, Queue, SentRecipients};
+use sterna_storage_types::{AccountId, Error, QueueId, Result, Timestamp};
+
+use super::envelope::{DeliveryTarget, Envelope, Recipient};
+use super::first_attempt::{self, QueuedMessage};
+use super::forwarding::TRACE_RECIPIENTS;
+use super::handoff::Handoff;
+use super::journal::JournalCopy;
+use super::local::{LoadedMessage, LocalDelivery};
+use super::routes::Route;
+use super::sending_limits::{self, SendingLimits};
+use super::{expand, queue_id};
+use crate::trace::{Trace, steps};
+
+/// A message to accept.
+#[derive(Debug)]
+pub struct AcceptRequest {
+    /// The queue id, which the SMTP reply quotes.
+    pub id: QueueId,
+    /// The envelope, with expanded recipients and no delivery attempted yet.
+    pub envelope: Envelope,
+    /// The message, without the fields in [`Envelope::added_header`].
+    pub message: Bytes,
+    /// The memory reservation for the message. It is kept until the message's last use, which may be after
+    /// the SMTP reply.
+    pub memory: Option<Reservation>,
+    /// Recipients to count against the sender's limit when the message is queued; `None` if the sender has no
+    /// limit.
+    pub sent: Option<SentRecipients>,
+    /// Copies for archives, which are queued in the same transaction as the message.
+    pub journal: Vec<JournalCopy>,
+}
+
+/// The dependencies of a [`Deliverer`].
+#[derive(Clone)]
+pub struct DelivererParts {
+    /// The metadata store.
+    pub database: Database,
+    /// The message bodies.
+    pub bodies: BodyStore,
+    /// The mailboxes.
+    pub mail: MailStore,
+    /// The queue entries.
+    pub queue: Queue,
+    /// Runs the deliveries that continue after the reply, so that shutdown waits for them.
+    pub drain: Drain,
+    /// The message trace, which records deliveries.
+    pub trace: Trace,
+}
+
+/// Stores messages in a mailbox or in the queue. Cheap to clone.
+#[derive(Clone)]
+pub struct Deliverer {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    database: Database,
+    bodies: BodyStore,
+    queue: Queue,
+    local: LocalDelivery,
+    drain: Drain,
+    trace: Trace,
+    handoff: Handoff,
+    limits: SendingLimits,
+}
+
+impl Deliverer {
+    /// Creates a deliverer without daily limits for scripts and groups.
+    pub fn new(parts: DelivererParts) -> Self {
+        Self::with_limits(parts, SendingLimits::default())
+    }
+
+    /// Creates a deliverer from its dependencies.
+    pub fn with_limits(parts: DelivererParts, limits: SendingLimits) -> Self {
+        let DelivererParts { database, bodies, mail, queue, drain, trace } = parts;
+        let local = LocalDelivery::new(bodies.clone(), mail, trace.clone());
+        Self {
+            inner: Arc::new(Inner {
+                database,
+                bodies,
+                queue,
+                local,
+                drain,
+                trace,
+                handoff: Handoff::default(),
+                limits,
+            }),
+        }
+    }
+
+    /// Returns the message trace.
+    pub fn trace(&self) -> &Trace {
+        &self.inner.trace
+    }
+
+    /// Returns the component that delivers to local accounts.
+    pub fn local(&self) -> &LocalDelivery {
+        &self.inner.local
+    }
+
+    /// Returns the settings of the daily limits.
+    pub(crate) fn limits(&self) -> &SendingLimits {
+        &self.inner.limits
+    }
+
+    /// Returns whether the route's daily limits allow this many further recipients at other systems now. It
+    /// counts nothing: the queue worker does that.
+    pub(crate) async fn is_within_limits(
+        &self,
+        directory: &Directory,
+        route: &Route,
+        recipients: usize,
+    ) -> Result<bool> {
+        if recipients == 0 {
+            return Ok(true);
+        }
+        let limits = self.inner.limits.of(directory, route).await?;
+        Ok(sending_limits::allowed(&mut self.inner.database.begin(), &limits, recipients).await?
+            == recipients)
+    }
+
+    /// Returns the metadata store.
+    pub(crate) fn database(&self) -> &Database {
+        &self.inner.database
+    }
+
+    /// Returns the queue.
+    pub(crate) fn queue(&self) -> &Queue {
+        &self.inner.queue
+    }
+
+    /// Returns the channel that passes new entries to the queue worker.
+    pub(crate) fn handoff(&self) -> &Handoff {
+        &self.inner.handoff
+    }
+
+    /// Returns the tasks that a shutdown waits for.
+    pub(crate) fn drain(&self) -> &Drain {
+        &self.inner.drain
+    }
+
+    /// Starts a task that a shutdown waits for, and charges it to `payer` in the running task's budget.
+    pub(crate) fn spawn_for(&self, payer: Payer, task: impl Future<Output = ()> + Send + 'static) {
+        match Budget::current() {
+            Some(budget) => self.inner.drain.spawn(budget.metered(payer, task)),
+            None => self.inner.drain.spawn(task),
+        }
+    }
+
+    /// Returns the time on the queue's clock ([`Queue::now`]), which determines when queue entries are due.
+    pub(crate) fn now(&self) -> Timestamp {
+        self.inner.queue.now()
+    }
+
+    /// Returns the time until an account that has reached its recipient limit can send again.
+    pub(crate) async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
+        self.inner.queue.time_until_sending(account).await
+    }
+
+    /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`.
+    /// Fails with `Exists` if another message has been queued under this id, and with `OverQuota` if the
+    /// sender has reached the recipient limit. If the error is `CommitUnknown`, the message may have been
+    /// stored. With any other error, it was not stored.
+    pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
+        if arrival.envelope.recipients.is_empty() {
+            return Err(Error::Invalid("a message without recipients".into()));
+        }
+        match arrival.journal.is_empty() && expand::can_skip_queue(&arrival.envelope) {
+            true => self.accept_to_inbox(arrival).await,
+            false => self.accept_to_queue(arrival).await,
+        }
+    }
+
+    /// Stores body, message record and counters in one transaction.
+    async fn accept_to_inbox(&self, arrival: AcceptRequest) -> Result<()> {
+        let AcceptRequest { id, envelope, message, memory, .. } = arrival;
+        let message = LoadedMessage::new(message, None, memory).await?;
+        self.inner.local.deliver_unqueued(id, &envelope, &message).await?;
+        // From here on the caller may reply 250: the message is durable in its recipient's mailbox.
+        Ok(())
+    }
+
+    /// Stores body and queue entry in one transaction.
+    async fn accept_to_queue(&self, arrival: AcceptRequest) -> Result<()> {
+        let AcceptRequest { id, envelope, message, memory, sent, journal } = arrival;
+        let staged = self.inner.bodies.write(envelope.body_domain, &message).await?;
+        let has_local =
+            envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
+        let handoff = if has_local { None } else { self.inner.handoff.reserve() };
+        let is_claimed = has_local || handoff.is_some();
+        let entry = Entry::new(id, self.now(), (staged.id, staged.size), envelope.new_payload()?);
+        let copies = journal.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<Entry>>>()?;
+        // Timestamp the trace step before the commit. Otherwise the steps of the queue worker could get
+        // earlier timestamps than this step.
+        let queued = queued_step(id, &envelope);
+        let put = self.inner.database.run_once(queue_id::reservation(id), async |tx| {
+            if let Some(sent) = &sent {
+                sent.count_in(tx).await?;
+            }
+            staged.commit_into(tx, Owner::Queue(id)).await?;
+            match is_claimed {
+                true => self.inner.queue.put_claimed(tx, &entry).await?,
+                false => self.inner.queue.put(tx, &entry)?,
+            }
+            for copy in &copies {
+                queue_id::reserve(tx, copy).await?;
+                self.inner.bodies.add_reference(tx, staged.id, Owner::Queue(copy.id));
+                self.inner.queue.put(tx, copy)?;
+            }
+            Ok(entry.body)
+        });
+        let put = put.await;
+        if is_claimed && matches!(put, Err(Error::CommitUnknown)) {
+            // The commit may have succeeded. In that case this node has claimed the entry and no other node
+            // will process it. So record the possible claim, to make this node's worker look for the entry.
+            self.inner.queue.note_unknown_claim(id);
+        }
+        if put? != entry.body {
+            return Err(queue_id::taken(id));
+        }
+        queued.into_iter().for_each(|step| self.inner.trace.record(step));
+        journal.iter().for_each(|copy| copy.record(&self.inner.trace, id));
+        // From here on the caller may reply 250: the message is durable in the queue. For each recipient, the
+        // message will either be delivered or fail. For a failure, the sender gets a DSN if one is required.
+        if let Some(handoff) = handoff {
+            handoff.send(self.inner.queue.initial_claim(entry));
+        } else if has_local {
+            let claim = self.inner.queue.initial_claim(entry);
+            let (inner, payer) = (self.inner.clone(), envelope.payer());
+            let message = QueuedMessage { claim, envelope, octets: message, memory };
+            let attempt = async move { first_attempt::attempt(&inner.local, &inner.queue, message).await };
+            self.spawn_for(payer, attempt);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the trace step `queued`, which lists the pending remote recipients. The queue worker must handle
+/// these recipients. Returns `None` if there are none.
+fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
+    let is_waiting = |one: &&Recipient| one.target == DeliveryTarget::Remote && !one.is_final();
+    let waiting: Vec<_> = envelope.recipients.iter().filter(is_waiting).collect();
+    if waiting.is_empty() {
+        return None;
+    }
+    let shown = waiting.iter().take(TRACE_RECIPIENTS).map(|one| one.address.to_string());
+    let mut traced = steps::step("queued").with("recipients", shown.collect::<Vec<_>>().join(", ")).of(id);
+    // These terms let a trace search find forwarded mail by its new recipients too.
+    let terms = waiting.iter().flat_map(|one| steps::address_terms(&one.address, Term::Recipient));
+    traced.terms = terms.collect();
+    Some(traced)
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_gateway_checks::{Action, Verdict, VirusScan};
+    use sterna_storage_kv::MemoryEngine;
+    use sterna_storage_stores::bodies::BodyStoreConfig;
+    use sterna_storage_stores::mailstore::{MailStoreConfig, MailboxName};
+    use sterna_storage_stores::queue::QueueConfig;
+    use sterna_storage_types::{DomainId, Secret};
+
+    use super::*;
+    use crate::deliver::envelope::Origin;
+    use crate::deliver::handoff::QUEUE_HANDED_OVER;
+
+    const ANN: AccountId = AccountId(7);
+    const DOMAIN: DomainId = DomainId(3);
+
+    struct Fixture {
+        deliverer: Deliverer,
+        mail: MailStore,
+        queue: Queue,
+        database: Database,
+        _folder: tempfile::TempDir,
+    }
+
+    impl Fixture {
+        async fn new() -> Self {
+            let (folder, database) =
+                (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+            let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+            let bodies =
+                BodyStore::open(database.clone(), objects, Secret::new([1; 32]), BodyStoreConfig::default());
+            let bodies = bodies.await.expect("opens");
+            let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
+            mail.init_account(ANN, DOMAIN).await.expect("made");
+            let queue = Queue::open(database.clone(), bodies.clone(), QueueConfig::default());
+            let queue = queue.await.expect("opens");
+            let deliverer = Deliverer::new(DelivererParts {
+                database: database.clone(),
+                bodies,
+                mail: mail.clone(),
+                queue: queue.clone(),
+                drain: Drain::new(),
+                trace: Trace::default(),
+            });
+            Self { deliverer, mail, queue, database, _folder: folder }
+        }
+
+        async fn accept(&self, id: QueueId, target: DeliveryTarget, text: &'static str) -> Result<()> {
+            self.accept_judged(id, target, text, None).await
+        }
+
+        async fn accept_judged(
+            &self,
+            id: QueueId,
+            target: DeliveryTarget,
+            text: &'static str,
+            action: Option<Action>,
+        ) -> Result<()> {
+            let now = Timestamp::now();
+            let recipients = vec![Recipient::new("x@us.test".parse().expect("valid"), target, now)];
+            let envelope = Envelope {
+                added_header: "Received: by mx.us.test\r\n".into(),
+                verdict: action.map(|action| Verdict {
+                    action,
+                    reason: "dmarc-fail".into(),
+                    score_tenths: 50,
+                    is_sender_confirmed: false,
+                    virus_scan: VirusScan::NotScanned,
+                }),
+                ..Envelope::new(None, recipients, DOMAIN, Origin::here(now))
+            };
+            self.deliverer
+                .accept(AcceptRequest {
+                    id,
+                    envelope,
+                    message: text.into(),
+                    memory: None,
+                    sent: None,
+                    journal: Vec::new(),
+                })
+                .await
+        }
+    }
+
+    #[tokio::test]
+    async fn messages_with_same_id_both_reach_inbox() {
+        let (fixture, id) = (Fixture::new().await, QueueId::new(Timestamp::now()));
+        for text in ["Subject: one\r\n\r\n1\r\n", "Subject: two\r\n\r\n2\r\n"] {
+            let ann = DeliveryTarget::Local { account: ANN, domain: DOMAIN };
+            fixture.accept(id, ann, text).await.expect("accepted");
+        }
+        let inbox = fixture.mail.mailbox(ANN, &MailboxName::inbox()).await.expect("exists");
+        assert_eq!(fixture.mail.status(ANN, inbox.id).await.expect("reads").messages, 2);
+    }
+
+    #[tokio::test]
+    async fn junk_is_filed_into_junk_mailbox() {
+        let fixture = Fixture::new().await;
+        let junk: MailboxName = "Junk".parse().expect("valid");
+        let ann = DeliveryTarget::Local { account: ANN, domain: DOMAIN };
+        for (action, in_junk) in [(Action::Junk, 1), (Action::Accept, 1), (Action::Junk, 2)] {
+            let (id, target) = (QueueId::new(Timestamp::now()), ann.clone());
+            fixture.accept_judged(id, target, "Subject: x\r\n\r\n", Some(action)).await.expect("accepted");
+            let mailbox = fixture.mail.mailbox(ANN, &junk).await.expect("exists");
+            assert_eq!(fixture.mail.status(ANN, mailbox.id).await.expect("reads").messages, in_junk);
+        }
+    }
+
+    #[tokio::test]
+    async fn entries_are_claimed_only_for_ready_worker() {
+        let fixture = Fixture::new().await;
+        let is_claimed = async || {
+            let id = QueueId::new(Timestamp::now());
+            fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
+            fixture.queue.entry(id).await.expect("is there").claimed
+        };
+        assert!(!is_claimed().await, "claimed although no worker runs");
+        let mut handed = fixture.deliverer.handoff().open();
+        for _ in 0..QUEUE_HANDED_OVER {
+            assert!(is_claimed().await);
+        }
+        assert!(!is_claimed().await, "claimed although the channel is full");
+        let claim = handed.recv().await.expect("a claim");
+        fixture.queue.check_claim(&claim).await.expect("valid");
+        handed.close();
+        assert!(!is_claimed().await, "claimed although the channel is closed");
+    }
+
+    #[tokio::test]
+    async fn queue_id_of_other_message_is_refused() {
+        let (fixture, id) = (Fixture::new().await, QueueId::new(Timestamp::now()));
+        fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
+        let first = fixture.queue.entry(id).await.expect("is there");
+        let second = fixture.accept(id, DeliveryTarget::Remote, "Subject: two\r\n\r\n").await;
+        assert!(matches!(second, Err(Error::Exists(_))), "{second:?}");
+        assert_eq!(fixture.queue.entry(id).await.expect("is there"), first);
+        // A DSN has no client that would send it again. So if its queue id is taken, the code that queues the
+        // DSN must generate another id.
+        let reserved = fixture.database.run(async |tx| queue_id::reserve(tx, &first.entry).await).await;
+        assert!(matches!(reserved, Err(Error::Exists(_))), "{reserved:?}");
+    }
+}

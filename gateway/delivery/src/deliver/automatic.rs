@@ -1,0 +1,69 @@
+//! Queues messages that this server writes itself.
+
+use bytes::Bytes;
+use sterna_gateway_smtp::codec::parameter::Notify;
+use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_stores::directory::{Directory, Resolution};
+use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
+
+use super::accept::{AcceptRequest, Deliverer};
+use super::envelope::{Envelope, Origin};
+use super::expand;
+use super::routes::{Route, Routes};
+use crate::metrics;
+
+/// A message that this server generates. If it cannot be delivered, no DSN is sent.
+pub struct AutomaticMail {
+    /// The path of the message, and the account for which it is sent.
+    pub route: Route,
+    /// The envelope sender.
+    pub sender: ReversePath,
+    /// The recipient.
+    pub to: SmtpAddress,
+    /// The message, in US-ASCII.
+    pub message: Bytes,
+    /// The message's DKIM-Signature fields.
+    pub signatures: String,
+    /// The domain that provides the key for encrypting the stored message.
+    pub body_domain: DomainId,
+    /// When the message was written, by the wall clock.
+    pub written: Timestamp,
+}
+
+impl AutomaticMail {
+    /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is an unknown
+    /// address in a domain of this system, or if the route's daily limit is reached.
+    pub async fn queue(self, deliverer: &Deliverer, directory: &Directory) -> Result<Option<QueueId>> {
+        let Self { route, sender, to, message, signatures, body_domain, written } = self;
+        let resolved = match to.address() {
+            Some(address) => directory.resolve(&address).await?,
+            None => Resolution::NotLocal { is_current: true },
+        };
+        let smtp_utf8 = !to.is_ascii();
+        let (wanted, outside) = match resolved {
+            Resolution::Unknown => return Ok(None),
+            Resolution::NotLocal { .. } => (expand::ResolvedRecipient::remote(to), 1),
+            Resolution::Deliver { accounts, forwards, external, .. } => {
+                (expand::ResolvedRecipient::local(to, accounts, &forwards), external.addresses.len())
+            }
+        };
+        if wanted.accounts.is_empty() && !deliverer.is_within_limits(directory, &route, outside).await? {
+            tracing::warn!(to = %wanted.address, "sending limit reached, automatic message not sent");
+            metrics::sending_limit_reached();
+            return Ok(None);
+        }
+        let wanted = expand::ResolvedRecipient { notify: Some(Notify::NEVER), ..wanted };
+        let recipients = expand::expand(&[wanted], deliverer.now());
+        let envelope = Envelope {
+            smtp_utf8,
+            added_header: signatures,
+            routes: Some(Routes::new(route)),
+            ..Envelope::new(sender, recipients, body_domain, Origin::here(written))
+        };
+        let id = QueueId::new(written);
+        deliverer
+            .accept(AcceptRequest { id, envelope, message, memory: None, sent: None, journal: Vec::new() })
+            .await?;
+        Ok(Some(id))
+    }
+}

@@ -1,0 +1,612 @@
+//! The payload of a queue entry: a message's SMTP envelope and the state of each recipient. The payload is
+//! written when the message is accepted, and again after each delivery attempt.
+//!
+//! The payload is stored in the `postcard` format, which identifies fields and variants by position. Renaming
+//! them is safe; inserting or reordering them is not.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
+use std::net::IpAddr;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_gateway_checks::{Action, DomainVerdict, Verdict};
+use sterna_gateway_message::header;
+use sterna_gateway_net::budget::Payer;
+use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
+use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_kv::record::Record;
+use sterna_storage_stores::queue::QUEUE_PAYLOAD_OCTETS;
+use sterna_storage_types::{
+    AccountId, Address, DomainId, Error, MailboxId, OperationId, QueueId, Result, Timestamp,
+};
+
+use super::failure::RecipientFailure;
+use super::filing::Filing;
+use super::group_delivery::{GroupDelivery, ListCopy};
+use super::paths::DeliveryPath;
+use super::routes::{Route, Routes};
+
+/// A message's envelope and the state of each of its recipients.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Envelope {
+    /// Address for DSNs; `None` for the null reverse-path, which never gets a DSN.
+    pub sender: ReversePath,
+    /// Encoding of the message's octets (BODY, RFC 6152).
+    pub body: BodyKind,
+    /// Whether addresses or headers need UTF-8 (RFC 6531): the next server must then offer SMTPUTF8.
+    pub smtp_utf8: bool,
+    /// How much of the message a DSN returns (RET, RFC 3461 §4.3).
+    pub return_content: Option<DsnReturn>,
+    /// ENVID as xtext (RFC 3461 §4.4).
+    pub envelope_id: Option<String>,
+    /// Header fields that are prepended to the stored body in every copy, each with its CRLF. They include
+    /// this server's Received field. For mail that local accounts submit, they also include DKIM-Signature.
+    /// In local copies, Return-Path and Delivered-To precede these fields.
+    pub added_header: String,
+    /// The stored body is encrypted with this domain's key. Only the copies for recipients in this domain may
+    /// share the stored body.
+    pub body_domain: DomainId,
+    /// Where the message came from.
+    pub origin: Origin,
+    /// All recipients, including finished ones; never empty.
+    pub recipients: Vec<Recipient>,
+    /// Result of the checks on arrival; `None` for mail that is not judged, such as submitted mail, mail
+    /// received over LMTP, and DSNs.
+    #[serde(default)]
+    pub verdict: Option<Verdict>,
+    /// The mailboxes that the accounts' Sieve scripts have chosen for the message. An account that is not
+    /// listed here gets one copy, in INBOX or Junk.
+    #[serde(default)]
+    pub filings: Vec<Filing>,
+    /// The reverse-path for remote recipients of forwarded mail, in place of `sender`.
+    #[serde(default)]
+    pub return_path: ReversePath,
+    /// Whether DSNs for failures are suppressed. If so, an undeliverable message is not bounced, but is put
+    /// on hold for the operator (invariant I7 in docs/develop/architecture.md). Set in four cases:
+    ///
+    /// - A backup region held the message while the primary region was unavailable.
+    /// - The message is from an external sender, and was merged from the queue of a former primary region.
+    /// - This system accepted the message for a recipient that has its mailbox on another server.
+    /// - The message is junk, and is put on hold instead of being forwarded.
+    #[serde(default)]
+    pub was_held: bool,
+    /// The per-domain verdicts that differ from `verdict`.
+    #[serde(default)]
+    pub domain_verdicts: Vec<DomainVerdict>,
+    /// The addresses that forward the message, each with the recipients that it forwards to.
+    #[serde(default)]
+    pub forwards: Vec<Forward>,
+    /// The account of a shared mailbox and its Sent mailbox, if the message was submitted on behalf of that
+    /// shared mailbox.
+    #[serde(default)]
+    pub sent_copy: Option<(AccountId, MailboxId)>,
+    /// Whether a forwarded copy would fail DMARC at the next server: the author's domain has a policy of
+    /// quarantine or reject, and no aligned DKIM signature is valid.
+    #[serde(default)]
+    pub fails_dmarc_elsewhere: bool,
+    /// State of the delivery through address groups and mailing lists.
+    #[serde(default)]
+    pub groups: Option<GroupDelivery>,
+    /// The sender's TLS requirements for delivery to other servers.
+    #[serde(default)]
+    pub sender_tls: SenderTls,
+    /// The archives that must still get a copy of the message. Set only while a backup region holds the
+    /// message. The copies are queued when the message is handed over to the primary region.
+    #[serde(default)]
+    pub journal: Option<Box<Journal>>,
+    /// The path by which the message reaches each recipient; `None` if an earlier release wrote the entry.
+    #[serde(default)]
+    pub routes: Option<Box<Routes>>,
+    /// Positions of the local recipients whose scripts have not run yet, because the envelope had no space for
+    /// their results. The queue worker runs them before it delivers to these recipients.
+    #[serde(default)]
+    pub unfiltered: Vec<u32>,
+}
+
+/// The archives that get a copy of a message, and the message's original recipients. The copies list these
+/// recipients in their header.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Journal {
+    /// Maps each archive's address to the envelope sender for that archive's copy. The sender is a postmaster
+    /// address. Never empty.
+    pub archives: BTreeMap<Address, Address>,
+    /// The addresses given in RCPT.
+    pub recipients: Vec<SmtpAddress>,
+}
+
+impl Origin {
+    /// Returns the origin of a message that this server writes at `time`.
+    pub fn here(time: Timestamp) -> Self {
+        Self {
+            received: time,
+            account: None,
+            peer: None,
+            helo_name: String::new(),
+            protocol: String::new(),
+            tls: None,
+        }
+    }
+}
+
+/// An address that forwards a message: an alias, or an account with a forwarding setting or script.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Forward {
+    /// The address that the message was sent to.
+    pub address: SmtpAddress,
+    /// Positions in [`Envelope::recipients`] of the recipients to which this address forwards the message.
+    pub recipients: Vec<u32>,
+}
+
+/// Where a message came from, and when it arrived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// Wall-clock time at which the last octet was read.
+    pub received: Timestamp,
+    /// The account that submitted the message; `None` for mail from other systems and for DSNs.
+    pub account: Option<AccountId>,
+    /// The client's address; `None` for DSNs.
+    pub peer: Option<IpAddr>,
+    /// The client's name in EHLO, HELO or LHLO.
+    pub helo_name: String,
+    /// Protocol as in the Received field, such as `ESMTPS`.
+    pub protocol: String,
+    /// TLS version and cipher, such as `TLS1.3 TLS13_AES_256_GCM_SHA384`.
+    pub tls: Option<String>,
+}
+
+/// A recipient and its delivery state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recipient {
+    /// The address to deliver to. For a local recipient, the address that resolved to the account.
+    pub address: SmtpAddress,
+    /// ORCPT (`address-type;xtext`), for DSNs and the next server.
+    pub original: Option<String>,
+    /// NOTIFY; `None` if the client sent none, which means DSNs on failure and delay.
+    pub notify: Option<Notify>,
+    /// Whether the recipient is a local account or a remote address.
+    pub target: DeliveryTarget,
+    /// Delivery state.
+    pub state: RecipientState,
+    /// Number of delivery attempts so far.
+    pub attempts: u32,
+    /// Earliest time of the next attempt, by the queue's clock ([`sterna_storage_stores::queue::Queue::now`]);
+    /// ignored once `state` is final.
+    pub next_attempt: Timestamp,
+    /// The last failed attempt, if any.
+    pub last_failure: Option<LastFailure>,
+    /// Whether the sender got a DSN about the delay.
+    pub delay_reported: bool,
+    /// Whether reporting is complete: either the DSN for the final state has been queued, or no such DSN is
+    /// required.
+    pub reported: bool,
+}
+
+/// How to deliver to a recipient.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DeliveryTarget {
+    /// Into a mailbox of an account of this system.
+    Local {
+        /// The account.
+        account: AccountId,
+        /// The account's domain; its key encrypts the body of this copy.
+        domain: DomainId,
+    },
+    /// By SMTP, to the domain of the address.
+    Remote,
+}
+
+/// Delivery state of a recipient.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecipientState {
+    /// Still to be delivered.
+    Pending,
+    /// Stored in the mailbox.
+    Delivered,
+    /// Accepted by another server.
+    Relayed {
+        /// That server's name.
+        host: String,
+        /// Whether that server offers the DSN extension, and therefore sends any further reports itself
+        /// (RFC 3461 §5.2.2).
+        dsn: bool,
+        /// That server's last reply.
+        reply: String,
+    },
+    /// Failed permanently: `last_failure` has the reason.
+    Failed,
+}
+
+/// A failed attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastFailure {
+    /// Wall-clock time of the attempt.
+    pub at: Timestamp,
+    /// Enhanced status code, such as `4.4.1` (RFC 3463).
+    pub status: String,
+    /// The other server's reply, or a description of the local error.
+    pub text: String,
+    /// The server that replied; `None` if none did.
+    pub host: Option<String>,
+}
+
+/// Maximum number of recipients in a log line. `sterna queue show` lists all of them.
+const LOGGED_RECIPIENTS: usize = 20;
+
+impl Record for Envelope {
+    const VERSION: u8 = 1;
+}
+
+impl Envelope {
+    /// Creates the envelope of a message in US-ASCII. The key of `body_domain` encrypts the body. The caller
+    /// sets `routes`: until then no restricted group accepts the message.
+    pub fn new(
+        sender: ReversePath,
+        recipients: Vec<Recipient>,
+        body_domain: DomainId,
+        origin: Origin,
+    ) -> Self {
+        Self {
+            sender,
+            body: BodyKind::SevenBit,
+            smtp_utf8: false,
+            return_content: None,
+            envelope_id: None,
+            added_header: String::new(),
+            body_domain,
+            origin,
+            recipients,
+            verdict: None,
+            filings: Vec::new(),
+            return_path: None,
+            was_held: false,
+            domain_verdicts: Vec::new(),
+            forwards: Vec::new(),
+            sent_copy: None,
+            fails_dmarc_elsewhere: false,
+            groups: None,
+            sender_tls: SenderTls::Unspecified,
+            journal: None,
+            routes: Some(Routes::new(Route::new(DeliveryPath::Unstated))),
+            unfiltered: Vec::new(),
+        }
+    }
+
+    /// Sets the route of the recipients at these positions.
+    pub fn set_route(&mut self, route: Route, recipients: &[u32]) {
+        if let Some(routes) = &mut self.routes {
+            routes.assign(route, recipients);
+        }
+    }
+
+    /// Returns the account that has sent the message, if there is one.
+    pub fn sending_account(&self) -> Option<AccountId> {
+        self.routes.as_ref().and_then(|routes| routes.usual.account).or(self.origin.account)
+    }
+
+    /// Returns the payer of the work on the message: the account that has sent it, or else the domain of its
+    /// recipients.
+    pub fn payer(&self) -> Payer {
+        let group = self.routes.as_ref().and_then(|routes| routes.usual.group);
+        let domain = group.map_or(self.body_domain, |(_, domain)| domain);
+        self.sending_account().map_or(Payer::Domain(domain), Payer::Account)
+    }
+
+    /// Removes the results of scripts for the recipients that are final.
+    pub fn remove_used_filings(&mut self) {
+        let pending =
+            self.recipients.iter().filter(|one| !one.is_final()).filter_map(|one| match one.target {
+                DeliveryTarget::Local { account, .. } => Some(account),
+                DeliveryTarget::Remote => None,
+            });
+        let pending: HashSet<AccountId> = pending.collect();
+        self.filings.retain(|filing| pending.contains(&filing.account));
+    }
+
+    /// Encodes the record for the queue entry. Shortens other servers' replies if the entry would exceed its
+    /// maximum size.
+    pub fn payload(&self) -> Bytes {
+        let whole = self.encode();
+        if whole.len() <= QUEUE_PAYLOAD_OCTETS {
+            return whole;
+        }
+        let shortened = |octets| {
+            let mut shorter = self.clone();
+            shorter.recipients.iter_mut().for_each(|recipient| recipient.shorten(octets));
+            shorter.encode()
+        };
+        let short = shortened(100);
+        if short.len() <= QUEUE_PAYLOAD_OCTETS { short } else { shortened(0) }
+    }
+
+    /// Returns the address that forwards the message to this recipient, if there is one.
+    pub fn forwarded_by(&self, recipient: usize) -> Option<&SmtpAddress> {
+        let position = u32::try_from(recipient).ok()?;
+        let found = self.forwards.iter().find(|forward| forward.recipients.contains(&position));
+        found.map(|forward| &forward.address)
+    }
+
+    /// Returns the return path and header fields that are specific to this recipient, if a mailing list has
+    /// distributed the message.
+    pub fn list_copy(&self, recipient: usize) -> Option<&ListCopy> {
+        self.groups.as_ref()?.copies.get(recipient)
+    }
+
+    /// Returns the result of the checks on arrival for recipients in this domain.
+    pub fn verdict_for(&self, domain: DomainId) -> Option<&Verdict> {
+        self.domain_verdict(domain).map(|own| &own.verdict).or(self.verdict.as_ref())
+    }
+
+    fn domain_verdict(&self, domain: DomainId) -> Option<&DomainVerdict> {
+        self.domain_verdicts.iter().find(|one| one.domain == domain)
+    }
+
+    /// Returns whether the checks on arrival judged the message as junk for recipients in this domain.
+    pub fn is_junk(&self, domain: DomainId) -> bool {
+        self.verdict_for(domain).is_some_and(|verdict| verdict.action == Action::Junk)
+    }
+
+    /// Returns the added header for copies in this domain. If the domain has its own verdict, the
+    /// X-Spam-Status field of that verdict replaces the one in `added_header`.
+    pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
+        let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
+        let added = self.added_header.as_str();
+        let common = header::fields(added.as_bytes()).find(|field| field.is("X-Spam-Status"));
+        let range = common.map(|field| field.offset..field.offset + field.raw.len());
+        match range.and_then(|range| Some((added.get(..range.start)?, added.get(range.end..)?))) {
+            Some((before, after)) => Cow::Owned([before, &own.spam_status, after].concat()),
+            None => Cow::Borrowed(added),
+        }
+    }
+
+    /// Returns where the account's script files the message, or `None` if no script has made a decision.
+    pub fn filing(&self, account: AccountId) -> Option<&Filing> {
+        self.filings.iter().find(|filing| filing.account == account)
+    }
+
+    /// Encodes the record for a new queue entry. Fails with `Overloaded` if there are too many recipients:
+    /// the entry must leave space for their delivery results, which are added later.
+    pub fn new_payload(&self) -> Result<Bytes> {
+        let payload = self.payload();
+        // The results of scripts have their own limit, and a position takes at most three octets.
+        let of_scripts = self.filings.iter().map(Filing::octets).sum::<usize>() + 3 * self.unfiltered.len();
+        match payload.len() <= QUEUE_PAYLOAD_OCTETS / 2 + of_scripts {
+            true => Ok(payload),
+            false => Err(Error::Overloaded("too many recipients for one queue entry".into())),
+        }
+    }
+
+    /// Returns whether every recipient is final and no DSN is left to send: the queue entry can then be
+    /// removed.
+    pub fn is_done(&self) -> bool {
+        self.recipients.iter().all(|recipient| recipient.is_final() && recipient.reported)
+    }
+
+    /// Returns the sender for the log; empty for the null reverse-path.
+    pub fn logged_sender(&self) -> String {
+        self.sender.as_ref().map(ToString::to_string).unwrap_or_default()
+    }
+
+    /// Returns the first recipients for the log.
+    pub fn logged_recipients(&self) -> String {
+        let shown = self.recipients.iter().take(LOGGED_RECIPIENTS);
+        shown.map(|recipient| recipient.address.to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    /// Resets each failed recipient to pending if its failure has not been reported in a DSN (`reported` is
+    /// `false`). The next attempt resolves these addresses again. Returns whether any recipient was reset.
+    pub fn reopen_unreported(&mut self) -> bool {
+        let is_unreported = |one: &&mut Recipient| one.state == RecipientState::Failed && !one.reported;
+        let mut has_any = false;
+        for recipient in self.recipients.iter_mut().filter(is_unreported) {
+            (recipient.state, recipient.target) = (RecipientState::Pending, DeliveryTarget::Remote);
+            has_any = true;
+        }
+        has_any
+    }
+
+    /// Sets a recipient's final state, and decides from NOTIFY (RFC 3461 §4.1) whether a DSN is due. No DSN
+    /// is ever due to the null reverse-path.
+    pub fn finish_recipient(&mut self, recipient: usize, state: RecipientState) {
+        let nobody = self.sender.is_none();
+        if let Some(recipient) = self.recipients.get_mut(recipient) {
+            let wanted = recipient.notify.unwrap_or(Notify { success: false, failure: true, delay: true });
+            recipient.reported = nobody
+                || match &state {
+                    RecipientState::Pending => false,
+                    RecipientState::Delivered => !wanted.success,
+                    // A server that offers the DSN extension sends further reports itself.
+                    RecipientState::Relayed { dsn, .. } => *dsn || !wanted.success,
+                    RecipientState::Failed => !wanted.failure,
+                };
+            recipient.state = state;
+        }
+    }
+
+    /// Records a failed attempt: a temporary failure is retried at `next_attempt`, a permanent one is final.
+    pub fn record_failure(&mut self, recipient: usize, failure: RecipientFailure, next_attempt: Timestamp) {
+        let RecipientFailure { is_temporary, status, text, host } = failure;
+        if let Some(recipient) = self.recipients.get_mut(recipient) {
+            recipient.attempts += 1;
+            recipient.next_attempt = next_attempt;
+            recipient.last_failure = Some(LastFailure { at: Timestamp::now(), status, text, host });
+        }
+        if !is_temporary {
+            self.finish_recipient(recipient, RecipientState::Failed);
+        }
+    }
+}
+
+impl Recipient {
+    /// Creates a pending recipient without attempts.
+    pub fn new(address: SmtpAddress, target: DeliveryTarget, now: Timestamp) -> Self {
+        Self {
+            address,
+            original: None,
+            notify: None,
+            target,
+            state: RecipientState::Pending,
+            attempts: 0,
+            next_attempt: now,
+            last_failure: None,
+            delay_reported: false,
+            reported: false,
+        }
+    }
+
+    fn shorten(&mut self, octets: usize) {
+        let cut = |text: &mut String| text.truncate(text.floor_char_boundary(octets));
+        if let RecipientState::Relayed { host, reply, .. } = &mut self.state {
+            [host, reply].into_iter().for_each(cut);
+        }
+        if let Some(failure) = &mut self.last_failure {
+            cut(&mut failure.text);
+            failure.host.iter_mut().for_each(cut);
+        }
+    }
+
+    /// Returns whether the state is final.
+    pub fn is_final(&self) -> bool {
+        self.state != RecipientState::Pending
+    }
+
+    /// Returns the address in the form that the directory uses, or `None` for an address literal.
+    pub fn directory_address(&self) -> Option<Address> {
+        self.address.address()
+    }
+}
+
+/// Returns the id of the operation that stores a message in an account. The id is the same for every attempt
+/// on every node, so the copy is stored once. Stored ids are derived from the string `deliver`, so do not
+/// change that string.
+pub fn local_operation(queue_id: QueueId, account: AccountId) -> OperationId {
+    OperationId::derived(&[b"deliver", &queue_id.0, &account.0.to_be_bytes()])
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_gateway_checks::VirusScan;
+
+    use super::*;
+
+    fn envelope(recipients: Vec<Recipient>) -> Envelope {
+        Envelope {
+            sender: None,
+            body: BodyKind::EightBitMime,
+            smtp_utf8: true,
+            return_content: Some(DsnReturn::Headers),
+            envelope_id: Some("QQ314159".into()),
+            added_header: "Received: from x\r\n".into(),
+            body_domain: DomainId(3),
+            origin: Origin {
+                received: Timestamp::from_secs(1_700_000_000),
+                account: None,
+                peer: Some("192.0.2.1".parse().expect("an address")),
+                helo_name: "x.example".into(),
+                protocol: "ESMTP".into(),
+                tls: None,
+            },
+            recipients,
+            verdict: Some(Verdict {
+                action: Action::Junk,
+                reason: "dmarc-fail".into(),
+                score_tenths: 50,
+                is_sender_confirmed: false,
+                virus_scan: VirusScan::NotScanned,
+            }),
+            filings: Vec::new(),
+            return_path: None,
+            was_held: true,
+            domain_verdicts: Vec::new(),
+            forwards: Vec::new(),
+            sent_copy: None,
+            fails_dmarc_elsewhere: false,
+            groups: None,
+            sender_tls: SenderTls::Unspecified,
+            journal: None,
+            routes: None,
+            unfiltered: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn envelope_of_older_release_has_no_later_fields() {
+        let written = Envelope { verdict: None, was_held: false, ..envelope(Vec::new()) };
+        let octets = written.encode();
+        // Each field that was added later takes one octet if it has its default.
+        for missing in 1..=13 {
+            assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
+        }
+    }
+
+    #[test]
+    fn envelope_encoding_round_trips() {
+        let now = Timestamp::from_secs(1_700_000_000);
+        let mut recipient = Recipient::new(
+            "\"a b\"@[IPv6:2001:db8::1]".parse().expect("valid"),
+            DeliveryTarget::Local { account: AccountId(7), domain: DomainId(3) },
+            now,
+        );
+        recipient.notify = Some(Notify::NEVER);
+        recipient.last_failure =
+            Some(LastFailure { at: now, status: "4.2.2".into(), text: "full".into(), host: None });
+        let envelope = envelope(vec![recipient]);
+        assert_eq!(Envelope::decode(&envelope.encode()).expect("own record"), envelope);
+        assert!(!envelope.is_done() && !envelope.recipients[0].is_final());
+    }
+
+    #[test]
+    fn envelope_fits_queue_entry_limit() {
+        let now = Timestamp::from_secs(1_700_000_000);
+        let failed = |number: usize| {
+            let address = format!("somebody.{number}@x.example").parse().expect("valid");
+            let mut recipient = Recipient::new(address, DeliveryTarget::Remote, now);
+            let (status, text) = ("4.2.0".into(), "é".repeat(400));
+            recipient.last_failure =
+                Some(LastFailure { at: now, status, text, host: Some("mx.x.example".into()) });
+            recipient
+        };
+        for (count, least) in [(10, 800), (10_000, 100), (20_000, 0)] {
+            let payload = envelope((0..count).map(failed).collect()).payload();
+            assert!(payload.len() <= QUEUE_PAYLOAD_OCTETS, "{count}: {}", payload.len());
+            let kept = Envelope::decode(&payload).expect("own record");
+            assert_eq!(kept.recipients.len(), count);
+            let failure = kept.recipients[count - 1].last_failure.as_ref().expect("noted");
+            assert_eq!(failure.text.len(), least, "{count}");
+        }
+    }
+
+    #[test]
+    fn delivery_reports_follow_notify_option() {
+        let due = |sender: Option<&str>, notify, state| {
+            let now = Timestamp::from_secs(1);
+            let mut recipient =
+                Recipient::new("b@x.example".parse().expect("valid"), DeliveryTarget::Remote, now);
+            recipient.notify = notify;
+            let sender = sender.map(|sender| sender.parse().expect("valid"));
+            let mut envelope = Envelope { sender, ..envelope(vec![recipient]) };
+            envelope.finish_recipient(0, state);
+            !envelope.is_done()
+        };
+        let success = Some(Notify { success: true, failure: false, delay: false });
+        let relayed = |dsn| RecipientState::Relayed { host: "mx".into(), dsn, reply: "250".into() };
+        assert!(due(Some("a@x.example"), None, RecipientState::Failed));
+        assert!(!due(Some("a@x.example"), None, RecipientState::Delivered));
+        assert!(due(Some("a@x.example"), success, RecipientState::Delivered));
+        assert!(!due(Some("a@x.example"), success, RecipientState::Failed));
+        assert!(due(Some("a@x.example"), success, relayed(false)));
+        assert!(!due(Some("a@x.example"), success, relayed(true)));
+        assert!(!due(Some("a@x.example"), Some(Notify::NEVER), RecipientState::Failed));
+        assert!(
+            !due(None, success, RecipientState::Failed) && !due(None, success, RecipientState::Delivered)
+        );
+    }
+
+    #[test]
+    fn operation_ids_differ_by_message_and_account() {
+        let (one, other) = (QueueId([1; 10]), QueueId([2; 10]));
+        assert_eq!(local_operation(one, AccountId(1)), local_operation(one, AccountId(1)));
+        assert_ne!(local_operation(one, AccountId(1)), local_operation(one, AccountId(2)));
+        assert_ne!(local_operation(one, AccountId(1)), local_operation(other, AccountId(1)));
+    }
+}

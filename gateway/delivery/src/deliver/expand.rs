@@ -1,0 +1,215 @@
+//! Expands resolved addresses into a list of distinct recipients. This module does no I/O.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_gateway_smtp::codec::parameter::Notify;
+use sterna_storage_stores::directory::{Account, AddressGroup, ExternalForwards};
+use sterna_storage_types::{Address, DomainId, Timestamp};
+
+use super::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
+
+/// An address accepted at RCPT and what it resolves to.
+#[derive(Debug, Clone)]
+pub struct ResolvedRecipient {
+    /// The address in RCPT; `<postmaster>` without a domain is replaced by the full address.
+    pub address: SmtpAddress,
+    /// The ORCPT parameter of RCPT.
+    pub original: Option<String>,
+    /// The NOTIFY parameter of RCPT.
+    pub notify: Option<Notify>,
+    /// Local accounts that receive the message.
+    pub accounts: Vec<Arc<Account>>,
+    /// Remote addresses that receive the message: `address` itself, or its forwarding targets.
+    pub remote_addresses: Vec<SmtpAddress>,
+    /// The entries of `remote_addresses` that are groups. The queue sends the message to their members.
+    pub groups: Vec<Arc<AddressGroup>>,
+    /// The entries of `remote_addresses` that are forwards to other systems.
+    pub external: ExternalForwards,
+}
+
+impl ResolvedRecipient {
+    /// Creates the resolved recipient for a remote address.
+    pub fn remote(address: SmtpAddress) -> Self {
+        Self {
+            remote_addresses: vec![address.clone()],
+            address,
+            original: None,
+            notify: None,
+            accounts: Vec::new(),
+            groups: Vec::new(),
+            external: ExternalForwards::default(),
+        }
+    }
+
+    /// Returns whether the address forwards mail, to other systems or to the members of a group.
+    pub fn is_forwarded(&self) -> bool {
+        !self.groups.is_empty() || self.remote_addresses.iter().any(|address| *address != self.address)
+    }
+
+    /// Returns whether the address only forwards to other systems, and its mail passes through no local
+    /// account.
+    pub fn has_no_mailbox(&self) -> bool {
+        let ExternalForwards { addresses, accounts } = &self.external;
+        self.accounts.is_empty() && accounts.is_empty() && addresses.len() == self.remote_addresses.len()
+    }
+
+    /// Returns how many octets this recipient's addresses and ORCPT values add to a queue entry.
+    pub fn queued_octets(&self) -> usize {
+        let original = self.original.as_ref().map_or(0, String::len);
+        let remote: usize = self.remote_addresses.iter().map(|address| address.to_string().len()).sum();
+        let local = self.accounts.len() * self.address.to_string().len();
+        remote + local + original * (self.accounts.len() + self.remote_addresses.len())
+    }
+
+    /// Creates the resolved recipient for an address that the directory resolved.
+    pub fn local(address: SmtpAddress, accounts: Vec<Arc<Account>>, forwards: &[Address]) -> Self {
+        let remote_addresses = forwards.iter().map(SmtpAddress::from).collect();
+        Self {
+            address,
+            original: None,
+            notify: None,
+            accounts,
+            remote_addresses,
+            groups: Vec::new(),
+            external: ExternalForwards::default(),
+        }
+    }
+}
+
+/// Returns each account and each remote address once, in order. Each recipient takes its ORCPT and NOTIFY
+/// from the first RCPT that resolves to that recipient.
+pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
+    let (mut accounts, mut elsewhere) = (HashSet::new(), HashSet::new());
+    let mut recipients = Vec::with_capacity(wanted.len());
+    for one in wanted {
+        let with_dsn_options = |recipient: Recipient| Recipient {
+            original: one.original.clone(),
+            notify: one.notify,
+            ..recipient
+        };
+        for account in one.accounts.iter().filter(|account| accounts.insert(account.id)) {
+            let target = DeliveryTarget::Local { account: account.id, domain: account.domain };
+            recipients.push(with_dsn_options(Recipient::new(one.address.clone(), target, now)));
+        }
+        for address in one.remote_addresses.iter().filter(|address| elsewhere.insert((*address).clone())) {
+            recipients.push(with_dsn_options(Recipient::new(address.clone(), DeliveryTarget::Remote, now)));
+        }
+    }
+    recipients
+}
+
+/// Returns, for each RCPT address that forwards mail, the positions of its remote targets in `recipients`.
+pub fn forwards(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<Forward> {
+    let remote =
+        recipients.iter().zip(0..).filter(|(recipient, _)| recipient.target == DeliveryTarget::Remote);
+    let mut positions: HashMap<&SmtpAddress, u32> =
+        remote.map(|(recipient, position)| (&recipient.address, position)).collect();
+    let forward = |one: &ResolvedRecipient| {
+        // As in `expand`, a remote address is attributed to the first RCPT that resolves to it.
+        let own =
+            one.remote_addresses.iter().filter_map(|address| Some((address, positions.remove(address)?)));
+        let recipients: Vec<u32> =
+            own.filter(|(address, _)| **address != one.address).map(|(_, position)| position).collect();
+        (!recipients.is_empty()).then(|| Forward { address: one.address.clone(), recipients })
+    };
+    wanted.iter().filter_map(forward).collect()
+}
+
+/// Returns the domain that provides the body's encryption key. This is the domain of the first local
+/// recipient, so that this recipient's copy can share the stored body. Returns `None` if there are no local
+/// recipients; the caller then uses the sender's domain.
+pub fn body_key_domain(recipients: &[Recipient]) -> Option<DomainId> {
+    recipients.iter().find_map(|recipient| match recipient.target {
+        DeliveryTarget::Local { domain, .. } => Some(domain),
+        DeliveryTarget::Remote => None,
+    })
+}
+
+/// Returns whether the message can skip the queue. This requires a single local recipient that gets at most
+/// one copy and needs no success DSN.
+pub fn can_skip_queue(envelope: &Envelope) -> bool {
+    match envelope.recipients.as_slice() {
+        [only] => {
+            let tell = envelope.sender.is_some() && only.notify.is_some_and(|notify| notify.success);
+            let has_one_copy = envelope.filings.iter().all(|filing| filing.copies.len() <= 1);
+            matches!(only.target, DeliveryTarget::Local { .. })
+                && has_one_copy
+                && !tell
+                && envelope.unfiltered.is_empty()
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_stores::directory::MailGroup;
+    use sterna_storage_types::AccountId;
+
+    use super::*;
+
+    fn account(id: u64) -> Arc<Account> {
+        Arc::new(Account {
+            id: AccountId(id),
+            domain: DomainId(id / 10),
+            address: format!("u{id}@x.example").parse().expect("valid"),
+            name: String::new(),
+            password_hash: None,
+            quota_octets: None,
+            enabled: true,
+            forward: Vec::new(),
+            keep_copy: true,
+            mail_group: MailGroup::default(),
+            created: Timestamp::from_secs(0),
+            temporary_password: None,
+            recipients_per_day: None,
+            session_epoch: 0,
+            revocations: 0,
+            shared: false,
+            second_factor: false,
+            scram: Vec::new(),
+            identity: None,
+            login: None,
+        })
+    }
+
+    fn mailbox(text: &str) -> SmtpAddress {
+        text.parse().expect("valid")
+    }
+
+    #[test]
+    fn each_recipient_receives_one_copy() {
+        let forward: Address = "far@away.example".parse().expect("valid");
+        let wanted = [
+            ResolvedRecipient::local(mailbox("list@x.example"), vec![account(11), account(12)], &[forward]),
+            ResolvedRecipient::local(mailbox("u12@x.example"), vec![account(12)], &[]),
+            ResolvedRecipient {
+                notify: Some(Notify::NEVER),
+                ..ResolvedRecipient::remote(mailbox("far@away.example"))
+            },
+            ResolvedRecipient {
+                notify: Some(Notify::NEVER),
+                ..ResolvedRecipient::remote(mailbox("b@away.example"))
+            },
+        ];
+        let planned = expand(&wanted, Timestamp::from_secs(1));
+        let labels: Vec<String> =
+            planned.iter().map(|one| format!("{} {:?}", one.address, one.notify)).collect();
+        let never = format!("{:?}", Some(Notify::NEVER));
+        assert_eq!(
+            labels,
+            [
+                "list@x.example None".to_owned(),
+                "list@x.example None".to_owned(),
+                "far@away.example None".to_owned(),
+                format!("b@away.example {never}"),
+            ]
+        );
+        let forward = Forward { address: mailbox("list@x.example"), recipients: vec![2] };
+        assert_eq!(forwards(&wanted, &planned), [forward]);
+        assert_eq!(body_key_domain(&planned), Some(DomainId(1)));
+        assert_eq!(body_key_domain(&planned[2..]), None);
+    }
+}

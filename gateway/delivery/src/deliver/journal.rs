@@ -1,0 +1,161 @@
+//! Copies messages to the archive addresses of the sender's and recipients' domains (journaling). Each copy
+//! is a separate queue entry. It is committed together with the original message's entry, and shares that
+//! entry's body. The original envelope is recorded in header fields that are prepended to the copy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_stores::directory::{Directory, Resolution};
+use sterna_storage_stores::queue::Entry;
+use sterna_storage_types::{Address, DomainId, QueueId, Result, Timestamp};
+
+use super::envelope::{Envelope, Journal, Recipient};
+use super::expand::{self, ResolvedRecipient};
+use super::paths::DeliveryPath;
+use super::routes::{Route, Routes};
+use crate::trace::{Trace, steps};
+
+/// Maximum length of the envelope fields in one journal copy for an archive, in octets. Recipients that do
+/// not fit are listed in further copies.
+const JOURNAL_HEADER_OCTETS: usize = 32 * 1024;
+
+/// An archive copy that is ready to be queued.
+#[derive(Debug)]
+pub struct JournalCopy {
+    /// The copy's own queue id.
+    pub id: QueueId,
+    /// The copy's envelope: from the postmaster of the domain to the archive.
+    pub envelope: Envelope,
+}
+
+impl JournalCopy {
+    /// Returns the copy's queue entry, which shares the body of the message's entry.
+    pub(crate) fn entry(&self, message: &Entry) -> Result<Entry> {
+        Ok(Entry::new(
+            self.id,
+            message.created,
+            (message.body, message.body_size),
+            self.envelope.new_payload()?,
+        ))
+    }
+
+    /// Records the copy in the trace of the original message, which has the queue id `message`.
+    pub(crate) fn record(&self, trace: &Trace, message: QueueId) {
+        let archive = self.envelope.logged_recipients();
+        trace.record(steps::step("journaled").with("recipient", archive).of(message));
+    }
+}
+
+impl Journal {
+    /// Looks up the archives of `domains`, which are the domains of the sender and the recipients.
+    /// `recipients` are the addresses given in RCPT; they are cloned only if there is an archive. Returns
+    /// `None` if there is no archive.
+    pub async fn find<'a>(
+        directory: &Directory,
+        domains: impl Iterator<Item = DomainId>,
+        recipients: impl Iterator<Item = &'a SmtpAddress>,
+    ) -> Result<Option<Box<Self>>> {
+        let mut archives = BTreeMap::new();
+        for id in domains.collect::<BTreeSet<_>>() {
+            let Some(domain) = directory.domain_by_id(id).await? else { continue };
+            if let (Some(archive), Ok(postmaster)) =
+                (&domain.journal, format!("postmaster@{}", domain.name).parse())
+            {
+                archives.entry(archive.clone()).or_insert(postmaster);
+            }
+        }
+        Ok((!archives.is_empty())
+            .then(|| Box::new(Self { archives, recipients: recipients.cloned().collect() })))
+    }
+}
+
+/// Takes the journal out of a message's envelope. Returns one copy of the message for each archive. An
+/// archive gets several copies if one copy cannot list all recipients.
+pub async fn take_copies(
+    directory: &Directory,
+    message: &mut Envelope,
+    now: Timestamp,
+) -> Result<Vec<JournalCopy>> {
+    let mut copies = Vec::new();
+    let Some(journal) = message.journal.take() else { return Ok(copies) };
+    for (archive, postmaster) in &journal.archives {
+        let (to, routes) = recipients(directory, archive, postmaster, now).await?;
+        for header in headers(message.logged_sender(), &journal.recipients) {
+            copies.push(JournalCopy {
+                id: QueueId::new(message.origin.received),
+                envelope: Envelope {
+                    routes: Some(routes.clone()),
+                    ..copy(message, postmaster, &to, &header)
+                },
+            });
+        }
+    }
+    Ok(copies)
+}
+
+/// Resolves the address of an archive. An unknown local address is queued anyway, so that the queue reports
+/// the failure. The domain's postmaster counts as the author, and the domain's own groups accept the copy.
+async fn recipients(
+    directory: &Directory,
+    archive: &Address,
+    postmaster: &Address,
+    now: Timestamp,
+) -> Result<(Vec<Recipient>, Box<Routes>)> {
+    let (to, mut routes) = (SmtpAddress::from(archive), Routes::new(Route::new(DeliveryPath::Journal)));
+    let wanted = match directory.resolve(archive).await? {
+        Resolution::Deliver { accounts, forwards, groups, .. } => {
+            routes.invite(&groups, postmaster.domain());
+            ResolvedRecipient::local(to, accounts, &forwards)
+        }
+        Resolution::Unknown | Resolution::NotLocal { .. } => ResolvedRecipient::remote(to),
+    };
+    routes.authors.push(postmaster.clone());
+    Ok((expand::expand(&[wanted], now), routes))
+}
+
+fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str) -> Envelope {
+    let is_ascii = header.is_ascii() && to.iter().all(|recipient| recipient.address.is_ascii());
+    let (sender, origin) = (Some(SmtpAddress::from(postmaster)), message.origin.clone());
+    Envelope {
+        body: message.body,
+        smtp_utf8: message.smtp_utf8 || !is_ascii,
+        added_header: format!("{header}{}", message.added_header),
+        sender_tls: message.sender_tls,
+        ..Envelope::new(sender, to.to_vec(), message.body_domain, origin)
+    }
+}
+
+/// Returns the header fields that record the envelope. The fields are split into parts of limited length.
+/// Each part names the sender, and goes into a separate copy of the message.
+fn headers(sender: String, recipients: &[SmtpAddress]) -> Vec<String> {
+    let from = format!("X-Envelope-From: <{sender}>\r\n");
+    let mut parts = vec![from.clone()];
+    for recipient in recipients {
+        let to = format!("X-Envelope-To: <{recipient}>\r\n");
+        match parts.last_mut() {
+            Some(part) if part.len() + to.len() <= JOURNAL_HEADER_OCTETS || *part == from => {
+                part.push_str(&to)
+            }
+            _ => parts.push(format!("{from}{to}")),
+        }
+    }
+    parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_recipient_is_in_one_part() {
+        let recipients: Vec<SmtpAddress> =
+            (0..5000).map(|number| format!("user{number}@a.example").parse().expect("valid")).collect();
+        let parts = headers("x@b.example".into(), &recipients);
+        assert!(parts.len() > 1 && parts.iter().all(|part| part.len() <= JOURNAL_HEADER_OCTETS));
+        assert!(parts.iter().all(|part| part.starts_with("X-Envelope-From: <x@b.example>\r\n")));
+        let lines = parts.iter().flat_map(|part| part.lines().skip(1)).collect::<Vec<_>>();
+        assert_eq!(lines.len(), recipients.len());
+        assert_eq!(lines[4999], "X-Envelope-To: <user4999@a.example>");
+        assert_eq!(headers(String::new(), &[]), ["X-Envelope-From: <>\r\n"]);
+    }
+}

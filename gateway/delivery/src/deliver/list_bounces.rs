@@ -1,0 +1,47 @@
+//! Counts bounces for the members of mailing lists.
+
+use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
+use sterna_storage_types::Address;
+
+use super::envelope::{Envelope, RecipientState};
+use super::sending_limits::LIMIT_REACHED;
+
+/// Records that the list's mail to this member has failed permanently. This may suspend the member.
+pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address) {
+    let list_address = &list.address;
+    match directory.record_member_bounce(list, member).await {
+        Ok(true) => {
+            tracing::info!(list = %list_address, %member, "list member suspended because mail to it bounces")
+        }
+        Ok(false) => {}
+        Err(error) => tracing::warn!(list = %list_address, %member, %error, "cannot count a bounce"),
+    }
+}
+
+/// Records the failed recipients of a mailing list message as bounces, before the failures are reported to
+/// the list's owners.
+pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
+    for (position, recipient) in envelope.recipients.iter().enumerate() {
+        if recipient.state != RecipientState::Failed || recipient.reported {
+            continue;
+        }
+        // The member is not at fault if its copy has expired while it waited for a daily limit.
+        if recipient.last_failure.as_ref().is_some_and(|failure| failure.text.ends_with(LIMIT_REACHED)) {
+            continue;
+        }
+        let Some(path) = envelope.list_copy(position).and_then(|copy| copy.return_path.address()) else {
+            continue;
+        };
+        let Some((list, token)) = MemberToken::of_return_path(&path) else { continue };
+        let member = async {
+            let Some(list) = directory.group(&list).await? else { return Ok(None) };
+            let member = directory.group_member_by_token(&list, &token).await?;
+            Ok::<_, sterna_storage_types::Error>(member.map(|member| (list, member)))
+        };
+        match member.await {
+            Ok(Some((list, member))) => record(directory, &list, &member).await,
+            Ok(None) => {}
+            Err(error) => tracing::warn!(%list, %error, "cannot look up the member to count a bounce"),
+        }
+    }
+}

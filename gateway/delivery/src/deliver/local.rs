@@ -1,0 +1,319 @@
+//! Delivers to local accounts. This module stores every local copy, whether the message comes directly from
+//! an SMTP session or from the queue. Repeating the delivery of a queued message within `DELIVERY_RETENTION`
+//! has no effect, because each attempt derives the same operation id from the queue id and the account.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use sterna_gateway_message::offload;
+use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_sieve::{self as sieve, HeaderEdit};
+use sterna_storage_stores::bodies::{BodyStore, StagedBody};
+use sterna_storage_stores::mailstore::{
+    BodyRef, BodySource, Delivery, MailStore, MailboxTarget, NewMessage, Quota, SpecialUse,
+};
+use sterna_storage_stores::queue::Entry;
+use sterna_storage_types::{AccountId, DomainId, Error, Flags, MailboxKey, OperationId, QueueId, Result};
+use tokio::sync::OnceCell;
+
+use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation};
+use super::failure::RecipientFailure;
+use crate::metrics;
+use crate::trace::{Trace, steps};
+
+/// Number of copies of one message that are delivered in parallel.
+const LOCAL_DELIVERIES_PARALLEL: usize = 16;
+
+/// The reason that the message trace gives for a script's decision.
+const MAIL_FILTER: &str = "mail filter";
+
+/// A message in memory, ready for delivery.
+pub struct LoadedMessage {
+    /// The message, without the fields in [`Envelope::added_header`] unless `is_edited` is set.
+    octets: Bytes,
+    /// ENVELOPE, BODYSTRUCTURE and PREVIEW, stored with each copy.
+    summary: Bytes,
+    /// The body of the message's queue entry, shared by the copies in [`Envelope::body_domain`].
+    queued_body: Option<BodyRef>,
+    /// Whether a script has edited the header, so that this version of the message serves only one copy. If
+    /// so, `octets` includes the envelope's added header.
+    is_edited: bool,
+    /// The memory reservation for `octets`.
+    _memory: Option<Reservation>,
+}
+
+/// How one copy is stored: its operation id, its mailbox and its flags.
+struct Place {
+    operation: OperationId,
+    target: MailboxTarget,
+    flags: Flags,
+    /// Why this mailbox was chosen, for the message trace.
+    reason: &'static str,
+}
+
+impl LoadedMessage {
+    /// Wraps the message and computes its summary. `entry` is its queue entry, if it has one.
+    pub async fn new(octets: Bytes, entry: Option<&Entry>, memory: Option<Reservation>) -> Result<Self> {
+        let summary = offload::summarize(octets.clone()).await;
+        let summary =
+            summary.map_err(|_| Error::Unavailable("cannot create the message's summary".into()))?;
+        let queued_body = entry.map(|entry| BodyRef { id: entry.body, size: entry.body_size });
+        Ok(Self { octets, summary, queued_body, is_edited: false, _memory: memory })
+    }
+}
+
+/// The body that the copies in one domain share. It is written when the first copy needs it. If the write
+/// fails, the other copies get the same error without a retry, because each retry would only wait and then
+/// fail in the same way.
+type DomainBody = Arc<OnceCell<Result<StagedBody>>>;
+
+/// The copy for one local recipient.
+struct LocalCopy {
+    /// Queue id of the message.
+    id: QueueId,
+    /// Position of the recipient in the envelope.
+    recipient: usize,
+    account: AccountId,
+    domain: DomainId,
+    domain_body: DomainBody,
+}
+
+/// Stores messages in local mailboxes. Cheap to clone.
+#[derive(Clone)]
+pub struct LocalDelivery {
+    bodies: BodyStore,
+    mail: MailStore,
+    trace: Trace,
+}
+
+impl LocalDelivery {
+    pub(super) fn new(bodies: BodyStore, mail: MailStore, trace: Trace) -> Self {
+        Self { bodies, mail, trace }
+    }
+
+    /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
+    /// recipients as delivered, and returns the failed recipients with their failures. The caller decides
+    /// when to retry. Awaits `message` only if there is a local recipient.
+    pub async fn deliver(
+        &self,
+        id: QueueId,
+        envelope: &mut Envelope,
+        positions: impl IntoIterator<Item = usize>,
+        message: impl Future<Output = Result<LoadedMessage>>,
+    ) -> Vec<(usize, RecipientFailure)> {
+        let copies = local_copies(id, envelope, positions);
+        if copies.is_empty() {
+            return Vec::new();
+        }
+        let results: Vec<(usize, Result<()>)> = match message.await {
+            Ok(message) => {
+                let (message, about) = (&message, &*envelope);
+                stream::iter(copies)
+                    .map(|copy| async move {
+                        let operation = local_operation(id, copy.account);
+                        (copy.recipient, self.deliver_copy(operation, about, message, copy).await)
+                    })
+                    .buffer_unordered(LOCAL_DELIVERIES_PARALLEL)
+                    .collect()
+                    .await
+            }
+            Err(error) => copies.iter().map(|copy| (copy.recipient, Err(error.clone()))).collect(),
+        };
+        let mut failures = Vec::new();
+        for (recipient, result) in results {
+            match result {
+                Ok(()) => {
+                    let delivered = &envelope.recipients[recipient];
+                    tracing::info!(%id, recipient = %delivered.address, "delivered");
+                    metrics::delivered(&delivered.target);
+                    envelope.finish_recipient(recipient, RecipientState::Delivered);
+                }
+                Err(error) => {
+                    tracing::warn!(%id, recipient, %error, "local delivery failed");
+                    failures.push((recipient, RecipientFailure::from(&error)));
+                }
+            }
+        }
+        failures
+    }
+
+    /// Delivers a message that has a single recipient and no queue entry. There is no retry: after an error
+    /// the message is not accepted.
+    pub(super) async fn deliver_unqueued(
+        &self,
+        id: QueueId,
+        envelope: &Envelope,
+        message: &LoadedMessage,
+    ) -> Result<()> {
+        for copy in local_copies(id, envelope, 0..envelope.recipients.len()) {
+            let recipient = copy.recipient;
+            // The operation id is random, because this delivery is never repeated and another message may
+            // have the same queue id.
+            self.deliver_copy(OperationId::random(), envelope, message, copy).await?;
+            metrics::delivered(&envelope.recipients[recipient].target);
+        }
+        Ok(())
+    }
+
+    /// Stores the message for one recipient: either one copy in the default mailbox, or the copies that the
+    /// recipient's script has filed.
+    async fn deliver_copy(
+        &self,
+        operation: OperationId,
+        envelope: &Envelope,
+        message: &LoadedMessage,
+        copy: LocalCopy,
+    ) -> Result<()> {
+        let Some(filing) = envelope.filing(copy.account) else {
+            let (target, reason) = usual_mailbox(envelope, copy.domain);
+            let place = Place { operation, target, flags: Flags::default(), reason };
+            return self.store(envelope, message, &copy, place).await;
+        };
+        if filing.copies.is_empty() {
+            let recipient = envelope.recipients[copy.recipient].address.to_string();
+            let step = steps::step("discarded").with("recipient", recipient).with("reason", MAIL_FILTER);
+            self.trace.record(step.of(copy.id));
+        }
+        for (number, filed) in filing.copies.iter().enumerate() {
+            // The first copy uses the operation id that it would have without a script.
+            let operation = match number {
+                0 => operation,
+                _ => OperationId::derived(&[&operation.0, &(number as u64).to_be_bytes()]),
+            };
+            let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect::<Vec<_>>();
+            let edited = match edits.is_empty() {
+                true => None,
+                false => Some(edited(&envelope.added_header_in(copy.domain), message, edits).await?),
+            };
+            let message = edited.as_ref().unwrap_or(message);
+            let (target, reason) = match filed.mailbox {
+                Some(mailbox) if envelope.sent_copy == Some((copy.account, mailbox)) => {
+                    (MailboxTarget::Mailbox(mailbox), "copy of sent mail")
+                }
+                Some(mailbox) => (MailboxTarget::Mailbox(mailbox), MAIL_FILTER),
+                None => usual_mailbox(envelope, copy.domain),
+            };
+            let place = |target| Place { operation, target, flags: filed.stored_flags(), reason };
+            let mut stored = self.store(envelope, message, &copy, place(target)).await;
+            if matches!(stored, Err(Error::NotFound(_))) && target != MailboxTarget::Inbox {
+                // The mailbox was deleted after the script ran, so fall back to INBOX.
+                stored = self.store(envelope, message, &copy, place(MailboxTarget::Inbox)).await;
+            }
+            stored?;
+        }
+        Ok(())
+    }
+
+    /// Stores one copy. No quota is enforced here, so an accepted message may put the account over quota.
+    async fn store(
+        &self,
+        envelope: &Envelope,
+        message: &LoadedMessage,
+        copy: &LocalCopy,
+        place: Place,
+    ) -> Result<()> {
+        let body = match message.queued_body {
+            Some(body) if copy.domain == envelope.body_domain => BodySource::Shared(body),
+            _ if message.is_edited => {
+                BodySource::Staged(self.bodies.write(copy.domain, &message.octets).await?)
+            }
+            _ => {
+                let write = || self.bodies.write(copy.domain, &message.octets);
+                BodySource::Staged(copy.domain_body.get_or_init(write).await.clone()?)
+            }
+        };
+        let message = NewMessage {
+            body,
+            local_header: local_header(envelope, copy.recipient, message.is_edited).into(),
+            summary: message.summary.clone(),
+            flags: place.flags,
+            internal_date: envelope.origin.received,
+        };
+        let delivery = Delivery {
+            operation: place.operation,
+            account: copy.account,
+            target: place.target,
+            message,
+            limits: Quota::default(),
+        };
+        let delivered = self.mail.deliver(delivery).await?;
+        let recipient = envelope.recipients[copy.recipient].address.to_string();
+        let step = steps::step("filed").with("recipient", recipient).with("reason", place.reason);
+        // The trace stores the mailbox's id, because the mailbox may be renamed later. The name is looked up
+        // when the trace is shown.
+        let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
+        self.trace.record(step.in_mailbox(mailbox).of(copy.id));
+        Ok(())
+    }
+}
+
+/// Returns the default mailbox, and the reason that the message trace shows for this choice. The default
+/// mailbox is used unless a script names another mailbox.
+fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'static str) {
+    match envelope.is_junk(domain) {
+        true => (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk"),
+        false => (MailboxTarget::Inbox, "default"),
+    }
+}
+
+/// Returns the message with a changed header, for one copy.
+async fn edited(
+    added_header: &str,
+    message: &LoadedMessage,
+    edits: Vec<HeaderEdit>,
+) -> Result<LoadedMessage> {
+    let added_header = added_header.to_owned();
+    let changed = offload::run(message.octets.clone(), move |octets| {
+        sieve::apply_edits(added_header.as_bytes(), octets, &edits)
+    });
+    let changed =
+        changed.await.map_err(|_| Error::Unavailable("cannot change the message's header".into()))?;
+    let changed = LoadedMessage::new(changed.into(), None, None).await?;
+    Ok(LoadedMessage { is_edited: true, ..changed })
+}
+
+/// Returns a copy for each local recipient at these positions, unless its scripts have yet to run. The copies
+/// are sorted by domain, so that only a few per-domain bodies are in memory at the same time.
+fn local_copies(
+    id: QueueId,
+    envelope: &Envelope,
+    positions: impl IntoIterator<Item = usize>,
+) -> Vec<LocalCopy> {
+    let mut bodies: HashMap<DomainId, DomainBody> = HashMap::new();
+    let unfiltered: HashSet<usize> = envelope.unfiltered.iter().map(|at| *at as usize).collect();
+    let copy = |recipient: usize| match envelope.recipients[recipient].target {
+        _ if unfiltered.contains(&recipient) => None,
+        // The recipient is already final, for example because its script has rejected the message.
+        _ if envelope.recipients[recipient].is_final() => None,
+        DeliveryTarget::Local { account, domain } => {
+            let domain_body = bodies.entry(domain).or_default().clone();
+            Some(LocalCopy { id, recipient, account, domain, domain_body })
+        }
+        DeliveryTarget::Remote => None,
+    };
+    let mut copies: Vec<LocalCopy> = positions.into_iter().filter_map(copy).collect();
+    copies.sort_unstable_by_key(|copy| (copy.domain, copy.recipient));
+    copies
+}
+
+/// Returns the header fields in front of one recipient's copy. Return-Path comes first: final delivery adds
+/// it at the top (RFC 5321 §4.4).
+fn local_header(envelope: &Envelope, position: usize, is_edited: bool) -> String {
+    let recipient = &envelope.recipients[position];
+    let own_header = envelope.list_copy(position).map_or("", |copy| &copy.header);
+    // An edited message contains the added header already.
+    let added_header = match recipient.target {
+        _ if is_edited => "".into(),
+        DeliveryTarget::Local { domain, .. } => envelope.added_header_in(domain),
+        DeliveryTarget::Remote => envelope.added_header.as_str().into(),
+    };
+    match &envelope.sender {
+        Some(sender) => {
+            let address = &recipient.address;
+            format!("Return-Path: <{sender}>\r\nDelivered-To: {address}\r\n{own_header}{added_header}")
+        }
+        None => format!("Return-Path: <>\r\nDelivered-To: {}\r\n{added_header}", recipient.address),
+    }
+}

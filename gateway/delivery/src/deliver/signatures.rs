@@ -1,0 +1,67 @@
+//! Signs messages with a domain's DKIM keys, which are stored in the directory.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_gateway_message::offload;
+use sterna_storage_stores::directory::{Directory, Domain};
+use sterna_storage_types::DomainName;
+
+use crate::dkim;
+
+/// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`. The result is
+/// empty if this server has no keys for that domain. If a key is not usable, the error is logged and the
+/// result is also empty. In both cases the message is sent unsigned.
+pub async fn sign(
+    directory: &Directory,
+    signers: &dkim::SignerCache,
+    name: &DomainName,
+    message: Bytes,
+) -> String {
+    sign_with_fields(directory, signers, name, String::new(), message).await
+}
+
+/// Works like [`sign`], for a message that is preceded by the header fields in `front`, each with its CRLF.
+pub async fn sign_with_fields(
+    directory: &Directory,
+    signers: &dkim::SignerCache,
+    name: &DomainName,
+    front: String,
+    message: Bytes,
+) -> String {
+    let domain = match directory.domain(name).await {
+        Ok(Some(domain)) if !domain.dkim.is_empty() => domain,
+        Ok(_) => return String::new(),
+        Err(error) => {
+            tracing::warn!(%error, "cannot read the domain's DKIM keys, message not signed");
+            return String::new();
+        }
+    };
+    sign_with(signers, &domain, name, (front, message)).await
+}
+
+async fn sign_with(
+    signers: &dkim::SignerCache,
+    domain: &Arc<Domain>,
+    name: &DomainName,
+    (front, message): (String, Bytes),
+) -> String {
+    let signer = match signers.of(domain, name) {
+        Ok(signer) => signer,
+        Err(error) => {
+            tracing::error!(%error, domain = %name, "invalid DKIM key, message not signed");
+            return String::new();
+        }
+    };
+    let signed =
+        offload::run(message, move |message| signer.sign_with_fields(front.as_bytes(), message)).await;
+    let fields = match signed {
+        Ok(Ok(fields)) => String::from_utf8(fields).map_err(|error| error.to_string()),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(error) => Err(error.to_string()),
+    };
+    fields.unwrap_or_else(|error| {
+        tracing::error!(error, domain = %name, "DKIM signing failed, message not signed");
+        String::new()
+    })
+}

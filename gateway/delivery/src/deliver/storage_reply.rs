@@ -1,0 +1,39 @@
+//! Maps storage errors to SMTP replies. Clients get a generic text; the details are only in the log.
+
+use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply};
+use sterna_storage_types::Error;
+
+/// Temporary failure; nothing was stored.
+pub const TRY_AGAIN: Reply = Reply::new(451, E(4, 3, 0), "Temporary failure, try again");
+/// Disk full or server overloaded; nothing was stored.
+pub const NO_ROOM: Reply = Reply::new(452, E(4, 3, 1), "Not enough storage now, try again");
+/// The recipient is over quota.
+pub const MAILBOX_FULL: Reply = Reply::new(452, E(4, 2, 2), "Mailbox full");
+/// The recipient does not exist.
+pub const NO_SUCH_USER: Reply = Reply::new(550, E(5, 1, 1), "No such user here");
+
+/// Returns the reply for a message or recipient that was not accepted because of `error`.
+pub fn reply_for(error: &Error) -> Reply {
+    match error {
+        Error::OverQuota(_) => MAILBOX_FULL,
+        Error::NotFound(_) => NO_SUCH_USER,
+        Error::TooLarge(_) => Reply::new(552, E(5, 3, 4), "Message too large"),
+        Error::Overloaded(_) | Error::DiskFull(_) => NO_ROOM,
+        Error::Closed => Reply::new(451, E(4, 3, 2), "Shutting down, try again"),
+        _ => TRY_AGAIN,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_disk_and_outage_return_different_codes() {
+        let full = Error::from(std::io::Error::from_raw_os_error(28));
+        assert_eq!((reply_for(&full).code(), reply_for(&full).enhanced()), (452, Some(E(4, 3, 1))));
+        assert_eq!(reply_for(&Error::Unavailable("bucket away".into())).code(), 451);
+        assert_eq!(reply_for(&Error::OverQuota("account".into())).enhanced(), Some(E(4, 2, 2)));
+        assert!(!reply_for(&Error::Corrupt("x".into())).text().contains('x'), "the reply reveals details");
+    }
+}

@@ -1,0 +1,74 @@
+//! Passes accepted messages to this region's mail store or, in a backup region, to the primary region.
+
+use std::time::Duration;
+
+use sterna_storage_kv::{DataFormat, Database};
+use sterna_storage_types::{AccountId, Result, Timestamp};
+
+use crate::backup_mx::BackupMx;
+use crate::deliver::{AcceptRequest, Deliverer};
+use crate::trace::Trace;
+
+/// Takes responsibility for received messages. Cheap to clone.
+#[derive(Clone)]
+pub enum Acceptor {
+    /// Stores messages in a mailbox or in the queue.
+    Deliverer(Deliverer),
+    /// Accepts messages on behalf of the primary region.
+    Backup(BackupMx),
+}
+
+impl Acceptor {
+    /// Returns the current time of the store clock, which determines when recipients are due.
+    pub(super) fn now(&self) -> Timestamp {
+        match self {
+            Self::Deliverer(deliverer) => deliverer.now(),
+            Self::Backup(backup) => backup.now(),
+        }
+    }
+
+    /// Returns the metadata store; `None` in a backup region.
+    pub(super) fn database(&self) -> Option<&Database> {
+        match self {
+            Self::Deliverer(deliverer) => Some(deliverer.database()),
+            Self::Backup(_) => None,
+        }
+    }
+
+    /// Returns whether a sender's TLS requirement will be honoured. That is the case only if every node that
+    /// may deliver the message runs a release that can read the envelope's `sender_tls` field.
+    pub(super) fn keeps_required_tls(&self) -> bool {
+        self.database().is_none_or(|database| database.begin().may_write(DataFormat::SENDER_TLS))
+    }
+
+    /// Returns the message trace.
+    pub(super) fn trace(&self) -> &Trace {
+        match self {
+            Self::Deliverer(deliverer) => deliverer.trace(),
+            Self::Backup(backup) => backup.primary().trace(),
+        }
+    }
+
+    /// Returns the time until an account that has reached its recipient limit can send again.
+    pub(super) async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
+        match self {
+            Self::Deliverer(deliverer) => deliverer.time_until_sending(account).await,
+            // Accounts cannot submit mail in a backup region.
+            Self::Backup(_) => Ok(Duration::ZERO),
+        }
+    }
+
+    /// Accepts a message, like [`Deliverer::accept`].
+    pub(super) async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
+        match self {
+            Self::Deliverer(deliverer) => deliverer.accept(arrival).await,
+            Self::Backup(backup) => backup.accept(arrival).await,
+        }
+    }
+}
+
+impl From<Deliverer> for Acceptor {
+    fn from(deliverer: Deliverer) -> Self {
+        Self::Deliverer(deliverer)
+    }
+}

@@ -1,0 +1,165 @@
+//! Records received and refused mail in the message trace.
+
+use std::net::IpAddr;
+
+use sterna_gateway_checks::Verdict;
+use sterna_gateway_message::{authors, header};
+use sterna_gateway_smtp::Peer;
+use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath, SmtpAddress};
+use sterna_gateway_smtp::session::Transaction;
+use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_types::{QueueId, Timestamp};
+
+use super::receive::PendingMessage;
+use super::recipients::Admission;
+use crate::deliver::forwarding::TRACE_RECIPIENTS;
+use crate::trace::Trace;
+use crate::trace::steps::{self, StepBuilder};
+
+/// What the trace records about a received message. It is collected in advance, because the functions that
+/// accept or refuse a message take ownership of the message.
+pub(super) struct MessageTrace {
+    id: QueueId,
+    client: IpAddr,
+    details: StepBuilder,
+    terms: Vec<Term>,
+    is_discarded: bool,
+}
+
+impl MessageTrace {
+    /// Describes a message. `login` is the account that has submitted it.
+    pub(super) fn new(message: &PendingMessage, peer: &Peer, login: Option<String>) -> Self {
+        let (incoming, received) = (&message.incoming, message.received);
+        let transaction = &incoming.transaction;
+        let section = &incoming.message[..header::length(&incoming.message)];
+        let authors: Vec<SmtpAddress> = authors::authors(section)
+            .from
+            .iter()
+            .take(5)
+            .filter_map(|author| Some(SmtpAddress::from(&author.to_address()?)))
+            .collect();
+        let message_id = header::fields(section).find(|field| field.is("Message-ID")).map(|field| {
+            let text = String::from_utf8_lossy(&field.text()).into_owned();
+            text.trim_matches(['<', '>']).to_owned()
+        });
+        let mut terms = transaction_terms(transaction);
+        terms.extend(authors.iter().flat_map(|author| steps::address_terms(author, Term::Sender)));
+        terms.extend(message_id.clone().map(Term::MessageId));
+        terms.sort_by_key(|term| matches!(term, Term::Recipient(_)));
+        let author = authors.first().filter(|author| Some(*author) != transaction.sender.as_ref());
+        let details = steps::step_at("accepted", received)
+            .with("client", peer.address.ip().to_string())
+            .with("helo", transaction.client_helo.name.clone())
+            .with("protocol", incoming.protocol)
+            .with_some("tls", peer.tls.as_ref().map(|tls| format!("{} {}", tls.version, tls.cipher)))
+            .with_some("login", login)
+            .with("sender", logged_sender(&transaction.sender))
+            .with_some("author", author.map(ToString::to_string))
+            .with("recipients", logged_recipients(transaction))
+            .with_some("message_id", message_id)
+            .with("size_octets", incoming.message.len().to_string());
+        Self { id: message.id, client: peer.address.ip(), details, terms, is_discarded: false }
+    }
+
+    /// Notes that a milter has discarded the message. The client gets a positive reply.
+    pub(super) fn note_discarded(&mut self) {
+        self.is_discarded = true;
+    }
+
+    /// Records the result. `verdict` is the verdict of the checks on arrival, if they ran.
+    pub(super) fn record(self, trace: &Trace, verdict: Option<&Verdict>, outcome: Result<(), &Reply>) {
+        let mut details = self.details;
+        if self.is_discarded {
+            details = details.with("discarded", "by a milter");
+        }
+        if let Some(verdict) = verdict {
+            let score = f64::from(verdict.score_tenths) / 10.0;
+            details = details
+                .with("verdict", verdict.action.name())
+                .with("reason", verdict.reason.clone())
+                .with("score", score.to_string());
+        }
+        let Err(reply) = outcome else {
+            return trace.record(TracedSteps { terms: self.terms, ..details.of(self.id) });
+        };
+        trace.record_refusal(self.client, |left_out| {
+            let details = refusal_details(details.renamed("refused"), reply, left_out);
+            TracedSteps { terms: self.terms, ..details.of(self.id) }
+        });
+    }
+}
+
+/// A refusal before the message was complete.
+pub(super) struct Refusal<'r> {
+    /// The account, for submitted mail.
+    pub(super) login: Option<String>,
+    /// The refused recipient; `None` if the sender or the whole message was refused.
+    pub(super) recipient: Option<&'r ForwardPath>,
+    pub(super) reply: &'r Reply,
+}
+
+/// Records a refusal under a new id, because the message has no queue id yet.
+pub(super) fn record_refusal(
+    trace: &Trace,
+    peer: &Peer,
+    transaction: &Transaction<Admission>,
+    refusal: Refusal<'_>,
+) {
+    let Refusal { login, recipient, reply } = refusal;
+    trace.record_refusal(peer.address.ip(), |left_out| {
+        let mut terms = transaction_terms(transaction);
+        if let Some(ForwardPath::Mailbox(mailbox)) = recipient {
+            terms.extend(steps::address_terms(mailbox, Term::Recipient));
+        }
+        let recipients = match recipient {
+            Some(recipient) => logged_path(recipient),
+            None => logged_recipients(transaction),
+        };
+        let step = steps::step("refused")
+            .with("client", peer.address.ip().to_string())
+            .with_some("login", login)
+            .with("sender", logged_sender(&transaction.sender))
+            .with("recipients", recipients);
+        let step = refusal_details(step, reply, left_out);
+        TracedSteps { terms, ..step.of(QueueId::new(Timestamp::now())) }
+    });
+}
+
+/// Adds two details to the step: the reply, and the number of this client's earlier refusals that were left
+/// out of the trace.
+fn refusal_details(step: StepBuilder, reply: &Reply, left_out: u32) -> StepBuilder {
+    let left_out = (left_out > 0).then(|| left_out.to_string());
+    step.with("reply", reply.to_string()).with_some("not_recorded_before", left_out)
+}
+
+fn transaction_terms(transaction: &Transaction<Admission>) -> Vec<Term> {
+    let mut terms = Vec::new();
+    terms.extend(transaction.sender.iter().flat_map(|sender| steps::address_terms(sender, Term::Sender)));
+    for recipient in &transaction.recipients {
+        if let ForwardPath::Mailbox(mailbox) = &recipient.path {
+            terms.extend(steps::address_terms(mailbox, Term::Recipient));
+        }
+    }
+    terms
+}
+
+fn logged_sender(sender: &ReversePath) -> String {
+    sender.as_ref().map(ToString::to_string).unwrap_or_default()
+}
+
+fn logged_path(path: &ForwardPath) -> String {
+    match path {
+        ForwardPath::Postmaster => "postmaster".to_owned(),
+        ForwardPath::Mailbox(mailbox) => mailbox.to_string(),
+    }
+}
+
+fn logged_recipients(transaction: &Transaction<Admission>) -> String {
+    let shown: Vec<_> =
+        transaction.recipients.iter().take(TRACE_RECIPIENTS).map(|one| logged_path(&one.path)).collect();
+    let more = transaction.recipients.len() - shown.len();
+    match more {
+        0 => shown.join(", "),
+        more => format!("{} and {more} others", shown.join(", ")),
+    }
+}

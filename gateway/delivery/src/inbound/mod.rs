@@ -1,0 +1,21 @@
+//! Decides which mail the SMTP server accepts in each of its roles: MX, LMTP and submission.
+
+pub mod acceptor;
+mod group_rules;
+mod message_trace;
+mod milter_changes;
+pub mod mx;
+pub mod outgoing_filter;
+pub mod probing_limit;
+pub mod rate_limits;
+pub mod receive;
+pub mod recipients;
+mod report_address;
+mod resent;
+mod routing;
+mod sender_check;
+mod sent_copy;
+mod shared_counts;
+pub mod submission;
+
+pub use report_address::REPORT_MEMORY_OCTETS;

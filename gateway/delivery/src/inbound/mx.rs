@@ -1,0 +1,394 @@
+//! Policy for mail from other servers (port 25) and over LMTP. It accepts only existing local recipients, and
+//! allows neither relaying nor authentication.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_gateway_checks::facts::Addressees;
+use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
+use sterna_gateway_checks::{Action, Arrival, Judge, Judged, Observation};
+use sterna_gateway_login::sasl::{Credentials, NextChallenge};
+use sterna_gateway_net::Connection;
+use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply};
+use sterna_gateway_smtp::driver::{self, ServerContext};
+use sterna_gateway_smtp::session::{RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
+use sterna_gateway_smtp::{Peer, Policy};
+use sterna_storage_stores::directory::is_role;
+use sterna_storage_types::QueueId;
+
+use super::acceptor::Acceptor;
+use super::group_rules::{self, Submitted};
+use super::message_trace::{self, MessageTrace, Refusal};
+use super::milter_changes::Passage;
+use super::probing_limit::ProbingLimit;
+use super::rate_limits::{RateLimits, Source};
+use super::receive::{PendingMessage, queued_reply};
+use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver, recipient_domains};
+use super::report_address;
+use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::list_bounces;
+use crate::deliver::paths::DeliveryPath;
+use crate::deliver::storage_reply::{self, TRY_AGAIN};
+use crate::metrics;
+use crate::reports::Observer;
+use crate::scripts::return_path;
+
+/// Reply to a client that has tried too many unknown recipients. Every further recipient gets this reply,
+/// whether it exists or not.
+const TOO_MANY_UNKNOWN: Reply =
+    Reply::new(450, EnhancedCode(4, 7, 1), "Too many unknown recipients, try again later");
+const GREYLISTED: Reply = Reply::new(451, EnhancedCode(4, 7, 1), "Greylisted, try again in a minute");
+
+/// State shared by the connections of this role.
+#[derive(Clone)]
+pub struct Mx {
+    /// Resolves and checks recipients.
+    pub recipients: RecipientResolver,
+    /// Stores or queues accepted messages.
+    pub acceptor: Acceptor,
+    /// Judges messages that arrive at port 25.
+    pub judge: Judge,
+    /// Counts the unknown recipients of each client.
+    pub probing: ProbingLimit,
+    /// Counts the messages of clients and senders.
+    pub rates: RateLimits,
+    /// Counts messages for DMARC reports.
+    pub observer: Observer,
+    /// The milters for messages that arrive at port 25.
+    pub milters: Milters,
+}
+
+/// Serves one connection on port 25 ([`Role::Mx`]) or LMTP ([`Role::Lmtp`]).
+pub async fn serve(service: ServerContext, mx: Arc<Mx>, connection: Connection) {
+    let role = service.config.role;
+    // Milters are not used for LMTP, because the sending program has already checked the mail.
+    let milters = if role == Role::Mx { mx.milters.session() } else { Milters::default().session() };
+    driver::serve(service, connection, MxPolicy { mx, role, milters }).await;
+}
+
+struct MxPolicy {
+    mx: Arc<Mx>,
+    role: Role,
+    milters: MilterSession,
+}
+
+impl Policy for MxPolicy {
+    type RecipientData = Admission;
+
+    /// Never called: the session rejects AUTH in these roles.
+    async fn authenticate(&mut self, _: &Peer, _: &Credentials) -> Result<Option<NextChallenge>, Reply> {
+        Err(Reply::new(502, EnhancedCode(5, 5, 1), "Command not implemented"))
+    }
+
+    /// Accepts every sender that no milter refuses. The null reverse-path must be accepted (RFC 5321 §4.5.5).
+    async fn check_sender(&mut self, peer: &Peer, transaction: &Transaction<Admission>) -> Result<(), Reply> {
+        if self.mx.judge.trusts(peer.address.ip()) {
+            return Ok(());
+        }
+        let client = MilterClient {
+            host: self.mx.recipients.host().as_str(),
+            address: peer.address,
+            helo_name: &transaction.client_helo.name,
+            tls: peer.tls.as_ref(),
+            login: None,
+        };
+        let checked = self.milters.sender(client, &transaction.sender, &transaction.parameters).await;
+        checked.inspect_err(|refusal| self.record_refusal(peer, transaction, None, refusal))
+    }
+
+    async fn check_recipient(
+        &mut self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        candidate: &RcptCommand,
+    ) -> Result<Admission, Reply> {
+        if let Some(source) = self.limited_source(peer, transaction) {
+            self.mx
+                .rates
+                .check(source)
+                .inspect_err(|refusal| self.refuse_recipient(peer, transaction, &candidate.path, refusal))?;
+        }
+        let admission = self.admit(peer, transaction, candidate).await?;
+        let checked = self.milters.recipient(&candidate.path).await;
+        checked.inspect_err(|refusal| {
+            self.record_refusal(peer, transaction, Some(&candidate.path), refusal);
+        })?;
+        Ok(admission)
+    }
+
+    fn recipient_octets(&self, data: &Admission) -> usize {
+        data.wanted.queued_octets()
+    }
+
+    async fn accept_message(
+        &mut self,
+        peer: &Peer,
+        incoming: ReceivedMessage<Admission>,
+        memory: Reservation,
+    ) -> Vec<Reply> {
+        let paths = match self.role {
+            Role::Lmtp => incoming.transaction.recipients.iter().map(|one| one.path.clone()).collect(),
+            Role::Mx | Role::Submission => Vec::new(),
+        };
+        let path = if self.role == Role::Lmtp { DeliveryPath::Lmtp } else { DeliveryPath::Mx };
+        let mut intake = PendingMessage::new(incoming, memory, path);
+        let mut traced = MessageTrace::new(&intake, peer, None);
+        let passed = self.check(peer, &mut intake).await;
+        if passed == Ok(Passage::Discarded) {
+            traced.note_discarded();
+        }
+        let verdict = intake.judged.as_ref().map(|judged| judged.verdict.clone());
+        // A deferred message is not counted now, because it is counted when the client sends it again.
+        if let Some(source) = self.limited_source(peer, &intake.incoming.transaction)
+            && !passed.as_ref().is_err_and(|refusal| refusal.code() < 500)
+        {
+            self.mx.rates.record(source, verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed));
+        }
+        let accepted = match passed {
+            Ok(Passage::Discarded) => Ok(intake.id),
+            Ok(_) if report_address::receives(&intake.incoming.transaction) => {
+                report_address::store(&self.mx.acceptor, intake).await
+            }
+            Ok(_) => self.accept(peer, intake).await,
+            Err(refusal) => Err(refusal),
+        };
+        let outcome = accepted.as_ref().map(|_| ());
+        traced.record(self.mx.acceptor.trace(), verdict.as_ref(), outcome);
+        match accepted {
+            Ok(id) if paths.is_empty() => vec![queued_reply(id)],
+            // RFC 2033 §4.2: one reply per recipient, in order.
+            Ok(id) => paths.iter().map(|path| delivered(path, &id.to_string())).collect(),
+            Err(refusal) => vec![refusal],
+        }
+    }
+
+    fn message_refused(&self, peer: &Peer, refused: &RefusedMessage<Admission>) {
+        self.record_refusal(peer, &refused.transaction, None, &refused.reply);
+    }
+}
+
+impl MxPolicy {
+    /// Resolves a recipient and decides whether it may get mail.
+    async fn admit(
+        &self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        candidate: &RcptCommand,
+    ) -> Result<Admission, Reply> {
+        if let Some(admission) = self.report_to_sender(transaction, candidate).await? {
+            return Ok(admission);
+        }
+        if self.role == Role::Mx {
+            let (recipients, acceptor) = (&self.mx.recipients, &self.mx.acceptor);
+            let admitted = report_address::admit(recipients, acceptor, &transaction.recipients, candidate);
+            if let Some(admission) = admitted.await? {
+                return Ok(admission);
+            }
+        }
+        let size = transaction.parameters.size_octets.unwrap_or(0);
+        let mut candidate = candidate.clone();
+        if let (Role::Mx, Some(notify)) = (self.role, &mut candidate.parameters.notify) {
+            // Ignore NOTIFY=SUCCESS. Otherwise anyone could forge the sender and make this server send
+            // DSNs with arbitrary text to third parties.
+            notify.success = false;
+        }
+        let resolved = match self.is_probing(peer) {
+            true => Err(TOO_MANY_UNKNOWN),
+            false => self.mx.recipients.resolve(&candidate, size).await,
+        };
+        self.count_recipient(peer, &resolved);
+        let refusal = match resolved {
+            Ok(RecipientLookup::Local(admission)) => {
+                match group_rules::check_transaction(transaction, &admission) {
+                    Ok(()) => return Ok(admission),
+                    Err(refusal) => refusal,
+                }
+            }
+            Ok(RecipientLookup::Remote { is_current: true, .. }) => RELAYING_DENIED,
+            Ok(RecipientLookup::Remote { is_current: false, .. }) => TRY_AGAIN,
+            Err(refusal) => refusal,
+        };
+        self.refuse_recipient(peer, transaction, &candidate.path, &refusal);
+        Err(refusal)
+    }
+
+    /// Records a refused recipient in the message trace and in the log.
+    fn refuse_recipient(
+        &self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        to: &ForwardPath,
+        refusal: &Reply,
+    ) {
+        self.record_refusal(peer, transaction, Some(to), refusal);
+        let from = transaction.sender.as_ref().map(ToString::to_string).unwrap_or_default();
+        tracing::info!(peer = %peer.address, from, %to, reply = %refusal, "recipient refused");
+    }
+
+    /// Returns the client and sender under which the rate limits count the message, or `None` if the limits
+    /// do not apply to this client.
+    fn limited_source<'t>(&self, peer: &Peer, transaction: &'t Transaction<Admission>) -> Option<Source<'t>> {
+        let client = peer.address.ip();
+        let is_limited =
+            !self.mx.rates.is_empty() && self.role == Role::Mx && self.mx.judge.applies_to(client);
+        is_limited.then(|| Source { client, sender: &transaction.sender, now: self.mx.acceptor.now() })
+    }
+
+    fn record_refusal(
+        &self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        recipient: Option<&ForwardPath>,
+        reply: &Reply,
+    ) {
+        let refusal = Refusal { login: None, recipient, reply };
+        message_trace::record_refusal(self.mx.acceptor.trace(), peer, transaction, refusal);
+    }
+
+    /// Checks a message, by this server's rules and then by milters.
+    async fn check(&mut self, peer: &Peer, intake: &mut PendingMessage) -> Result<Passage, Reply> {
+        intake.check_hops()?;
+        self.judge(peer, intake).await?;
+        let passage = intake.pass_milters(&mut self.milters, &self.mx.recipients).await?;
+        if passage == Passage::Quarantined {
+            intake.judged = Some(Judged::quarantined(intake.judged.take()));
+        }
+        Ok(passage)
+    }
+
+    /// Accepts a message that has passed the checks, unless groups among its recipients refuse it.
+    async fn accept(&self, peer: &Peer, mut intake: PendingMessage) -> Result<QueueId, Reply> {
+        let directory = self.mx.recipients.directory();
+        let is_trusted = self.role != Role::Mx || self.mx.judge.trusts(peer.address.ip());
+        intake.check_groups(directory, Submitted::Outside { is_trusted }).await?;
+        let bounced = intake.bounced_members(directory).await?;
+        let id = intake.accept(&self.mx.recipients, &self.mx.acceptor, peer).await?;
+        for (list, member) in bounced {
+            list_bounces::record(directory, &list, &member).await;
+        }
+        Ok(id)
+    }
+
+    /// Returns whether the client has tried so many unknown recipients that all its recipients are deferred
+    /// for now.
+    fn is_probing(&self, peer: &Peer) -> bool {
+        self.role == Role::Mx && self.mx.probing.is_reached(peer.address.ip())
+    }
+
+    fn count_recipient(&self, peer: &Peer, resolved: &Result<RecipientLookup, Reply>) {
+        let client = peer.address.ip();
+        let is_unknown = match resolved {
+            Ok(RecipientLookup::Local(_)) => false,
+            Err(refusal) if *refusal == storage_reply::NO_SUCH_USER => true,
+            _ => return,
+        };
+        let is_counted = self.role == Role::Mx && self.mx.judge.applies_to(client);
+        if is_counted && self.mx.probing.record(client, is_unknown) {
+            tracing::warn!(%client, "too many unknown recipients, deferring this client's recipients");
+        }
+    }
+
+    /// Judges a message from another server. Mail over LMTP is not judged, because the sending program has
+    /// already checked it.
+    async fn judge(&self, peer: &Peer, intake: &mut PendingMessage) -> Result<(), Reply> {
+        let (judge, client) = (&self.mx.judge, peer.address.ip());
+        if self.role != Role::Mx || !judge.applies_to(client) {
+            return Ok(());
+        }
+        let received_field = intake.received_field(self.mx.recipients.host().as_str(), peer);
+        let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
+        let recipients = intake.incoming.transaction.recipient_mailboxes();
+        let (id, domains) = (intake.id.to_string(), recipient_domains(&intake.incoming.transaction));
+        let judged = judge.judge(Arrival {
+            id: &id,
+            domains: &domains,
+            addressees: addressees(&intake.incoming.transaction),
+            client,
+            recipients: &recipients,
+            received_field: &received_field,
+            helo_name: &intake.incoming.transaction.client_helo.name,
+            sender: &intake.incoming.transaction.sender,
+            message: &message,
+            received: intake.received,
+        });
+        let judged = judged.await;
+        // The checks have dropped their clones of `message`, so this conversion does not copy it.
+        intake.incoming.message = Vec::from(message);
+        let verdict = judged.verdict.clone();
+        intake.judged = Some(judged);
+        let score = f64::from(verdict.score_tenths) / 10.0;
+        tracing::info!(id = %intake.id, action = ?verdict.action, reason = %verdict.reason, score, "judged");
+        metrics::judged(verdict.action);
+        match verdict.action {
+            Action::Accept | Action::Junk => {
+                if self.is_greylisted(peer, intake).await {
+                    tracing::info!(id = %intake.id, "greylisted");
+                    return Err(GREYLISTED);
+                }
+                self.observe(intake);
+                judge.remove_forged_results(&mut intake.incoming.message);
+                Ok(())
+            }
+            Action::Defer => Err(TRY_AGAIN),
+            Action::Refuse => {
+                self.observe(intake);
+                let text = format!("Message refused by policy ({}), id {}", verdict.reason, intake.id);
+                Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
+            }
+        }
+    }
+
+    /// Counts a judged message for the DMARC report to the domain in From.
+    fn observe(&self, intake: &mut PendingMessage) {
+        let observation = intake.judged.as_mut().and_then(|judged| judged.observation.take());
+        if let Some(Observation { domain, message }) = observation {
+            self.mx.observer.message(&domain, message);
+        }
+    }
+
+    async fn is_greylisted(&self, peer: &Peer, intake: &PendingMessage) -> bool {
+        let (Some(store), Some(judged)) = (self.mx.acceptor.database(), &intake.judged) else { return false };
+        let sender = &intake.incoming.transaction.sender;
+        self.mx.judge.greylists(store, judged, peer.address.ip(), sender).await
+    }
+
+    /// Admits a DSN about mail that this server has forwarded. Such a DSN is addressed to the rewritten
+    /// return path, which this function maps back to the original sender.
+    async fn report_to_sender(
+        &self,
+        transaction: &Transaction<Admission>,
+        candidate: &RcptCommand,
+    ) -> Result<Option<Admission>, Reply> {
+        let ForwardPath::Mailbox(path) = &candidate.path else { return Ok(None) };
+        if transaction.sender.is_some() || !return_path::is_marked(path.local_part()) {
+            return Ok(None);
+        }
+        let filter = self.mx.recipients.mail_filter(&self.mx.acceptor).ok_or(TRY_AGAIN)?;
+        let found = filter.original_sender(path).await.map_err(|error| storage_reply::reply_for(&error))?;
+        Ok(found.map(|(sender, domain)| Admission {
+            wanted: ResolvedRecipient::remote(sender),
+            domain: Some(domain),
+        }))
+    }
+}
+
+fn addressees(transaction: &Transaction<Admission>) -> Addressees {
+    let all = || transaction.recipients.iter().map(|recipient| &recipient.admission.wanted);
+    let is_role = |wanted: &ResolvedRecipient| is_role(wanted.address.local_part());
+    if all().all(is_role) {
+        Addressees::Roles
+    } else if all().all(|wanted| wanted.has_no_mailbox() && !is_role(wanted)) {
+        Addressees::WithoutMailbox
+    } else {
+        Addressees::Other
+    }
+}
+
+fn delivered(path: &ForwardPath, id: &str) -> Reply {
+    let text = match path {
+        ForwardPath::Postmaster => format!("<postmaster> OK, queued as {id}"),
+        ForwardPath::Mailbox(mailbox) => format!("<{mailbox}> OK, queued as {id}"),
+    };
+    Reply::with_text(250, EnhancedCode(2, 1, 5), text)
+}

@@ -1,0 +1,170 @@
+//! Filters the mail that accounts submit. If an account repeatedly sends spam, for example because its
+//! password was stolen, the account is blocked from sending for a while, and its queued mail is put on hold.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_gateway_checks::filters::{Filters, FiltersConfig, ScanRequest, ScanResult};
+use sterna_gateway_smtp::Peer;
+use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
+use sterna_storage_kv::record::Record;
+use sterna_storage_stores::auxiliary::counters::SharedCounters;
+use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::queue::{Entry, Queue};
+use sterna_storage_types::{AccountId, DomainName, OperationId};
+
+use super::acceptor::Acceptor;
+use super::receive::PendingMessage;
+use crate::deliver::storage_reply::TRY_AGAIN;
+use crate::deliver::{Deliverer, Envelope};
+use crate::metrics;
+use crate::trace::steps;
+
+/// An account is blocked from sending once the filters have found spam or malware in this many of its
+/// messages. The messages are counted over a window of one to two hours.
+const OUTGOING_SPAM: i64 = 5;
+
+const SUSPENDED: Reply = Reply::new(
+    450,
+    EnhancedCode(4, 7, 1),
+    "This account has sent spam and cannot send for up to two hours, or until an administrator sets a new password",
+);
+
+/// Scans submitted mail with the same filters as incoming mail. Cheap to clone.
+#[derive(Clone)]
+pub struct OutgoingFilter {
+    filters: Arc<Filters>,
+    /// This server's name.
+    host: String,
+}
+
+impl OutgoingFilter {
+    /// Creates the filter. Returns `None` if the settings do not enable filtering of outgoing mail. `host` is
+    /// this server's name.
+    pub fn new(config: &FiltersConfig, host: &DomainName) -> Option<Self> {
+        config.outgoing.then(|| Self { filters: Arc::new(Filters::new(config)), host: host.to_string() })
+    }
+
+    /// Scans a message before it is signed and accepted.
+    ///
+    /// # Errors
+    ///
+    /// The error is the reply to the client: `550` for spam and malware, `450` if the account has sent too
+    /// much spam or malware, and `451` if a filter defers the message.
+    pub(super) async fn check(
+        &self,
+        acceptor: &Acceptor,
+        peer: &Peer,
+        account: &Account,
+        intake: &mut PendingMessage,
+    ) -> Result<(), Reply> {
+        let Acceptor::Deliverer(deliverer) = acceptor else { return Ok(()) };
+        let counters = SharedCounters::new(deliverer.database().clone());
+        match counters.total(counter(account.id)).await {
+            Ok(count) if count >= OUTGOING_SPAM => return Err(SUSPENDED),
+            Ok(_) => {}
+            Err(error) => tracing::debug!(%error, "cannot read the account's spam counter"),
+        }
+        let Some(found) = self.scan(peer, account, intake).await? else { return Ok(()) };
+        let (id, login) = (intake.id, &account.address);
+        tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
+        metrics::outgoing_spam();
+        // The message is refused whether or not the counter can be updated, so an error is ignored. If
+        // several messages are scanned at the same time, each of them may find the counter at or above the
+        // limit. That is harmless, because each such message only puts the account's mail on hold again.
+        if let Ok(counts) = counters.add(&[(counter(account.id), 1)]).await
+            && counts.iter().any(|count| *count >= OUTGOING_SPAM)
+        {
+            tracing::error!(
+                account = %login,
+                "account blocked from sending because of spam, queued mail put on hold"
+            );
+            metrics::account_suspended();
+            deliverer.drain().spawn(hold_mail_of(deliverer.clone(), account.id));
+        }
+        let text = format!("Message refused: {found}, id {id}. Ask your administrator if this is a mistake");
+        Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
+    }
+
+    /// Scans the message. Returns a human-readable reason to refuse it, if there is one.
+    async fn scan(
+        &self,
+        peer: &Peer,
+        account: &Account,
+        intake: &mut PendingMessage,
+    ) -> Result<Option<String>, Reply> {
+        let (received_field, id) = (intake.received_field(&self.host, peer), intake.id.to_string());
+        let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
+        let transaction = &intake.incoming.transaction;
+        let (recipients, login) = (transaction.recipient_mailboxes(), account.address.to_string());
+        let scans = self.filters.scan(ScanRequest {
+            id: &id,
+            client: peer.address.ip(),
+            helo_name: &transaction.client_helo.name,
+            login: Some(&login),
+            sender: &transaction.sender,
+            recipients: &recipients,
+            received_field: &received_field,
+            message: &message,
+        });
+        let scans = scans.await;
+        // The filters have dropped their clones of `message`, so this does not copy the message.
+        intake.incoming.message = Vec::from(message);
+        let found = scans.iter().find_map(|scan| match &scan.result {
+            ScanResult::Infected(name) => Some(format!("malware {}", printable(name))),
+            ScanResult::Spam => Some(format!("{} calls it spam", scan.filter)),
+            _ => None,
+        });
+        let must_wait = scans.iter().any(|scan| {
+            matches!(scan.result, ScanResult::Defer | ScanResult::NotScanned { defers: true, .. })
+        });
+        if found.is_none() && must_wait { Err(TRY_AGAIN) } else { Ok(found) }
+    }
+}
+
+/// Lets an account that is blocked for spam send again. Nothing that the account can do itself may call this,
+/// because the thief of a password can do it too.
+pub async fn lift_block(queue: &Queue, account: AccountId) -> sterna_storage_types::Result<()> {
+    queue.shared_counters().reset(counter(account)).await
+}
+
+/// Returns the id of the account's spam counter. Stored keys are derived from the string `spam of account`, so
+/// do not change that string.
+fn counter(account: AccountId) -> OperationId {
+    OperationId::derived(&[b"spam of account", &account.0.to_be_bytes()])
+}
+
+/// Returns the name of the malware in a form that is safe to put in a reply.
+fn printable(name: &str) -> String {
+    name.chars().filter(char::is_ascii_graphic).take(100).collect()
+}
+
+/// Puts a hold on every queued message that the account has submitted.
+async fn hold_mail_of(deliverer: Deliverer, account: AccountId) {
+    let (queue, mut after, mut held) = (deliverer.queue(), None, 0_u32);
+    loop {
+        let page = match queue.list(after, usize::MAX).await {
+            Ok(page) => page,
+            Err(error) => {
+                tracing::warn!(
+                    %error,
+                    "cannot list the queue, some messages of the blocked account may not be on hold"
+                );
+                break;
+            }
+        };
+        let Some(last) = page.last() else { break };
+        after = Some(last.entry.id);
+        for Entry { id, payload, .. } in page.into_iter().map(|listed| listed.entry).filter(|one| !one.held) {
+            let envelope = Envelope::decode(&payload);
+            let is_own = envelope.is_ok_and(|envelope| {
+                envelope.origin.account == Some(account) || envelope.sending_account() == Some(account)
+            });
+            if is_own && queue.hold(id).await.is_ok() {
+                deliverer.trace().record(steps::step("held").with("reason", "its account sends spam").of(id));
+                held += 1;
+            }
+        }
+    }
+    tracing::info!(held, "messages of an account that sends spam are on hold");
+}

@@ -1,0 +1,70 @@
+//! Records the routes of a received message's recipients, and counts those that its sender pays for.
+
+use std::collections::HashSet;
+
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_stores::directory::{AddressGroup, Directory};
+use sterna_storage_types::{Address, DomainId, Result};
+
+use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::paths::DeliveryPath;
+use crate::deliver::routes::{Route, Routes};
+
+/// Returns the routes for a message that has arrived by `path`.
+pub(super) async fn routes(
+    directory: &Directory,
+    path: DeliveryPath,
+    envelope: &Envelope,
+) -> Result<Box<Routes>> {
+    let mut routes = Routes::new(Route::from_client(path, envelope.origin.account));
+    let forwarded = Route::from_client(DeliveryPath::Forward, envelope.origin.account);
+    let all: Vec<u32> = envelope.forwards.iter().flat_map(|forward| &forward.recipients).copied().collect();
+    routes.assign(forwarded.clone(), &all);
+    for forward in &envelope.forwards {
+        if let Some(group) = group_of_owners(directory, &forward.address).await? {
+            routes.assign(forwarded.through(DeliveryPath::GroupOwners, &group), &forward.recipients);
+        }
+    }
+    Ok(routes)
+}
+
+/// Returns the group whose owners get the mail to this address.
+async fn group_of_owners(directory: &Directory, address: &SmtpAddress) -> Result<Option<AddressGroup>> {
+    let Some(address) = address.address() else { return Ok(None) };
+    let local_part = address.local_part().to_lowercase();
+    let name = local_part.split('+').next().and_then(|base| base.strip_suffix(AddressGroup::OWNERS));
+    match name.and_then(|name| Address::new(name, address.domain().clone()).ok()) {
+        Some(group) => directory.group(&group).await,
+        None => Ok(None),
+    }
+}
+
+/// Returns how many recipients of a submitted message count against its sender's limit at acceptance: those at
+/// other systems that the sender has named, and those to which addresses in `expanded_domain` forward. Forwards
+/// in other domains do not count, or another customer could use up the sender's limit. Returns `None` if the
+/// limit does not concern the message. A group counts as 0: the queue worker counts its members.
+pub(super) async fn counted_recipients(
+    directory: &Directory,
+    wanted: &[ResolvedRecipient],
+    envelope: &Envelope,
+    expanded_domain: Option<DomainId>,
+) -> Result<Option<u32>> {
+    let groups: HashSet<SmtpAddress> =
+        wanted.iter().flat_map(|one| &one.groups).map(|group| SmtpAddress::from(&group.address)).collect();
+    let mut counted: HashSet<SmtpAddress> = HashSet::new();
+    for one in wanted {
+        counted.extend(one.remote_addresses.iter().filter(|address| **address == one.address).cloned());
+        if let Some(address) = one.address.address().filter(|_| !one.external.addresses.is_empty())
+            && directory
+                .domain(address.domain())
+                .await?
+                .is_some_and(|domain| Some(domain.id) == expanded_domain)
+        {
+            counted.extend(one.external.addresses.iter().map(SmtpAddress::from));
+        }
+    }
+    let remote = envelope.recipients.iter().filter(|one| one.target == DeliveryTarget::Remote);
+    let count = remote.filter(|one| counted.contains(&one.address) && !groups.contains(&one.address)).count();
+    Ok((count > 0 || !groups.is_empty()).then_some(count as u32))
+}

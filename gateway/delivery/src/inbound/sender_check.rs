@@ -1,0 +1,148 @@
+//! Checks the sender addresses in the envelope and in the header. An account may send from its own addresses
+//! and aliases. It may send from the addresses of a shared mailbox if it has the `p` right on that mailbox's
+//! INBOX (RFC 4314 §2.1). It may also send from a group's address if the group permits this.
+
+use std::sync::Arc;
+
+use sterna_gateway_message::address::HeaderAddress as Written;
+use sterna_gateway_message::{authors, header};
+use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply, ReversePath};
+use sterna_storage_stores::directory::{Account, Directory, Resolution};
+use sterna_storage_stores::mailstore::{MailStore, MailboxName, Rights};
+use sterna_storage_types::{Address, DomainName, Result as StorageResult};
+
+use super::{group_rules, resent};
+use crate::deliver::storage_reply::TRY_AGAIN;
+
+const NOT_YOUR_SENDER: Reply = Reply::new(550, E(5, 7, 1), "The sender is none of your addresses");
+const NOT_YOUR_FROM: Reply = Reply::new(550, E(5, 7, 1), "From or Sender is none of your addresses");
+const BAD_FROM: Reply =
+    Reply::new(554, E(5, 6, 0), "A message has one From and at most one Sender (RFC 5322 3.6)");
+
+/// Reply to a header that exceeds the parser's limits. Such a message is refused because the unparsed part
+/// could contain another From field.
+const LONG_HEADER: Reply =
+    Reply::new(554, E(5, 6, 0), "The header is too long: at most 1 MiB and 10000 fields are accepted");
+
+/// Maximum number of addresses in From and Sender of resent mail that are looked up. Mail with more counts as
+/// naming another domain.
+const RESENT_AUTHORS: usize = 16;
+
+/// An account that sends mail.
+pub(super) struct Sender<'a> {
+    pub(super) directory: &'a Directory,
+    /// The mail store, for looking up the account's rights on shared mailboxes.
+    pub(super) mail: Option<&'a MailStore>,
+    pub(super) account: &'a Account,
+}
+
+/// Owner of the address that a sender uses.
+enum Identity {
+    Own,
+    Shared(Arc<Account>),
+}
+
+/// The author of a message.
+pub(super) struct Author {
+    /// Domain of the author's first address. It is used for the DKIM signature.
+    pub(super) domain: DomainName,
+    /// The shared mailbox that the first address in From belongs to.
+    pub(super) shared: Option<Arc<Account>>,
+    /// Whether the message is resent, and From or Sender names another domain of this system.
+    pub(super) names_other_domain: bool,
+}
+
+impl Sender<'_> {
+    /// Returns the owner of the address, or `None` if the account may not use it.
+    async fn identity(&self, address: &Address) -> StorageResult<Option<Identity>> {
+        if self.directory.may_send_as(self.account.id, address).await? {
+            return Ok(Some(Identity::Own));
+        }
+        if let Some(group) = self.directory.group(address).await? {
+            let is_allowed = group_rules::may_send_as(self.directory, &group, &self.account.address).await?;
+            return Ok(is_allowed.then_some(Identity::Own));
+        }
+        let Some(mail) = self.mail else { return Ok(None) };
+        let Resolution::Deliver { accounts, .. } = self.directory.resolve(address).await? else {
+            return Ok(None);
+        };
+        for owner in accounts.into_iter().filter(|owner| owner.shared && owner.enabled) {
+            if self.directory.may_send_as(owner.id, address).await? {
+                let rights = mail.rights(self.account.id, owner.id, &MailboxName::inbox()).await?;
+                if rights.contains(Rights::POST) {
+                    return Ok(Some(Identity::Shared(owner)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether one of the addresses is in another domain of this system, and the account may not use it.
+    async fn names_other_domain(&self, addresses: &[Written<'_>]) -> StorageResult<bool> {
+        if addresses.len() > RESENT_AUTHORS {
+            return Ok(true);
+        }
+        for written in addresses {
+            let host = String::from_utf8_lossy(written.host.as_deref().unwrap_or_default());
+            let Ok(name) = host.trim_end_matches('.').parse::<DomainName>() else { continue };
+            if !resent::is_of_other_domain(self.directory, &name, self.account.domain).await? {
+                continue;
+            }
+            match written.to_address() {
+                Some(address) if self.identity(&address).await?.is_some() => {}
+                _ => return Ok(true),
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Checks the reverse-path. The null reverse-path is allowed: clients use it for read receipts.
+pub(super) async fn check_envelope_sender(account: Sender<'_>, sender: &ReversePath) -> Result<(), Reply> {
+    let Some(sender) = sender else { return Ok(()) };
+    let Some(address) = sender.address() else { return Err(NOT_YOUR_SENDER) };
+    match account.identity(&address).await {
+        Ok(Some(_)) => Ok(()),
+        Ok(None) => Err(NOT_YOUR_SENDER),
+        Err(error) => {
+            tracing::warn!(%error, "cannot check the envelope sender");
+            Err(TRY_AGAIN)
+        }
+    }
+}
+
+/// Checks that the account may send from all addresses in From and Sender. For resent ("redirected") mail,
+/// checks Resent-From and Resent-Sender instead (RFC 5322 §3.6.6).
+pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<Author, Reply> {
+    let section = &message[..header::length(message)];
+    if header::exceeds_limits(section) {
+        return Err(LONG_HEADER);
+    }
+    let authors = authors::authors(section);
+    if authors.from_fields != 1 || authors.sender_fields > 1 || authors.from.is_empty() {
+        return Err(BAD_FROM);
+    }
+    let mut author = None;
+    let is_new = authors.resent.is_empty();
+    let named = [authors.from, authors.sender].concat();
+    let names_other_domain = !is_new
+        && account.names_other_domain(&named).await.map_err(|error| {
+            tracing::warn!(%error, "cannot check From and Sender");
+            TRY_AGAIN
+        })?;
+    let responsible = if is_new { named } else { authors.resent };
+    for written in &responsible {
+        let address = Written::to_address(written).ok_or(BAD_FROM)?;
+        let shared = match account.identity(&address).await {
+            Ok(Some(Identity::Own)) => None,
+            Ok(Some(Identity::Shared(owner))) => Some(owner).filter(|_| is_new),
+            Ok(None) => return Err(NOT_YOUR_FROM),
+            Err(error) => {
+                tracing::warn!(%error, "cannot check From and Sender");
+                return Err(TRY_AGAIN);
+            }
+        };
+        author.get_or_insert_with(|| Author { domain: address.domain().clone(), shared, names_other_domain });
+    }
+    author.ok_or(BAD_FROM)
+}

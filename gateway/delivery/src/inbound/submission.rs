@@ -1,0 +1,396 @@
+//! Policy for mail submitted by local accounts: requires a login and a sender address of the account,
+//! completes the header, signs with DKIM, and accepts remote recipients.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use sterna_gateway_checks::PolicyConfig;
+use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
+use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge};
+use sterna_gateway_login::session_validity::{self, SessionValidity};
+use sterna_gateway_login::{Authenticator, LoginError, Protocol};
+use sterna_gateway_message::{authors, cleanup, header, line_length, offload, seven_bit};
+use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_net::{Connection, Stream};
+use sterna_gateway_smtp::codec::parameter::MailParameters;
+use sterna_gateway_smtp::codec::{EnhancedCode as E, ForwardPath, Reply, ReversePath, SmtpAddress};
+use sterna_gateway_smtp::driver::{self, MEMORY_TIMEOUT, ServerContext};
+use sterna_gateway_smtp::session::{
+    AcceptedRcpt, Helo, RcptCommand, ReceivedMessage, RefusedMessage, Transaction, replies,
+};
+use sterna_gateway_smtp::{Peer, Policy};
+use sterna_storage_stores::directory::Account;
+use sterna_storage_types::{DomainName, QueueId};
+
+use super::acceptor::Acceptor;
+use super::group_rules::Submitted;
+use super::message_trace::{self, MessageTrace, Refusal};
+use super::milter_changes::Passage;
+use super::outgoing_filter::OutgoingFilter;
+use super::receive::{PendingMessage, Submitter, queued_reply};
+use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
+use super::resent;
+use super::sender_check::{Sender, check_envelope_sender, check_header};
+use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::paths::DeliveryPath;
+use crate::deliver::signatures;
+use crate::deliver::storage_reply::TRY_AGAIN;
+use crate::dkim;
+
+const APP_PASSWORD: Reply =
+    Reply::new(534, E(5, 7, 9), "Use an app password: the console creates one for each program");
+const DISABLED: Reply = Reply::new(535, E(5, 7, 13), "The account is disabled");
+const LOCKED: Reply = Reply::new(454, E(4, 7, 0), "Too many failed logins, try again later");
+const NO_LOGINS_NOW: Reply = Reply::new(454, E(4, 7, 0), "Logins are not possible now, try again later");
+const QUARANTINED: Reply = Reply::new(550, E(5, 7, 1), "A content filter holds this message back");
+const REVOKED: Reply = Reply::new(421, E(4, 7, 0), "The account has changed, log in again");
+const LOGIN_FIRST: Reply = Reply::new(530, E(5, 7, 0), "Authentication required");
+
+/// State shared by the connections of this role.
+#[derive(Clone)]
+pub struct Submission {
+    /// Verifies logins.
+    pub authenticator: Authenticator,
+    /// Resolves and checks recipients.
+    pub recipients: RecipientResolver,
+    /// Stores or queues accepted messages.
+    pub acceptor: Acceptor,
+    /// DKIM signers, by domain.
+    pub signers: Arc<dkim::SignerCache>,
+    /// Milters that are called for submitted messages.
+    pub milters: Milters,
+    /// Scans submitted messages; `None` if they are not scanned.
+    pub outgoing_filter: Option<OutgoingFilter>,
+    /// Maximum number of recipients at other systems per day. It applies to accounts that have no limit of
+    /// their own.
+    pub recipients_per_day: u32,
+    /// The policy for mail that is resent in the name of another domain.
+    pub policy: PolicyConfig,
+}
+
+/// Serves one connection to port 587 or 465.
+pub async fn serve(service: ServerContext, submission: Arc<Submission>, connection: Connection) {
+    let host = service.config.host_name.clone();
+    let milters = submission.milters.session();
+    let policy = SubmissionPolicy { shared: submission, host, account: None, milters };
+    driver::serve(service, connection, policy).await;
+}
+
+/// A message that an account sends by a protocol other than SMTP.
+pub struct OutgoingMessage {
+    /// Return path.
+    pub sender: ReversePath,
+    /// Parameters of MAIL.
+    pub parameters: MailParameters,
+    /// Recipients, at least one.
+    pub recipients: Vec<RcptCommand>,
+    /// The message: lines end in CRLF; no bare CR or LF, no NUL.
+    pub message: Vec<u8>,
+    /// Memory reserved for the message.
+    pub memory: Reservation,
+}
+
+/// Why a message was not sent.
+#[derive(Debug)]
+pub enum SendError {
+    /// The account may not use this return path.
+    Sender(Reply),
+    /// These recipients were refused. Each entry has the recipient's index in
+    /// [`OutgoingMessage::recipients`], and the reply.
+    Recipients(Vec<(usize, Reply)>),
+    /// The message was refused.
+    Message(Reply),
+}
+
+impl Submission {
+    /// Sends a message for an authenticated account, with the same checks and limits as at port 587. If a
+    /// recipient is refused, nothing is sent. Returns the queue id.
+    pub async fn send(
+        self: &Arc<Self>,
+        (host, peer): (&str, &Peer),
+        account: Arc<Account>,
+        outgoing: OutgoingMessage,
+    ) -> Result<QueueId, SendError> {
+        let milters = self.milters.session();
+        let mut policy =
+            SubmissionPolicy { shared: self.clone(), host: host.to_owned(), account: Some(account), milters };
+        let mut transaction = Transaction {
+            client_helo: Helo { name: "http".into(), is_ehlo: true },
+            sender: outgoing.sender,
+            parameters: outgoing.parameters,
+            recipients: Vec::new(),
+            recipient_octets: 0,
+        };
+        Box::pin(policy.check_sender(peer, &transaction)).await.map_err(SendError::Sender)?;
+        let mut refused = Vec::new();
+        for (position, candidate) in outgoing.recipients.into_iter().enumerate() {
+            match Box::pin(policy.check_recipient(peer, &transaction, &candidate)).await {
+                Ok(admission) => {
+                    let RcptCommand { path, parameters } = candidate;
+                    transaction.recipients.push(AcceptedRcpt { path, parameters, admission });
+                }
+                Err(reply) => refused.push((position, reply)),
+            }
+        }
+        if !refused.is_empty() {
+            return Err(SendError::Recipients(refused));
+        }
+        let incoming = ReceivedMessage { transaction, message: outgoing.message, protocol: "HTTP" };
+        let intake = PendingMessage::new(incoming, outgoing.memory, DeliveryPath::JmapSubmission);
+        policy.take(peer, intake).boxed().await.map_err(SendError::Message)
+    }
+}
+
+struct SubmissionPolicy {
+    shared: Arc<Submission>,
+    host: String,
+    account: Option<Arc<Account>>,
+    milters: MilterSession,
+}
+
+impl Policy for SubmissionPolicy {
+    type RecipientData = Admission;
+
+    fn mechanisms(&self, stream: &Stream) -> Option<Mechanisms> {
+        Some(self.shared.authenticator.mechanisms(stream.tls_exporter()))
+    }
+
+    async fn authenticate(
+        &mut self,
+        peer: &Peer,
+        credentials: &Credentials,
+    ) -> Result<Option<NextChallenge>, Reply> {
+        let verified =
+            self.shared.authenticator.authenticate(credentials, peer.address.ip(), Protocol::Smtp).await;
+        self.shared.authenticator.login_ended(Protocol::Smtp, peer.address.ip(), &verified);
+        match verified {
+            Ok(Accepted::Continue(next)) => Ok(Some(next)),
+            Ok(Accepted::Account(account, _)) => {
+                tracing::info!(peer = %peer.address, account = %account.address, "logged in");
+                self.account = Some(account);
+                Ok(None)
+            }
+            Err(error) => {
+                let login = credentials.logged_login();
+                tracing::info!(peer = %peer.address, login, %error, "login refused");
+                Err(match error {
+                    LoginError::Invalid => replies::WRONG_LOGIN,
+                    LoginError::Disabled => DISABLED,
+                    LoginError::AppPasswordNeeded => APP_PASSWORD,
+                    LoginError::Locked { .. } => LOCKED,
+                    LoginError::Unavailable => NO_LOGINS_NOW,
+                })
+            }
+        }
+    }
+
+    async fn check_sender(&mut self, peer: &Peer, transaction: &Transaction<Admission>) -> Result<(), Reply> {
+        let directory = self.shared.recipients.directory();
+        let known = self.account.as_ref().ok_or(LOGIN_FIRST)?;
+        let account = match session_validity::check(directory, known).await {
+            SessionValidity::Valid(current) => self.account.insert(current),
+            SessionValidity::Revoked => return Err(REVOKED),
+            SessionValidity::Unknown => return Err(TRY_AGAIN),
+        };
+        let sender = Sender { directory, mail: self.shared.recipients.mail(), account };
+        let mut checked = check_envelope_sender(sender, &transaction.sender).await;
+        if checked.is_ok() {
+            let client = MilterClient {
+                host: &self.host,
+                address: peer.address,
+                helo_name: &transaction.client_helo.name,
+                tls: peer.tls.as_ref(),
+                login: Some(&account.address.to_string()),
+            };
+            checked = self.milters.sender(client, &transaction.sender, &transaction.parameters).await;
+        }
+        if let Err(refusal) = &checked {
+            self.record_refusal(peer, transaction, None, refusal);
+        }
+        checked
+    }
+
+    async fn check_recipient(
+        &mut self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        candidate: &RcptCommand,
+    ) -> Result<Admission, Reply> {
+        let size = transaction.parameters.size_octets.unwrap_or(0);
+        let found = self.shared.recipients.resolve(candidate, size).await.inspect_err(|refusal| {
+            self.record_refusal(peer, transaction, Some(&candidate.path), refusal);
+        })?;
+        let checked = self.milters.recipient(&candidate.path).await;
+        checked.inspect_err(|refusal| {
+            self.record_refusal(peer, transaction, Some(&candidate.path), refusal);
+        })?;
+        match found {
+            RecipientLookup::Local(admission) => Ok(admission),
+            RecipientLookup::Remote { mailbox, .. } => {
+                let wanted = ResolvedRecipient {
+                    original: candidate.parameters.original_recipient.clone(),
+                    notify: candidate.parameters.notify,
+                    ..ResolvedRecipient::remote(mailbox)
+                };
+                Ok(Admission { wanted, domain: None })
+            }
+        }
+    }
+
+    fn recipient_octets(&self, data: &Admission) -> usize {
+        data.wanted.queued_octets()
+    }
+
+    async fn accept_message(
+        &mut self,
+        peer: &Peer,
+        incoming: ReceivedMessage<Admission>,
+        memory: Reservation,
+    ) -> Vec<Reply> {
+        match Box::pin(self.take(peer, PendingMessage::new(incoming, memory, DeliveryPath::Submission))).await
+        {
+            Ok(id) => vec![queued_reply(id)],
+            Err(reply) => vec![reply],
+        }
+    }
+
+    fn message_refused(&self, peer: &Peer, refused: &RefusedMessage<Admission>) {
+        self.record_refusal(peer, &refused.transaction, None, &refused.reply);
+    }
+}
+
+impl SubmissionPolicy {
+    fn record_refusal(
+        &self,
+        peer: &Peer,
+        transaction: &Transaction<Admission>,
+        recipient: Option<&ForwardPath>,
+        reply: &Reply,
+    ) {
+        let login = self.account.as_ref().map(|account| account.address.to_string());
+        let refusal = Refusal { login, recipient, reply };
+        message_trace::record_refusal(self.shared.acceptor.trace(), peer, transaction, refusal);
+    }
+
+    async fn take(&mut self, peer: &Peer, intake: PendingMessage) -> Result<QueueId, Reply> {
+        let account = self.account.clone().ok_or(LOGIN_FIRST)?;
+        // A client can keep a transaction open for a long time after MAIL.
+        if let SessionValidity::Revoked =
+            session_validity::check(self.shared.recipients.directory(), &account).await
+        {
+            return Err(REVOKED);
+        }
+        let mut traced = MessageTrace::new(&intake, peer, Some(account.address.to_string()));
+        let taken = self.accept(peer, &account, intake, &mut traced).await;
+        traced.record(self.shared.acceptor.trace(), None, taken.as_ref().map(|_| ()));
+        taken
+    }
+
+    async fn accept(
+        &mut self,
+        peer: &Peer,
+        account: &Account,
+        mut intake: PendingMessage,
+        traced: &mut MessageTrace,
+    ) -> Result<QueueId, Reply> {
+        let (directory, mail) = (self.shared.recipients.directory(), self.shared.recipients.mail());
+        let author = check_header(Sender { directory, mail, account }, &intake.incoming.message).await?;
+        intake.sent_as = author.shared;
+        intake.check_hops()?;
+        intake.check_groups(directory, Submitted::By(account)).await?;
+        intake.submitter = Some(Submitter {
+            account: account.id,
+            domain: account.domain,
+            recipients_per_day: account.recipients_per_day.unwrap_or(self.shared.recipients_per_day),
+        });
+        match intake.pass_milters(&mut self.milters, &self.shared.recipients).await? {
+            Passage::Delivered => {}
+            Passage::Quarantined => return Err(QUARANTINED),
+            Passage::Discarded => {
+                traced.note_discarded();
+                return Ok(intake.id);
+            }
+        }
+        if author.names_other_domain && self.shared.policy.enabled {
+            let domains = recipient_domains(&intake.incoming.transaction);
+            intake.judged =
+                Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
+        }
+        apply_cleanup(&mut intake, &self.host);
+        encode(&mut intake).await?;
+        if let Some(filter) = &self.shared.outgoing_filter {
+            filter.check(&self.shared.acceptor, peer, account, &mut intake).await?;
+        }
+        self.sign(&mut intake, &author.domain).await;
+        intake.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
+    }
+
+    /// Signs the message with the DKIM keys of the author's domain. `name` is the domain or domain alias in
+    /// the author's address, and becomes the signing domain.
+    async fn sign(&self, intake: &mut PendingMessage, name: &DomainName) {
+        let (directory, signers) = (self.shared.recipients.directory(), &self.shared.signers);
+        let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
+        intake.signatures = signatures::sign(directory, signers, name, message.clone()).await;
+        // The signing task has dropped its clone of `message`, so this does not copy the message.
+        intake.incoming.message = Vec::from(message);
+    }
+}
+
+/// A function that re-encodes a message.
+type Encoder = fn(&[u8]) -> Vec<u8>;
+
+/// Returns the encoder that the message needs, if any. Encoding must precede signing, because later changes
+/// would break the signature. Mail to other servers is converted to US-ASCII (RFC 6376 §5.3). The conversion
+/// is skipped if an envelope address is not ASCII, because the message then needs SMTPUTF8 anyway. It is also
+/// skipped if another server has already signed the message, as with redirected mail.
+fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
+    let Transaction { sender, recipients, .. } = &incoming.transaction;
+    let is_remote = recipients.iter().any(|recipient| recipient.admission.domain.is_none());
+    let mut addresses =
+        sender.iter().chain(recipients.iter().map(|recipient| &recipient.admission.wanted.address));
+    if is_remote && !incoming.message.is_ascii() && addresses.all(SmtpAddress::is_ascii) {
+        let section = &incoming.message[..header::length(&incoming.message)];
+        let is_signed = header::fields(section).any(|field| field.is("DKIM-Signature"));
+        // If an author's local part is not ASCII, the conversion would remove that address from From
+        // (RFC 6857 §3.1.8), and other servers would refuse the message.
+        let authors = authors::authors(section).from;
+        let keeps_authors =
+            authors.iter().all(|author| author.mailbox.as_deref().is_none_or(<[u8]>::is_ascii));
+        if !is_signed && keeps_authors {
+            return Some(seven_bit::to_seven_bit);
+        }
+    }
+    line_length::has_long_line(&incoming.message).then_some(line_length::shorten_lines)
+}
+
+/// Encodes a message if necessary. If there is not enough memory, the message is sent unchanged, because many
+/// servers also accept it without the encoding.
+async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
+    let Some(encode) = encoder(&intake.incoming) else { return Ok(()) };
+    // Reserve memory for the message and for its encoded form, which is at most 50% longer.
+    let octets = intake.incoming.message.len() / 2 * 5;
+    if intake.memory.grow_to(octets, MEMORY_TIMEOUT).await.is_err() {
+        tracing::warn!(id = %intake.id, "not enough memory to encode the message, leaving it unchanged");
+        return Ok(());
+    }
+    let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
+    let encoded = offload::run(message, encode).await;
+    intake.incoming.message = encoded.map_err(|_| TRY_AGAIN)?;
+    intake.memory.shrink_to(intake.incoming.message.capacity());
+    Ok(())
+}
+
+/// Adds Date and Message-ID if they are missing, and removes Bcc (RFC 6409 §8). The message is changed in its
+/// own buffer, so only the header needs a temporary copy.
+fn apply_cleanup(intake: &mut PendingMessage, host: &str) {
+    let message = &intake.incoming.message;
+    let fix = cleanup::clean_up(message, host, intake.received);
+    if fix.is_empty() {
+        return;
+    }
+    let pieces: Vec<&[u8]> = fix.pieces(message).collect();
+    let Some((rest, front)) = pieces.split_last() else { return };
+    let (front, replaced) = (front.concat(), message.len() - rest.len());
+    intake.incoming.message.splice(..replaced, front);
+}

@@ -1,0 +1,14 @@
+//! The way of a message: receiving, running scripts, storing, queueing and sending, with the reports and the
+//! trace of these steps, and the backup MX.
+
+pub mod backup_mx;
+pub mod deliver;
+pub mod dkim;
+pub mod inbound;
+pub mod metrics;
+pub mod mta_sts;
+pub mod outbound;
+pub mod queue;
+pub mod reports;
+pub mod scripts;
+pub mod trace;

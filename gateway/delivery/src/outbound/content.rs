@@ -1,0 +1,119 @@
+//! The message that a delivery sends: the added header, followed by the stored body. The body is read while
+//! it is sent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::{self, BoxStream};
+use sterna_gateway_message::{offload, seven_bit};
+use sterna_gateway_net::budget::{Budget, Reservation};
+use sterna_storage_stores::bodies::BodyReader;
+use sterna_storage_types::{Error, Result};
+use tokio::sync::OnceCell;
+
+/// Time that a queue entry may wait for memory before it is postponed.
+pub(crate) const QUEUE_MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A message that can be sent any number of times. Cheap to clone.
+#[derive(Clone)]
+pub struct Content {
+    head: Bytes,
+    body: Body,
+    /// The message converted to US-ASCII. Set when a server first needs that form.
+    seven_bit: Arc<OnceCell<SevenBit>>,
+}
+
+#[derive(Clone)]
+enum Body {
+    Stored { reader: Arc<BodyReader>, budget: Budget },
+    Loaded(Bytes),
+}
+
+/// A message converted to US-ASCII, with its memory reservation.
+struct SevenBit {
+    head: Bytes,
+    body: Bytes,
+    _memory: Option<Reservation>,
+}
+
+impl Content {
+    /// Creates the content from a stored body, preceded by the header lines in `head`. `budget` limits the
+    /// memory of messages that must be converted.
+    pub fn stored(head: impl Into<Bytes>, body: BodyReader, budget: Budget) -> Self {
+        Self::new(head.into(), Body::Stored { reader: Arc::new(body), budget })
+    }
+
+    /// Creates the content from octets in memory.
+    pub fn loaded(octets: impl Into<Bytes>) -> Self {
+        Self::new(Bytes::new(), Body::Loaded(octets.into()))
+    }
+
+    /// Returns the same message with `field` added in front of its header. `field` must end in CRLF.
+    pub fn with_field(&self, field: &str) -> Self {
+        Self::new([field.as_bytes(), &self.head].concat().into(), self.body.clone())
+    }
+
+    fn new(head: Bytes, body: Body) -> Self {
+        Self { head, body, seven_bit: Arc::default() }
+    }
+
+    /// Returns the length in octets.
+    pub fn octets(&self) -> u64 {
+        let body = match &self.body {
+            Body::Stored { reader, .. } => reader.len(),
+            Body::Loaded(octets) => octets.len() as u64,
+        };
+        self.head.len() as u64 + body
+    }
+
+    /// Returns the message in US-ASCII, for servers without 8BITMIME or SMTPUTF8. All clones share the
+    /// converted message, and its memory is released when the last clone is dropped.
+    pub(super) async fn to_seven_bit(&self) -> Result<Self> {
+        let converted = self.seven_bit.get_or_try_init(|| self.convert()).await?;
+        let seven_bit = Arc::clone(&self.seven_bit);
+        Ok(Self { head: converted.head.clone(), body: Body::Loaded(converted.body.clone()), seven_bit })
+    }
+
+    async fn convert(&self) -> Result<SevenBit> {
+        let (octets, memory) = match &self.body {
+            Body::Loaded(octets) => (octets.clone(), None),
+            Body::Stored { reader, budget } => {
+                // Reserve memory for the message and for its converted form, which is at most 50% longer.
+                let octets = usize::try_from(reader.len() / 2 * 5).unwrap_or(usize::MAX);
+                let octets = octets.min(budget.max_reservation_octets());
+                let memory = budget.reserve(octets, QUEUE_MEMORY_TIMEOUT).await;
+                let memory = memory.map_err(|error| Error::Overloaded(error.to_string().into()))?;
+                (reader.read_all(0..reader.len()).await?, Some(memory))
+            }
+        };
+        let convert = async |octets: Bytes| {
+            // The octets may already be ASCII, for example if only an envelope address needs SMTPUTF8.
+            // Converting them would break the DKIM signature needlessly.
+            if octets.is_ascii() {
+                return Ok(octets);
+            }
+            let converted = offload::run(octets, seven_bit::to_seven_bit).await;
+            converted.map(Bytes::from).map_err(|error| Error::Overloaded(error.to_string().into()))
+        };
+        Ok(SevenBit {
+            head: convert(self.head.clone()).await?,
+            body: convert(octets).await?,
+            _memory: memory,
+        })
+    }
+
+    /// Returns the octets in pieces, from the start.
+    pub(super) fn stream(&self) -> BoxStream<'static, Result<Bytes>> {
+        let body = match &self.body {
+            Body::Stored { reader, .. } => reader.read(0..reader.len()),
+            Body::Loaded(octets) => {
+                let octets = octets.clone();
+                stream::once(async { Ok(octets) }).boxed()
+            }
+        };
+        let head = self.head.clone();
+        stream::once(async { Ok(head) }).chain(body).boxed()
+    }
+}

@@ -1,0 +1,216 @@
+//! Delivers to other servers. Limits the number of parallel deliveries, and reuses connections.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_net::{Drain, TlsError};
+use sterna_gateway_smtp::codec::parameter::SenderTls;
+
+use super::bulk::{BulkMail, SenderPermit};
+use super::concurrency::{Busy, Concurrency, ConcurrencyLimits, DeliveryPermit};
+use super::config::OutboundConfig;
+use super::connection::ClientConnection;
+use super::connection_cache::ConnectionCache;
+use super::connector::Connector;
+use super::dane::{DaneRoutes, HostRules};
+use super::delivery::{DestinationAttempt, Servers};
+use super::host_status::HostStatus;
+use super::provider::{Limited, Providers, Urgency};
+use super::request::{DeliveryRequest, DeliveryResult};
+use super::required_tls::{PolicyRoute, RequiredTls};
+use super::route::{MailRoute, Router};
+use super::route_rules::{RouteRule, TlsRequirement};
+use super::sts_route::{StsRoute, StsRoutes};
+use super::time_limit::SlowDeliveries;
+use crate::mta_sts::StsPolicies;
+use crate::reports::{self, Observer};
+
+/// How long an idle connection to another server is cached for the next message.
+pub(super) const OUTBOUND_IDLE: Duration = Duration::from_secs(10);
+/// Timeout for connecting to another server, up to its EHLO reply. The timeout is short because some servers
+/// never reply. However, some servers are merely slow, and send their greeting only after long DNS lookups.
+/// To reach them, one delivery per IP address may wait beyond this timeout, for as long as RFC 5321 allows.
+pub(super) const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time after which a delivery to another server counts as slow. Slow deliveries may use at most half of the
+/// connections.
+const OUTBOUND_SLOW_AFTER: Duration = Duration::from_secs(60);
+
+/// Delivers to other servers. Cheap to clone; clones share connections and host status.
+#[derive(Clone)]
+pub struct Outbound {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    config: OutboundConfig,
+    router: Router,
+    deliveries: Concurrency,
+    bulk: BulkMail,
+    providers: Providers,
+    servers: Servers,
+    /// Set if MTA-STS policies are followed.
+    sts: OnceLock<StsRoutes>,
+    /// Set if TLSA records are followed.
+    dane: OnceLock<DaneRoutes>,
+    /// Chooses the routes for messages with REQUIRETLS.
+    required_tls: RequiredTls,
+}
+
+impl Outbound {
+    /// Creates the sender. Fails if a CA certificate of a route cannot be read.
+    pub fn new(resolver: Resolver, config: OutboundConfig) -> Result<Self, TlsError> {
+        Self::with_times(resolver, config, OUTBOUND_IDLE, OUTBOUND_GREETING_TIMEOUT)
+    }
+
+    // `idle` is how long unused connections are kept. For `greeting_timeout`, see the field of that name in
+    // `Connector`.
+    pub(super) fn with_times(
+        resolver: Resolver,
+        config: OutboundConfig,
+        idle: Duration,
+        greeting_timeout: Duration,
+    ) -> Result<Self, TlsError> {
+        let limits = ConcurrencyLimits {
+            connections: config.connections,
+            per_destination: config.connections_per_destination,
+            waiting: config.waiting,
+        };
+        let connector =
+            Connector { helo_name: config.host.clone(), greeting_timeout, hosts: HostStatus::new() };
+        let slow = SlowDeliveries::new(config.connections, OUTBOUND_SLOW_AFTER);
+        let (connections, observer) = (ConnectionCache::new(idle), OnceLock::new());
+        let servers = Servers { connector, connections, slow, observer };
+        let router = Router::new(resolver, &config)?;
+        let providers = Providers::new(config.connections_per_destination, config.replies.clone());
+        Ok(Self {
+            inner: Arc::new(Inner {
+                config,
+                router,
+                deliveries: Concurrency::new(limits),
+                bulk: BulkMail::new(limits),
+                providers,
+                servers,
+                sts: OnceLock::new(),
+                dane: OnceLock::new(),
+                required_tls: RequiredTls::default(),
+            }),
+        })
+    }
+
+    /// Follows the MTA-STS policies of other domains from now on.
+    pub fn follow_policies(&self, policies: StsPolicies) {
+        self.inner.sts.get_or_init(|| StsRoutes::new(policies));
+    }
+
+    /// Verifies mail hosts by their TLSA records from now on, if the name servers of `resolver` validate
+    /// DNSSEC.
+    pub fn follow_tlsa_records(&self, resolver: Resolver) {
+        self.inner.dane.get_or_init(|| DaneRoutes::new(resolver));
+    }
+
+    /// Returns whether TLSA records are followed. Logs a warning if DANE is enabled but the name servers do
+    /// not validate DNSSEC.
+    pub async fn follows_tlsa_records(&self) -> bool {
+        match self.inner.dane.get() {
+            Some(dane) => dane.is_active().await,
+            None => false,
+        }
+    }
+
+    /// Counts connections for TLS reports from now on.
+    pub fn observe_connections(&self, observer: Observer) {
+        self.inner.servers.observer.get_or_init(|| observer);
+    }
+
+    /// Returns the router, which groups recipients by destination.
+    pub fn router(&self) -> &Router {
+        &self.inner.router
+    }
+
+    /// Returns the settings.
+    pub fn config(&self) -> &OutboundConfig {
+        &self.inner.config
+    }
+
+    /// Closes connections that were idle for too long. When shutdown starts, closes all idle connections,
+    /// stops caching connections, and returns.
+    pub async fn close_idle_connections(self, drain: Drain) {
+        let connections = &self.inner.servers.connections;
+        let mut ticks = tokio::time::interval(connections.max_idle() / 2);
+        loop {
+            let is_last = tokio::select! {
+                () = drain.started() => true,
+                _ = ticks.tick() => false,
+            };
+            let old = if is_last { connections.close() } else { connections.expired() };
+            futures::future::join_all(old.into_iter().map(ClientConnection::quit)).await;
+            if is_last {
+                return;
+            }
+        }
+    }
+
+    /// Waits for the permits that this delivery needs before it can start.
+    async fn permits(&self, job: &DeliveryRequest) -> Result<(SenderPermit<'_>, DeliveryPermit), Busy> {
+        let destination = job.destination.to_string();
+        let is_bulk = job.is_bulk || reports::is_report_sender(&job.request.sender);
+        let sender = self.inner.bulk.permit(&destination, job.sender_key(), is_bulk).await?;
+        Ok((sender, self.inner.deliveries.permit(&destination).await?))
+    }
+
+    /// Makes one delivery attempt.
+    pub async fn deliver(&self, job: &DeliveryRequest) -> DeliveryResult {
+        let inner = &*self.inner;
+        let rule = inner.router.rule(&job.destination);
+        let (sender, _permit) = match self.permits(job).await {
+            Ok(permits) => permits,
+            Err(Busy(retry_after)) => return DeliveryResult::Busy { retry_after, reason: None },
+        };
+        let route = inner.router.route(&job.destination, rule).await;
+        let host = route.as_ref().ok().and_then(|route| route.hosts.first()).map_or("", |host| &host.name);
+        let urgency = match job.retry_requested {
+            Some(_) => Urgency::Requested,
+            None if sender.is_bulk() => Urgency::Bulk,
+            None => Urgency::Personal,
+        };
+        let provider = match inner.providers.permit(host, urgency) {
+            Ok(permit) => permit,
+            Err(Limited { retry_after, reason }) => {
+                return DeliveryResult::Busy { retry_after, reason: Some(reason) };
+            }
+        };
+        // The domain's TLS policies do not apply to DMARC and TLS reports, which must arrive even if TLS
+        // fails (RFC 8460 §3). Nor do they apply to mail with `TLS-Required: No` (RFC 8689 §4.2.2).
+        if reports::is_report_sender(&job.request.sender) || job.request.sender_tls == SenderTls::Optional {
+            return DestinationAttempt::new(&inner.servers, &provider, rule.clone(), job).run(route).await;
+        }
+        // A host's usable TLSA records take precedence over an MTA-STS policy (RFC 8461 §2).
+        let (mut host_rules, route) = match inner.dane.get() {
+            Some(dane) => dane.apply(&job.destination, rule, route).await,
+            None => (HostRules::new(), route),
+        };
+        let verifies = |own: &Arc<RouteRule>| own.required_by == Some(TlsRequirement::Dane);
+        let is_verified = |found: &MailRoute| {
+            found.hosts.iter().all(|host| host_rules.get(&host.name).is_some_and(verifies))
+        };
+        let StsRoute { rule: strict, route, tested } = match inner.sts.get() {
+            Some(sts) if !route.as_ref().is_ok_and(is_verified) => {
+                sts.apply(&job.destination, rule.clone(), route).await
+            }
+            _ => StsRoute { rule: rule.clone(), route, tested: None },
+        };
+        if strict.required_by == Some(TlsRequirement::MtaSts) {
+            // A host with only unusable TLSA records gets the policy's certificate check instead.
+            host_rules.retain(|_, own| verifies(own));
+        }
+        let mut followed = PolicyRoute { rule: strict, host_rules, route };
+        if job.request.needs_require_tls() {
+            followed = inner.required_tls.apply(&job.destination, rule, followed, inner.dane.get()).await;
+        }
+        let PolicyRoute { rule, host_rules, route } = followed;
+        let attempt =
+            DestinationAttempt::new(&inner.servers, &provider, rule, job).with_policies(host_rules, tested);
+        attempt.run(route).await
+    }
+}

@@ -1,0 +1,369 @@
+//! One delivery attempt for one queue entry: delivers to its recipients, saves their state, queues DSNs, and
+//! ends the claim.
+//!
+//! After a crash at any point the entry is tried again. Operation ids ensure that local copies are stored
+//! only once. A group of remote recipients can get the message twice only if its delivery was in flight at
+//! the crash.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_gateway_net::Drain;
+use sterna_gateway_net::budget::Reservation;
+use sterna_storage_kv::record::Record;
+use sterna_storage_stores::bodies::{BodyReader, Owner};
+use sterna_storage_stores::queue::{Claim, Entry};
+use sterna_storage_types::spans::{self, span};
+use sterna_storage_types::{BodyId, Error, QueueId, Result, Timestamp};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+use tracing::Instrument;
+
+use super::bounce::{self, StagedReport};
+use super::mailbox_servers::MailboxServers;
+use super::remote::DueRecipients;
+use super::slots::Slot;
+use super::worker::{QUEUE_BACKOFF, Worker};
+use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
+use crate::deliver::{EndBackoff, LoadedMessage, RecipientFailure, reserve_queue_id};
+use crate::metrics;
+use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
+use crate::trace::{Trace, steps};
+
+/// Backoff for a queue entry that only nodes with a newer release can read. A node with the old release
+/// postpones the entry by this time, and may claim and postpone it again whenever it is due. The backoff is
+/// short, so that these repetitions add little delay.
+const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
+
+impl Worker {
+    /// Processes a claimed entry. `permit` counts it towards this node's limit on entries in progress.
+    pub(super) async fn process(&self, claim: Claim, permit: OwnedSemaphorePermit, drain: &Drain) {
+        let envelope = match Envelope::decode(&claim.entry.payload) {
+            Ok(envelope) => envelope,
+            Err(_) if Envelope::is_newer(&claim.entry.payload) => return self.leave_to_newer(&claim).await,
+            Err(error) => return self.hold_unreadable(&claim, &error).await,
+        };
+        if claim.crashes > 0 {
+            drop(permit);
+            return Box::pin(self.examine(claim, envelope, drain)).await;
+        }
+        let taken = self.inner.slots.take(permit, envelope.payer(), claim.entry.payload.len());
+        let slot = tokio::select! {
+            biased;
+            slot = taken => slot,
+            // The claim is released with all others.
+            () = drain.started() => None,
+        };
+        if let Some(slot) = slot {
+            self.metered_attempt(claim, envelope, slot).await;
+        }
+    }
+
+    /// Makes one delivery attempt at the cost of the message's payer.
+    pub(super) async fn metered_attempt(&self, claim: Claim, envelope: Envelope, slot: Slot) {
+        let metered = self.inner.parts.budget.metered(envelope.payer(), self.attempt(claim, envelope, slot));
+        metered.instrument(span("queue", "attempt")).await;
+    }
+
+    /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost.
+    async fn attempt(&self, claim: Claim, mut envelope: Envelope, slot: Slot) {
+        let id = claim.entry.id;
+        spans::record_message(id);
+        let lost = || tracing::warn!(%id, "claim on queue entry lost, attempt stopped");
+        let retry_requested = self.retry_requested(&claim.entry, &envelope);
+        let mut due = recipients_to_try(&envelope, self.inner.parts.queue.now());
+        if !envelope.unfiltered.is_empty() {
+            match Box::pin(self.run_later_scripts(&claim, &mut envelope, due)).await {
+                Some(remote) => due = remote,
+                None => return lost(),
+            }
+        }
+        let servers = self.mailbox_servers(id, &envelope).await;
+        // Set `was_held` for mail from an external sender to a relay domain. If the delivery to the domain's
+        // mailbox server then fails, the mail is put on hold and the sender gets no DSN.
+        envelope.was_held |= servers.has_any() && envelope.origin.account.is_none();
+        let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
+        let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;
+        let Some(positions) = expanded else { return lost() };
+        self.deliver_local(&claim, &mut envelope, &positions, &servers).await;
+        let allowed = self.apply_daily_limits(&claim, &mut envelope, positions, &servers).await;
+        let Some(positions) = allowed else { return lost() };
+        let due = DueRecipients { positions, is_current, retry_requested, servers };
+        if !self.deliver_remote(&claim, &mut envelope, &due, slot).await {
+            return lost();
+        }
+        let servers = due.servers;
+        self.give_up_expired(&claim, &mut envelope, &servers);
+        if envelope.was_held
+            && envelope.recipients.iter().all(Recipient::is_final)
+            && envelope.reopen_unreported()
+        {
+            match envelope.is_junk(envelope.body_domain) {
+                true => tracing::info!(%id, "junk not forwarded, message put on hold"),
+                false => {
+                    tracing::error!(%id, "delivery failed and the DSN is suppressed, message put on hold")
+                }
+            }
+            return self.hold(&claim, &envelope.payload()).await;
+        }
+        self.record_list_bounces(&envelope).await;
+        self.end_attempt(&claim, envelope, &servers).await;
+    }
+
+    /// Returns the time at which an administrator asked for a retry, if any. Such a request makes the entry
+    /// due early. A retry therefore counts as requested if the entry's due time is earlier than the
+    /// `next_attempt` of every pending recipient.
+    fn retry_requested(&self, entry: &Entry, envelope: &Envelope) -> Option<Instant> {
+        let mut pending = envelope.recipients.iter().filter(|recipient| !recipient.is_final());
+        let is_requested = pending.all(|recipient| entry.due < recipient.next_attempt);
+        let age = self.inner.parts.queue.now().since(entry.due);
+        Instant::now().checked_sub(age).filter(|_| is_requested)
+    }
+
+    pub(super) fn trace(&self) -> &Trace {
+        self.inner.parts.deliverer.trace()
+    }
+
+    /// Ends the claim on an entry that a newer release has written. A node with that release can then claim
+    /// the entry.
+    async fn leave_to_newer(&self, claim: &Claim) {
+        let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
+        tracing::warn!(%id, "queue entry was written by a newer release, leaving it to an upgraded node");
+        let mut tries = EndBackoff::new(id, QUEUE_BACKOFF);
+        loop {
+            let due = queue.now().plus(QUEUE_NEWER_BACKOFF);
+            if tries.wait_unless_done(queue.reschedule(claim, due, &claim.entry.payload).await).await {
+                return;
+            }
+        }
+    }
+
+    /// Puts an entry that cannot be decoded on hold, until an operator acts on it.
+    async fn hold_unreadable(&self, claim: &Claim, error: &Error) {
+        tracing::error!(id = %claim.entry.id, %error, "cannot decode queue entry, holding it");
+        self.hold(claim, &claim.entry.payload).await;
+    }
+
+    /// Ends the claim and puts the entry on hold.
+    async fn hold(&self, claim: &Claim, payload: &Bytes) {
+        let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
+        self.trace().record(steps::step("held").with("reason", "needs an administrator").of(id));
+        let mut tries = EndBackoff::new(id, QUEUE_BACKOFF);
+        loop {
+            let held = match queue.hold(id).await {
+                Ok(_) => queue.reschedule(claim, claim.entry.due, payload).await,
+                Err(error) => Err(error),
+            };
+            if tries.wait_unless_done(held).await {
+                return;
+            }
+        }
+    }
+
+    pub(super) async fn deliver_local(
+        &self,
+        claim: &Claim,
+        envelope: &mut Envelope,
+        positions: &[usize],
+        servers: &MailboxServers,
+    ) {
+        let (id, local) = (claim.entry.id, self.inner.parts.deliverer.local());
+        let message = self.load(&claim.entry);
+        let failures = local.deliver(id, envelope, positions.iter().copied(), message).await;
+        self.record_failures(id, envelope, servers, failures);
+    }
+
+    async fn load(&self, entry: &Entry) -> Result<LoadedMessage> {
+        let memory = self.reserve_memory(entry.body_size).await?;
+        let reader = self.open_message(entry.body).await?;
+        let octets = reader.read_all(0..reader.len()).await?;
+        LoadedMessage::new(octets, Some(entry), Some(memory)).await
+    }
+
+    /// Opens the message of an entry. A missing body is reported as `Corrupt`, because callers would take
+    /// `NotFound` to mean that the recipient does not exist.
+    pub(super) async fn open_message(&self, body: BodyId) -> Result<BodyReader> {
+        let opened = self.inner.parts.bodies.open_body(body).await;
+        opened.map_err(|error| match error {
+            Error::NotFound(what) => Error::Corrupt(format!("{what} not found").into()),
+            error => error,
+        })
+    }
+
+    /// Reserves memory for a message that is read whole. The amount is capped at the largest possible
+    /// reservation, because a message that was accepted under other settings may be larger than that maximum.
+    pub(super) async fn reserve_memory(&self, octets: u64) -> Result<Reservation> {
+        let budget = &self.inner.parts.budget;
+        let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());
+        let held = budget.reserve(octets, QUEUE_MEMORY_TIMEOUT).await;
+        held.map_err(|error| Error::Overloaded(error.to_string().into()))
+    }
+
+    /// Records failures. The jitter of the retry time is derived from the queue id. Recipients that failed
+    /// together are therefore retried together, in one transaction (RFC 5321 §4.5.4.1).
+    pub(super) fn record_failures(
+        &self,
+        id: QueueId,
+        envelope: &mut Envelope,
+        servers: &MailboxServers,
+        refused: impl IntoIterator<Item = (usize, RecipientFailure)>,
+    ) {
+        let now = self.inner.parts.queue.now();
+        let jitter = f64::from(id.0[id.0.len() - 1]) / f64::from(u8::MAX);
+        for (at, failure) in refused {
+            let recipient = &envelope.recipients[at];
+            let (status, text) = (&failure.status, &failure.text);
+            tracing::info!(%id, recipient = %recipient.address, status, text, "not delivered");
+            metrics::not_delivered(&recipient.target, failure.is_temporary);
+            let next_attempt = self.schedule_for(&envelope.sender, recipient, servers).next_attempt(
+                now,
+                recipient.attempts + 1,
+                jitter,
+            );
+            let retry_after = failure.is_temporary.then(|| next_attempt.since(now).as_secs().to_string());
+            let step = steps::step(if failure.is_temporary { "deferred" } else { "failed" })
+                .with("recipient", recipient.address.to_string())
+                .with_some("host", failure.host.clone())
+                .with("status", status.clone())
+                .with("reply", text.clone())
+                .with_some("retry_after_seconds", retry_after);
+            self.trace().record(step.of(id));
+            envelope.record_failure(at, failure, next_attempt);
+        }
+    }
+
+    /// Fails each remaining recipient whose retry period has expired (RFC 3463 X.4.7).
+    fn give_up_expired(&self, claim: &Claim, envelope: &mut Envelope, servers: &MailboxServers) {
+        if !servers.is_complete() {
+            return;
+        }
+        let now = self.inner.parts.queue.now();
+        for at in 0..envelope.recipients.len() {
+            let recipient = &mut envelope.recipients[at];
+            let schedule = self.schedule_for(&envelope.sender, recipient, servers);
+            if recipient.is_final() || !schedule.is_expired(claim.entry.created, now) {
+                continue;
+            }
+            let last = recipient.last_failure.take();
+            let reason = last.as_ref().map_or("no attempt succeeded", |failure| failure.text.as_str());
+            let text = format!("delivery time expired; last error: {reason}");
+            recipient.last_failure = Some(LastFailure {
+                at: last.as_ref().map_or_else(Timestamp::now, |failure| failure.at),
+                status: "5.4.7".into(),
+                text: text.clone(),
+                host: last.and_then(|failure| failure.host),
+            });
+            let step = steps::step("expired").with("recipient", recipient.address.to_string());
+            self.trace().record(step.with("reply", text).of(claim.entry.id));
+            metrics::not_delivered(&recipient.target, false);
+            envelope.finish_recipient(at, RecipientState::Failed);
+        }
+    }
+
+    /// Saves the recipients' state and keeps the claim. Returns `false` if the claim is lost.
+    pub(super) async fn save_progress(&self, claim: &Claim, envelope: &Envelope) -> bool {
+        let payload = envelope.payload();
+        match self.inner.parts.queue.update(claim, &payload).await {
+            Ok(()) => true,
+            Err(Error::NotFound(_)) => false,
+            Err(error) => {
+                // Continue, because the same state is written again at the end of the attempt.
+                tracing::warn!(id = %claim.entry.id, %error, "cannot save delivery state of queue entry");
+                true
+            }
+        }
+    }
+
+    /// Queues the DSN that is due and ends the claim, in one transaction. Retries until it succeeds or the
+    /// claim is lost.
+    async fn end_attempt(&self, claim: &Claim, envelope: Envelope, servers: &MailboxServers) {
+        let next = self.next_attempt(claim, &envelope, servers);
+        let age = self.inner.parts.queue.now().since(claim.entry.created);
+        let due = bounce::due_reports(&envelope, &self.inner.schedule, age);
+        let mut reported = envelope.clone();
+        bounce::mark_reported(&mut reported, &due);
+        // Save the recipients' state first, because creating the DSN can be slow. If another node takes over
+        // the entry in that time, that node must not send the message again.
+        let is_relayed = |one: &Recipient| matches!(one.state, RecipientState::Relayed { .. });
+        if !due.is_empty()
+            && envelope.recipients.iter().any(is_relayed)
+            && !self.save_progress(claim, &envelope).await
+        {
+            return;
+        }
+        let mut tries = EndBackoff::new(claim.entry.id, QUEUE_BACKOFF);
+        loop {
+            let (id, body) = (claim.entry.id, claim.entry.body);
+            let mut report = self.stage_report(id, Some(body), &envelope, &due).await;
+            if tries.is_at_max() && matches!(report, Err(Error::Corrupt(_))) {
+                // The body has stayed corrupt over many retries, so the DSN is sent without the body.
+                report = self.stage_report(id, None, &envelope, &due).await;
+            }
+            let ended = match report {
+                Ok(report) => self.commit_end(claim, &reported, next, report).await,
+                // The domain no longer exists, so no DSN can be created, now or later.
+                Err(Error::NotFound(what)) => {
+                    tracing::error!(id = %claim.entry.id, %what, "cannot create DSN, the domain is gone");
+                    self.commit_end(claim, &reported, next, None).await
+                }
+                // As long as the DSN cannot be created, save the state without marking the recipients as
+                // reported. A node that takes over the entry then sends the DSN, but does not send the
+                // message again.
+                Err(error) if self.save_progress(claim, &envelope).await => Err(error),
+                Err(_) => return,
+            };
+            if tries.wait_unless_done(ended).await {
+                return;
+            }
+        }
+    }
+
+    /// Returns when the entry is due again, or `None` if all its recipients are final.
+    fn next_attempt(
+        &self,
+        claim: &Claim,
+        envelope: &Envelope,
+        servers: &MailboxServers,
+    ) -> Option<Timestamp> {
+        let pending = envelope.recipients.iter().filter(|one| !one.is_final());
+        let next = pending.map(|one| {
+            let expiry = self.schedule_for(&envelope.sender, one, servers).expiry(claim.entry.created);
+            // If a directory lookup has failed, it is unknown whether the longer schedule for mailbox servers
+            // applies to the recipient. The expiry time is then ignored.
+            if servers.is_complete() { one.next_attempt.min(expiry) } else { one.next_attempt }
+        });
+        next.min()
+    }
+
+    async fn commit_end(
+        &self,
+        claim: &Claim,
+        envelope: &Envelope,
+        next: Option<Timestamp>,
+        report: Option<StagedReport>,
+    ) -> Result<()> {
+        let (parts, payload) = (&self.inner.parts, envelope.payload());
+        parts
+            .database
+            .run(async |tx| {
+                if let Some(StagedReport { entry, staged }) = &report {
+                    reserve_queue_id(tx, entry).await?;
+                    staged.commit_into(tx, Owner::Queue(entry.id)).await?;
+                    parts.queue.put(tx, entry)?;
+                }
+                match next {
+                    None => parts.queue.remove_in(tx, claim).await,
+                    Some(next) => parts.queue.reschedule_in(tx, claim, next, &payload).await,
+                }
+            })
+            .await
+    }
+}
+
+/// Returns the recipients to try now: normally those that are due. If the entry was made due early and no
+/// recipient is due yet, returns all recipients without a final result.
+fn recipients_to_try(envelope: &Envelope, now: Timestamp) -> Vec<usize> {
+    let left = || (0..envelope.recipients.len()).filter(|at| !envelope.recipients[*at].is_final());
+    let due: Vec<usize> = left().filter(|at| envelope.recipients[*at].next_attempt <= now).collect();
+    if due.is_empty() { left().collect() } else { due }
+}

@@ -1,0 +1,405 @@
+//! Distributes messages to the members of groups. The members are split into batches, each with a queue entry
+//! of its own; the entries share the body. The message's original entry records how far the distribution has
+//! progressed. Each new entry is committed together with that progress, so that no member is left out or gets
+//! the message twice.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use sterna_gateway_message::mailing_list::{self, MailingList};
+use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
+use sterna_gateway_net::budget::{self, Payer, Reservation};
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_gateway_smtp::codec::parameter::Notify;
+use sterna_storage_stores::auxiliary::trace::Term;
+use sterna_storage_stores::bodies::{Owner, StagedBody};
+use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
+use sterna_storage_stores::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
+use sterna_storage_types::{Address, BodyId, Error, OperationId, QueueId, Result, Secret, Timestamp};
+
+use super::mailbox_servers::MailboxServers;
+use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
+use super::served::{self, ServedKey};
+use super::worker::Worker;
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
+use crate::deliver::forwarding::{self, TRACE_RECIPIENTS};
+use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
+use crate::deliver::routes::Routes;
+use crate::deliver::{AcceptRequest, RecipientFailure, list_bounces, reserve_queue_id};
+use crate::scripts::FollowUp;
+use crate::trace::steps;
+
+/// Maximum number of mailing list members in one queue entry. The number is small because each member gets a
+/// separate delivery, and the entry is rewritten after each delivery.
+const LIST_ENTRY_RECIPIENTS: usize = 50;
+
+/// Maximum number of a message's own recipients that groups in groups leave out.
+const ADDRESSED_RECIPIENTS: usize = 1000;
+
+/// A message on its way to the members of a group.
+struct Mailing<'a> {
+    group: &'a AddressGroup,
+    /// The message as members get it, without the envelope's added header.
+    message: Bytes,
+    /// The newly stored body, if `message` differs from the original.
+    staged: Option<StagedBody>,
+    /// Set if the group is a mailing list.
+    list: Option<ListSender>,
+    /// The routes to the members.
+    routes: Box<Routes>,
+    _memory: Reservation,
+}
+
+/// What a mailing list adds to its mail.
+struct ListSender {
+    /// Address of the list's owners. It is the envelope sender of the members' queue entries, so the DSNs
+    /// that this server creates go to the owners.
+    owners: Address,
+    header: String,
+    secret: Secret<Vec<u8>>,
+}
+
+/// A queue entry for some members, and the follow-ups of their scripts.
+struct MemberEntry {
+    entry: Entry,
+    envelope: Envelope,
+    follow_ups: Vec<FollowUp>,
+}
+
+/// What the transaction for one page of members writes.
+struct PageCommit<'a> {
+    entries: &'a [MemberEntry],
+    served: &'a [ServedKey],
+    /// The original entry's envelope with the new progress.
+    original: &'a Envelope,
+}
+
+impl Worker {
+    /// Distributes the message to the members of each recipient in `positions` that is a group. Returns the
+    /// positions of the other recipients, or `None` if the claim is lost.
+    pub(super) async fn expand_groups(
+        &self,
+        claim: &Claim,
+        envelope: &mut Envelope,
+        positions: Vec<usize>,
+        servers: &MailboxServers,
+    ) -> Option<Vec<usize>> {
+        let id = claim.entry.id;
+        let mut others = Vec::with_capacity(positions.len());
+        for at in positions {
+            let recipient = &envelope.recipients[at];
+            let address =
+                recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
+            let group = match address {
+                // If the lookup fails, the address is not treated as a group. While the directory is
+                // unavailable, outbound delivery postpones addresses that may be local.
+                Some(address) => self.inner.parts.directory.group(&address).await.ok().flatten(),
+                None => None,
+            };
+            let Some(group) = group else {
+                others.push(at);
+                continue;
+            };
+            let payer = envelope.sending_account().map_or(Payer::Domain(group.domain), Payer::Account);
+            match budget::on_behalf_of(payer, self.send_to_members(claim, envelope, at, &group)).await {
+                Ok(Err(refusal)) => self.record_failures(id, envelope, servers, [(at, refusal)]),
+                Ok(Ok(members)) => {
+                    tracing::info!(
+                        %id,
+                        group = %group.address,
+                        members,
+                        "message distributed to group members"
+                    );
+                    let step = steps::step("expanded").with("group", group.address.to_string());
+                    self.trace().record(step.with("members", members.to_string()).of(id));
+                    envelope.finish_recipient(at, RecipientState::Delivered);
+                }
+                Err(Error::NotFound(_)) if self.inner.parts.queue.check_claim(claim).await.is_err() => {
+                    return None;
+                }
+                Err(error) => {
+                    tracing::warn!(%id, group = %group.address, %error, "cannot send to the members of a group");
+                    let failure = RecipientFailure::from(&error).into_temporary();
+                    self.record_failures(id, envelope, servers, [(at, failure)]);
+                }
+            }
+        }
+        Some(others)
+    }
+
+    /// Queues the message for all members that do not have it yet. Returns the number of new recipients, or the
+    /// group's refusal.
+    async fn send_to_members(
+        &self,
+        claim: &Claim,
+        envelope: &mut Envelope,
+        at: usize,
+        group: &AddressGroup,
+    ) -> Result<std::result::Result<usize, RecipientFailure>> {
+        let state = envelope.groups.clone().unwrap_or_default();
+        let position = u32::try_from(at).map_err(|_| Error::TooLarge("recipients".into()))?;
+        let mut after = state.progress.into_iter().find(|(of, _)| *of == position).map(|(_, after)| after);
+        let original = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(claim.entry.id);
+        let (database, group_key) = (&self.inner.parts.database, served::group_key(original, group));
+        if after.is_none() {
+            if state.passed.contains(&group.address)
+                || served::is_served(&mut database.begin(), group_key).await?
+            {
+                return Ok(Ok(0));
+            }
+            if let Some(refusal) = self.group_refusal(envelope, at, group).await? {
+                return Ok(Err(refusal));
+            }
+        }
+        let distribution = Distribution { group, original, addressed: addressed(envelope, group, original) };
+        let mut routes = self.member_routes(envelope, at, group).await?;
+        routes.original = Some(original);
+        routes.addressed = distribution.addressed.iter().take(ADDRESSED_RECIPIENTS).copied().collect();
+        let mailing = self.mailing(claim, envelope, group, routes).await?;
+        let mut count = 0;
+        while after.as_deref() != Some(ALL_MEMBERS) {
+            let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
+            page.served.extend(after.is_none().then_some(group_key));
+            let (new, entries) =
+                (page.recipients.len(), self.member_entries(claim, envelope, &mailing, &mut page).await?);
+            let mut changed = envelope.clone();
+            let progress = &mut changed.groups.get_or_insert_default().progress;
+            progress.retain(|(of, _)| *of != position);
+            progress.push((position, page.next.clone()));
+            let commit = PageCommit { entries: &entries, served: &page.served, original: &changed };
+            if !self.commit_entries(claim, &mailing, commit).await? {
+                // Another entry of the same message has just served this group or one of these members.
+                if after.is_none() && served::is_served(&mut database.begin(), group_key).await? {
+                    break;
+                }
+                continue;
+            }
+            (*envelope, after, count) = (changed, Some(page.next), count + new);
+            page.restricted.record(self.trace(), claim.entry.id);
+            for MemberEntry { entry, envelope, follow_ups } in entries {
+                self.record_member_entry(claim.entry.id, entry.id, &envelope);
+                self.inner.parts.filter.follow_up(follow_ups).await;
+            }
+        }
+        Ok(Ok(count))
+    }
+
+    /// Takes the recipients out of a page, and returns their queue entries.
+    async fn member_entries(
+        &self,
+        claim: &Claim,
+        original: &Envelope,
+        mailing: &Mailing<'_>,
+        page: &mut MemberPage,
+    ) -> Result<Vec<MemberEntry>> {
+        let size = if mailing.group.is_list { LIST_ENTRY_RECIPIENTS } else { GROUP_PAGE };
+        let mut entries: Vec<MemberEntry> = Vec::new();
+        while !page.recipients.is_empty() {
+            let some: Vec<_> = page.recipients.drain(..size.min(page.recipients.len())).collect();
+            let mut routes = mailing.routes.clone();
+            match some.iter().any(|(one, _)| page.groups.contains(&one.address)) {
+                true => routes.invited.clone_from(&page.invited),
+                false => routes.addressed.clear(),
+            }
+            let of_members =
+                member_envelope(original, mailing, some, self.inner.parts.unsubscribe_url.as_deref());
+            let mut of_members = Envelope { routes: Some(routes), ..of_members };
+            page.restricted.hold(&mut of_members);
+            // All entries of a page must fit into one transaction.
+            let has_space =
+                entries.iter().map(|one| one.entry.payload.len()).sum::<usize>() < QUEUE_PAYLOAD_OCTETS;
+            entries.extend(self.member_entry(claim, mailing, of_members, has_space).await?);
+        }
+        Ok(entries)
+    }
+
+    /// Loads the message in the form that members get.
+    async fn mailing<'a>(
+        &self,
+        claim: &Claim,
+        envelope: &Envelope,
+        group: &'a AddressGroup,
+        routes: Box<Routes>,
+    ) -> Result<Mailing<'a>> {
+        let parts = &self.inner.parts;
+        // A list may need a second, changed copy of the message.
+        let memory = self.reserve_memory(claim.entry.body_size * (1 + u64::from(group.is_list))).await?;
+        let is_large = claim.entry.body_size >= OFFLOAD_FROM_OCTETS as u64;
+        let reader = self.open_message(claim.entry.body).await?;
+        let message = reader.read_all(0..reader.len()).await?;
+        let owners = group.owners_address().filter(|_| group.is_list);
+        let Some(owners) = owners else {
+            return Ok(Mailing { group, message, staged: None, list: None, routes, _memory: memory });
+        };
+        let list = MailingList { address: &group.address, name: &group.name, owners: &owners };
+        let header = list.fields();
+        let adapt = || list.adapted(&message, envelope.fails_dmarc_elsewhere);
+        let adapted = if is_large { budget::compute(adapt).await } else { adapt() };
+        let (message, staged) = match adapted {
+            None => (message, None),
+            Some(adapted) => {
+                let staged = parts.bodies.write(envelope.body_domain, &adapted).await?;
+                (adapted.into(), Some(staged))
+            }
+        };
+        let secret = parts.directory.mail_secret().await?;
+        let list = Some(ListSender { owners, header, secret });
+        Ok(Mailing { group, message, staged, list, routes, _memory: memory })
+    }
+
+    /// Creates a queue entry for some members. Runs their scripts if `runs_scripts` is set, and otherwise leaves
+    /// them to the new entry. Returns `None` if all of these members reject the message.
+    async fn member_entry(
+        &self,
+        claim: &Claim,
+        mailing: &Mailing<'_>,
+        envelope: Envelope,
+        runs_scripts: bool,
+    ) -> Result<Option<MemberEntry>> {
+        let parts = &self.inner.parts;
+        let (id, message) = (QueueId::new(Timestamp::now()), mailing.message.clone());
+        let mut request =
+            AcceptRequest { id, envelope, message, memory: None, sent: None, journal: Vec::new() };
+        let filtered = match runs_scripts {
+            true => Box::pin(parts.filter.apply(&mut request)).await,
+            false => Ok(Box::pin(parts.filter.postpone(&mut request.envelope)).await.map(|()| Vec::new())?),
+        };
+        let follow_ups = match filtered {
+            Ok(follow_ups) => follow_ups,
+            Err(refusal) if refusal.code() >= 500 => {
+                tracing::info!(%id, reply = %refusal, "message to a group refused by its recipients");
+                return Ok(None);
+            }
+            Err(refusal) => return Err(Error::Unavailable(refusal.to_string().into())),
+        };
+        let body: (BodyId, u64) = match &mailing.staged {
+            Some(staged) => (staged.id, staged.size),
+            None => (claim.entry.body, claim.entry.body_size),
+        };
+        let entry = Entry::new(id, parts.queue.now(), body, request.envelope.new_payload()?);
+        Ok(Some(MemberEntry { entry, envelope: request.envelope, follow_ups }))
+    }
+
+    /// Queues the member entries and saves the progress of the original entry, in one transaction. An
+    /// unchanged body need not be committed, because the original entry holds a reference to it. Returns
+    /// `false`, and queues nothing, if another entry has meanwhile served one of the recipients.
+    async fn commit_entries(
+        &self,
+        claim: &Claim,
+        mailing: &Mailing<'_>,
+        page: PageCommit<'_>,
+    ) -> Result<bool> {
+        let (parts, payload) = (&self.inner.parts, page.original.payload());
+        let commit = parts.database.run_once(OperationId::random(), async |tx| {
+            if !served::record(tx, page.served).await? {
+                return Ok(false);
+            }
+            for MemberEntry { entry, .. } in page.entries {
+                reserve_queue_id(tx, entry).await?;
+                if let Some(staged) = &mailing.staged {
+                    staged.commit_into(tx, Owner::Queue(entry.id)).await?;
+                }
+                parts.queue.put(tx, entry)?;
+            }
+            parts.queue.update_in(tx, claim, &payload).await.map(|()| true)
+        });
+        commit.await
+    }
+
+    /// Records a member entry in the message trace. The record contains the id of the original message, and
+    /// has the entry's recipients as search terms.
+    fn record_member_entry(&self, original: QueueId, id: QueueId, envelope: &Envelope) {
+        let shown = &envelope.recipients[..envelope.recipients.len().min(TRACE_RECIPIENTS)];
+        let names: Vec<_> = shown.iter().map(|recipient| recipient.address.to_string()).collect();
+        let step = steps::step("accepted").with("sender", envelope.logged_sender());
+        let step = step.with("recipients", names.join(", ")).with("sent_on_from", original.to_string());
+        let mut traced = step.of(id);
+        let terms = shown.iter().flat_map(|one| steps::address_terms(&one.address, Term::Recipient));
+        traced.terms = terms.collect();
+        self.trace().record(traced);
+    }
+
+    /// Counts final failures of mail to members of mailing lists.
+    pub(super) async fn record_list_bounces(&self, envelope: &Envelope) {
+        let directory: &Directory = &self.inner.parts.directory;
+        if envelope.groups.as_ref().is_some_and(|groups| !groups.copies.is_empty()) {
+            list_bounces::record_failures(directory, envelope).await;
+        }
+    }
+}
+
+/// Returns the recipients that a plain group leaves out because the message has them already. A mailing list
+/// leaves out none, because its copy has different header fields than the original.
+fn addressed(envelope: &Envelope, group: &AddressGroup, original: QueueId) -> HashSet<ServedKey> {
+    if group.is_list {
+        return HashSet::new();
+    }
+    // The envelope may already contain a member because another address forwards to it. That delivery may be on
+    // hold because the message is junk. The member still gets the message through this group, unless the
+    // message is junk for the group too.
+    let is_junk = envelope.is_junk(group.domain);
+    let own = envelope.recipients.iter().filter(|one| is_junk || !forwarding::is_held(one));
+    let earlier = envelope.routes.iter().flat_map(|routes| &routes.addressed).copied();
+    own.map(|one| served::recipient_key(original, one)).chain(earlier).collect()
+}
+
+/// Returns the envelope for some members.
+fn member_envelope(
+    original: &Envelope,
+    mailing: &Mailing<'_>,
+    recipients: Vec<(Recipient, Address)>,
+    unsubscribe_url: Option<&str>,
+) -> Envelope {
+    let Mailing { group, list, .. } = mailing;
+    let (mut recipients, members): (Vec<_>, Vec<_>) = recipients.into_iter().unzip();
+    let mut passed = original.groups.as_ref().map_or(Vec::new(), |groups| groups.passed.clone());
+    passed.push(group.address.clone());
+    let groups = GroupDelivery { progress: Vec::new(), passed, copies: Vec::new() };
+    let smtp_utf8 = original.smtp_utf8 || recipients.iter().any(|one| !one.address.is_ascii());
+    let envelope = Envelope {
+        smtp_utf8,
+        return_content: None,
+        envelope_id: None,
+        filings: Vec::new(),
+        return_path: None,
+        forwards: Vec::new(),
+        sent_copy: None,
+        unfiltered: Vec::new(),
+        ..original.clone()
+    };
+    let Some(list) = list else {
+        let is_remote = |position: &u32| recipients[*position as usize].target == DeliveryTarget::Remote;
+        let remote: Vec<u32> = (0..recipients.len() as u32).filter(is_remote).collect();
+        let forward = Forward { address: SmtpAddress::from(&group.address), recipients: remote };
+        let forwards = if forward.recipients.is_empty() { Vec::new() } else { vec![forward] };
+        return Envelope { recipients, forwards, groups: Some(groups), ..envelope };
+    };
+    // The list's owners need no reports about delays.
+    let notify = Some(Notify { success: false, failure: true, delay: false });
+    recipients.iter_mut().for_each(|recipient| recipient.notify = notify);
+    let copies = members.iter().map(|member| list.copy(group, member, unsubscribe_url)).collect();
+    Envelope {
+        sender: Some(SmtpAddress::from(&list.owners)),
+        added_header: format!("{}{}", list.header, original.added_header),
+        recipients,
+        was_held: false,
+        fails_dmarc_elsewhere: false,
+        groups: Some(GroupDelivery { copies, ..groups }),
+        ..envelope
+    }
+}
+
+impl ListSender {
+    /// Returns the parts of a copy that are specific to one member: return path and List-Unsubscribe.
+    fn copy(&self, group: &AddressGroup, member: &Address, unsubscribe_url: Option<&str>) -> ListCopy {
+        let token = MemberToken::new(&self.secret, group, member);
+        let header = match unsubscribe_url {
+            Some(url) => {
+                mailing_list::one_click_fields(&format!("{url}/{}/{}", group.address, token.as_str()))
+            }
+            None => format!("List-Unsubscribe: <mailto:{}?subject=unsubscribe>\r\n", self.owners),
+        };
+        let return_path = token.return_path(group);
+        ListCopy { return_path: SmtpAddress::from(return_path.as_ref().unwrap_or(&self.owners)), header }
+    }
+}

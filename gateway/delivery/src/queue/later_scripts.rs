@@ -1,0 +1,80 @@
+//! Runs the scripts whose results did not fit into the queue entry when it was made. Each round delivers to the
+//! recipients whose scripts have run, which frees the space of their results, and then runs further scripts.
+
+use std::collections::HashSet;
+
+use sterna_storage_stores::queue::Claim;
+use sterna_storage_types::{Error, Result};
+
+use super::worker::Worker;
+use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::{AcceptRequest, RecipientFailure};
+use crate::scripts::FollowUp;
+
+impl Worker {
+    /// Runs the waiting scripts of the recipients in `due`, and delivers to the local recipients. Returns the
+    /// remote recipients to try, with those that scripts have added, or `None` if the claim is lost.
+    pub(super) async fn run_later_scripts(
+        &self,
+        claim: &Claim,
+        envelope: &mut Envelope,
+        mut due: Vec<usize>,
+    ) -> Option<Vec<usize>> {
+        let (id, mut remote) = (claim.entry.id, Vec::new());
+        let servers = self.mailbox_servers(id, envelope).await;
+        loop {
+            let is_remote = |at: &usize| envelope.recipients[*at].target == DeliveryTarget::Remote;
+            remote.extend(due.extract_if(.., |at| is_remote(at)));
+            let unfiltered: HashSet<usize> = envelope.unfiltered.iter().map(|at| *at as usize).collect();
+            let (waiting, ready): (Vec<usize>, Vec<usize>) =
+                due.into_iter().partition(|at| unfiltered.contains(at));
+            self.deliver_local(claim, envelope, &ready, &servers).await;
+            envelope.remove_used_filings();
+            if waiting.is_empty() {
+                return Some(remote);
+            }
+            let (changed, follow_ups) = match self.run_round(claim, envelope, &waiting).await {
+                Ok(round) => round,
+                Err(error) => {
+                    tracing::warn!(%id, %error, "cannot run mail filter scripts");
+                    let failure = RecipientFailure::from(&error).into_temporary();
+                    let failures = waiting.into_iter().map(|at| (at, failure.clone()));
+                    self.record_failures(id, envelope, &servers, failures);
+                    return Some(remote);
+                }
+            };
+            due = waiting.into_iter().chain(envelope.recipients.len()..changed.recipients.len()).collect();
+            *envelope = changed;
+            if !self.save_progress(claim, envelope).await {
+                return None;
+            }
+            self.inner.parts.filter.follow_up(follow_ups).await;
+        }
+    }
+
+    /// Returns the envelope after one round of scripts. Fails if no script could run.
+    async fn run_round(
+        &self,
+        claim: &Claim,
+        envelope: &Envelope,
+        waiting: &[usize],
+    ) -> Result<(Envelope, Vec<FollowUp>)> {
+        let memory = Some(self.reserve_memory(claim.entry.body_size).await?);
+        let reader = self.open_message(claim.entry.body).await?;
+        let (id, message) = (claim.entry.id, reader.read_all(0..reader.len()).await?);
+        let mut request = AcceptRequest {
+            id,
+            envelope: envelope.clone(),
+            message,
+            memory,
+            sent: None,
+            journal: Vec::new(),
+        };
+        let follow_ups = Box::pin(self.inner.parts.filter.apply_later(&mut request, waiting)).await?;
+        let left: HashSet<usize> = request.envelope.unfiltered.iter().map(|at| *at as usize).collect();
+        match waiting.iter().all(|at| left.contains(at)) {
+            true => Err(Error::Overloaded("no space or memory for the waiting scripts".into())),
+            false => Ok((request.envelope, follow_ups)),
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Finds the mailbox servers for recipients in relay domains. The directory names the server that has the
+//! mailboxes of such a domain. MX records are not used, since they point back to this system.
+
+use std::collections::{HashMap, HashSet};
+
+use sterna_gateway_smtp::codec::{MailDomain, ReversePath};
+use sterna_storage_types::{DomainName, QueueId};
+
+use super::schedule::RetrySchedule;
+use super::worker::Worker;
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
+use crate::outbound::Destination;
+use crate::reports::is_report_sender;
+
+/// The mailbox servers for the pending recipients of one message.
+pub(super) struct MailboxServers {
+    by_domain: HashMap<DomainName, Destination>,
+    /// Whether the directory lookup succeeded for every recipient domain.
+    is_complete: bool,
+}
+
+impl MailboxServers {
+    /// Returns the server that has the recipient's mailbox, or `None` for recipients of other domains.
+    pub(super) fn destination(&self, recipient: &Recipient) -> Option<&Destination> {
+        match (&recipient.target, recipient.address.domain()) {
+            (DeliveryTarget::Remote, MailDomain::Name(name)) => self.by_domain.get(name),
+            _ => None,
+        }
+    }
+
+    /// Returns whether any recipient of the message is on a mailbox server.
+    pub(super) fn has_any(&self) -> bool {
+        !self.by_domain.is_empty()
+    }
+
+    /// Returns whether the directory lookup succeeded for every recipient domain. If not, the mailbox server
+    /// of a recipient may be missing.
+    pub(super) fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+}
+
+impl Worker {
+    /// Looks up the domains of the pending remote recipients.
+    pub(super) async fn mailbox_servers(&self, id: QueueId, envelope: &Envelope) -> MailboxServers {
+        let is_remote =
+            |recipient: &&Recipient| recipient.target == DeliveryTarget::Remote && !recipient.is_final();
+        let names =
+            envelope.recipients.iter().filter(is_remote).filter_map(|one| match one.address.domain() {
+                MailDomain::Name(name) => Some(name),
+                MailDomain::Literal(_) => None,
+            });
+        let mut found = MailboxServers { by_domain: HashMap::new(), is_complete: true };
+        for name in names.collect::<HashSet<_>>() {
+            match self.inner.parts.directory.domain(name).await {
+                Ok(domain) => {
+                    let relay = domain.and_then(|domain| domain.relay.clone());
+                    found.by_domain.extend(relay.map(|relay| {
+                        let (host, port) = (relay.host, relay.port);
+                        (name.clone(), Destination::MailboxServer { domain: name.clone(), host, port })
+                    }));
+                }
+                Err(error) => {
+                    tracing::warn!(%id, domain = %name, %error, "cannot look up whether the domain relays its mail");
+                    found.is_complete = false;
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns the retry schedule for a recipient. The schedule also depends on the message's envelope
+    /// sender.
+    pub(super) fn schedule_for(
+        &self,
+        sender: &ReversePath,
+        recipient: &Recipient,
+        servers: &MailboxServers,
+    ) -> &RetrySchedule {
+        match servers.destination(recipient) {
+            Some(_) => &self.inner.relay_schedule,
+            None if is_report_sender(sender) => &self.inner.report_schedule,
+            None => &self.inner.schedule,
+        }
+    }
+}

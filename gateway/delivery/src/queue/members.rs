@@ -1,0 +1,170 @@
+//! Reads the members of a group page by page, and resolves them to the recipients that lack the message.
+
+use std::collections::HashSet;
+
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_stores::directory::{AddressGroup, ExternalForwards, MemberCursor, Resolution};
+use sterna_storage_types::{Address, QueueId, Result};
+
+use super::served::{self, ServedKey};
+use super::worker::Worker;
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
+use crate::deliver::expand::{self, ResolvedRecipient};
+use crate::deliver::forwarding::{RestrictedForwards, Restriction};
+use crate::deliver::list_bounces;
+
+/// Number of group members that are read at once. It is also the maximum number of recipients in each queue
+/// entry that distributes a message to the members.
+pub(super) const GROUP_PAGE: usize = 500;
+
+/// A cursor that sorts after all members. It marks the group as finished.
+pub(super) const ALL_MEMBERS: &str = "\u{10ffff}";
+
+/// A message and the group that distributes it.
+pub(super) struct Distribution<'a> {
+    pub(super) group: &'a AddressGroup,
+    /// The queue id of the original message.
+    pub(super) original: QueueId,
+    /// The recipients that the group leaves out because the message is addressed to them too.
+    pub(super) addressed: HashSet<ServedKey>,
+}
+
+/// The recipients for some members.
+#[derive(Default)]
+pub(super) struct MemberPage {
+    /// Each recipient, with the member that resolved to it.
+    pub(super) recipients: Vec<(Recipient, Address)>,
+    /// The records that keep other groups from sending to these recipients.
+    pub(super) served: Vec<ServedKey>,
+    /// The addresses of the groups among the recipients.
+    pub(super) groups: HashSet<SmtpAddress>,
+    /// Ids of the restricted groups among the recipients that accept whatever this group distributes.
+    pub(super) invited: Vec<u64>,
+    pub(super) restricted: RestrictedForwards,
+    /// The last member of the page, or [`ALL_MEMBERS`].
+    pub(super) next: MemberCursor,
+}
+
+impl Worker {
+    /// Returns the recipients for the members after `after`. A page ends early once it has [`GROUP_PAGE`]
+    /// recipients, because a member may be an alias with many targets.
+    pub(super) async fn member_page(
+        &self,
+        envelope: &Envelope,
+        distribution: &Distribution<'_>,
+        after: Option<&str>,
+    ) -> Result<MemberPage> {
+        let (parts, group) = (&self.inner.parts, distribution.group);
+        let (members, next) = self.members(envelope, group, after).await?;
+        let mut page = MemberPage { next, ..MemberPage::default() };
+        let (mut known, mut destinations, mut count): (Vec<Address>, _, _) = (Vec::new(), Vec::new(), 0);
+        for member in members {
+            if let Some(last) = known.last().filter(|_| count >= GROUP_PAGE) {
+                page.next = last.lookup_key();
+                break;
+            }
+            let Some(resolved) = self.resolve_member(group, &member).await? else { continue };
+            for inner in &resolved.groups {
+                page.groups.insert(SmtpAddress::from(&inner.address));
+                // A member in another domain may be an alias of somebody else that leads back into this domain.
+                let is_at_home = inner.domain == group.domain
+                    && parts
+                        .directory
+                        .domain(member.domain())
+                        .await?
+                        .is_some_and(|own| own.id == group.domain);
+                let is_unchecked = envelope.routes.is_none();
+                if inner.is_restricted()
+                    && (is_at_home || is_unchecked || inner.is_named_sender(&group.address))
+                {
+                    page.invited.push(inner.id);
+                }
+            }
+            count += resolved.accounts.len() + resolved.remote_addresses.len();
+            known.push(member);
+            destinations.push(resolved);
+        }
+        if let Some(restriction) = restriction(envelope, group) {
+            page.restricted.restrict(&SmtpAddress::from(&group.address), &mut destinations, restriction);
+        }
+        let (mut seen, mut tx) = (HashSet::new(), parts.database.begin());
+        for (member, resolved) in known.into_iter().zip(destinations) {
+            for recipient in expand::expand(&[resolved], parts.queue.now()) {
+                let key = served::recipient_key(distribution.original, &recipient);
+                let is_group =
+                    recipient.target == DeliveryTarget::Remote && page.groups.contains(&recipient.address);
+                // A group is recorded when it distributes the message, because it may refuse this route only.
+                let is_new = seen.insert(key)
+                    && (is_group
+                        || !(distribution.addressed.contains(&key)
+                            || served::is_served(&mut tx, key).await?));
+                if !is_new {
+                    continue;
+                }
+                // Junk on hold does not count: a group for which the message is no junk may still send it.
+                if !is_group && !page.restricted.holds(&recipient) {
+                    page.served.push(key);
+                }
+                page.recipients.push((recipient, member.clone()));
+            }
+        }
+        Ok(page)
+    }
+
+    /// Returns the next members that get the message, sorted by their lookup keys, and the cursor after them.
+    async fn members(
+        &self,
+        envelope: &Envelope,
+        group: &AddressGroup,
+        after: Option<&str>,
+    ) -> Result<(Vec<Address>, MemberCursor)> {
+        // Junk goes only to the list's owners. If it were distributed, other servers would regard this server
+        // as the source of the junk.
+        if group.is_list && envelope.is_junk(group.domain) {
+            let mut owners = group.owners.clone();
+            owners.retain(|owner| after.is_none_or(|after| owner.lookup_key().as_str() > after));
+            owners.sort_by_cached_key(Address::lookup_key);
+            return Ok((owners, ALL_MEMBERS.to_owned()));
+        }
+        let page = self.inner.parts.directory.group_members(group, after, GROUP_PAGE).await?;
+        let active = page.items.into_iter().filter(|member| !member.is_suspended);
+        Ok((
+            active.map(|member| member.address).collect(),
+            page.next.unwrap_or_else(|| ALL_MEMBERS.to_owned()),
+        ))
+    }
+
+    /// Returns where mail to a member goes. Counts a bounce if the member does not exist.
+    async fn resolve_member(
+        &self,
+        group: &AddressGroup,
+        member: &Address,
+    ) -> Result<Option<ResolvedRecipient>> {
+        let (directory, address) = (&self.inner.parts.directory, SmtpAddress::from(member));
+        Ok(match directory.resolve(member).await? {
+            Resolution::NotLocal { .. } => {
+                let external = ExternalForwards { addresses: vec![member.clone()], accounts: Vec::new() };
+                Some(ResolvedRecipient { external, ..ResolvedRecipient::remote(address) })
+            }
+            Resolution::Deliver { accounts, forwards, groups, external } => Some(ResolvedRecipient {
+                groups,
+                external,
+                ..ResolvedRecipient::local(address, accounts, &forwards)
+            }),
+            Resolution::Unknown => {
+                list_bounces::record(directory, group, member).await;
+                None
+            }
+        })
+    }
+}
+
+/// Returns the restriction on forwarding to members at other systems. The restriction depends on the results
+/// of the message's junk and DMARC checks.
+fn restriction(envelope: &Envelope, group: &AddressGroup) -> Option<Restriction> {
+    match envelope.is_junk(group.domain) {
+        true => Some(Restriction::Junk),
+        // A mailing list needs no restriction, because it rewrites From.
+        false => (envelope.fails_dmarc_elsewhere && !group.is_list).then_some(Restriction::FailsDmarc),
+    }
+}

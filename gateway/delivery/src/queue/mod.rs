@@ -1,0 +1,27 @@
+//! Processes the queue: delivers due entries, retries failures with backoff, and sends DSNs.
+//! `sterna_storage_stores::queue` stores the entries; [`crate::outbound`] and [`crate::deliver`] do the deliveries.
+//!
+//! Reading order: [`schedule`] (retry times, pure), `slots` (how many entries run at once), `attempt` (one
+//! delivery attempt for one entry), `later_scripts` (scripts that have not run yet), `groups` (recipients that
+//! are groups or mailing lists) with `group_access` (rights), `members` and `served` (one copy for each
+//! member), `daily_limits`, `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
+//! their mail), `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash), [`Worker`]
+//! (all entries, until shutdown).
+
+mod attempt;
+mod bounce;
+mod daily_limits;
+mod group_access;
+mod groups;
+mod later_scripts;
+mod mailbox_servers;
+mod members;
+mod remote;
+mod reresolve;
+pub mod schedule;
+mod served;
+mod slots;
+mod suspects;
+mod worker;
+
+pub use worker::{Worker, WorkerConfig, WorkerParts};

@@ -1,0 +1,316 @@
+//! Delivers a queue entry to its remote recipients, in groups that share a transaction.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{FutureExt, StreamExt, stream};
+use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_smtp::client::{OutgoingRecipient, OutgoingTransaction};
+use sterna_gateway_smtp::codec::MailDomain;
+use sterna_storage_stores::queue::{Claim, Entry};
+use sterna_storage_types::spans::span;
+use sterna_storage_types::{QueueId, Result};
+use tokio::time::Instant;
+use tracing::Instrument;
+
+use super::mailbox_servers::MailboxServers;
+use super::reresolve;
+use super::slots::Slot;
+use super::worker::Worker;
+use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
+use crate::deliver::group_delivery::ListCopy;
+use crate::deliver::{RecipientFailure, signatures};
+use crate::metrics;
+use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, RecipientResult};
+use crate::trace::steps;
+
+/// Average backoff of a queue entry after its claim could not be verified.
+const QUEUE_CLAIM_BACKOFF: Duration = Duration::from_secs(5);
+/// A message with more recipients than this is bulk mail.
+const BULK_RECIPIENTS: usize = 50;
+/// Number of destinations of one message that are tried in parallel.
+const QUEUE_GROUPS_PARALLEL: usize = 8;
+
+/// Recipients that share a transaction, by their positions in the envelope.
+struct Group {
+    destination: Destination,
+    /// The local address that forwards the message to these recipients, if any.
+    forwarded_by: Option<String>,
+    /// The return path and the List-Unsubscribe field for one member, if the message comes from a mailing
+    /// list. That member is then the only recipient in the group.
+    copy: Option<ListCopy>,
+    positions: Vec<usize>,
+}
+
+/// A message that a mailing list distributes. It is signed separately for each member.
+struct ListMessage {
+    added_header: String,
+    octets: Bytes,
+    _memory: Reservation,
+}
+
+/// Recipients to try in one attempt, by their positions in the envelope.
+pub(super) struct DueRecipients {
+    pub(super) positions: Vec<usize>,
+    /// Whether this node's replica of the directory is up to date. If it is not, the domain of a remote
+    /// recipient may have become local without this node knowing.
+    pub(super) is_current: bool,
+    /// When an administrator asked for the attempt.
+    pub(super) retry_requested: Option<Instant>,
+    /// The mailbox servers of recipients in relay domains.
+    pub(super) servers: MailboxServers,
+}
+
+/// Results of one group: the positions of its recipients in the envelope, and their results in the same
+/// order.
+struct GroupResult {
+    positions: Vec<usize>,
+    delivery: DeliveryResult,
+}
+
+impl Worker {
+    /// Delivers to the remote recipients. Returns `false` if the claim is lost.
+    ///
+    /// Releases the queue slot before the deliveries start, so that slow deliveries do not keep other entries
+    /// waiting. Deliveries have limits of their own.
+    pub(super) async fn deliver_remote(
+        &self,
+        claim: &Claim,
+        envelope: &mut Envelope,
+        due: &DueRecipients,
+        slot: Slot,
+    ) -> bool {
+        let groups = self.groups(envelope, due);
+        if groups.is_empty() {
+            return true;
+        }
+        let (content, list_message) = match self.content(&claim.entry, envelope).await {
+            Ok(content) => content,
+            Err(error) => {
+                tracing::error!(id = %claim.entry.id, %error, "cannot read message body, remote delivery postponed");
+                let refusal = RecipientFailure { is_temporary: true, ..RecipientFailure::from(&error) };
+                let all = groups.iter().flat_map(|group| &group.positions);
+                self.record_failures(
+                    claim.entry.id,
+                    envelope,
+                    &due.servers,
+                    all.map(|at| (*at, refusal.clone())),
+                );
+                return true;
+            }
+        };
+        let mut requests: Vec<(Vec<usize>, DeliveryRequest)> = Vec::with_capacity(groups.len());
+        for group in groups {
+            let (positions, copy) = (group.positions.clone(), group.copy.clone());
+            let mut request = self.request(claim, envelope, group, content.clone());
+            if let (Some(copy), Some(message)) = (copy, &list_message) {
+                request = self.with_copy(request, &copy, message).await;
+            }
+            requests.push((positions, DeliveryRequest { retry_requested: due.retry_requested, ..request }));
+        }
+        // Release the slot and the loaded message, because deliveries may be slow. The deliveries do not need
+        // the loaded message: they stream the body from storage.
+        drop((slot, list_message));
+        let total = requests.len();
+        let mut running = stream::iter(requests)
+            .map(|(positions, request)| async move {
+                let delivery =
+                    self.inner.parts.outbound.deliver(&request).instrument(span("smtp", "delivery")).await;
+                GroupResult {
+                    positions,
+                    delivery: if due.is_current { delivery } else { reresolve::loop_as_temporary(delivery) },
+                }
+            })
+            .buffer_unordered(QUEUE_GROUPS_PARALLEL);
+        let mut finished = 0;
+        while let Some(tried) = running.next().await {
+            finished += 1;
+            self.record_results(claim.entry.id, envelope, &due.servers, tried);
+            // Save results at once, so that the message is not sent again after a crash.
+            if finished < total && !self.save_progress(claim, envelope).await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Groups the recipients that can share a transaction because they have the same destination and get the
+    /// same header. The size of a group is limited.
+    fn groups(&self, envelope: &Envelope, due: &DueRecipients) -> Vec<Group> {
+        let outbound = &self.inner.parts.outbound;
+        let mut by_destination: BTreeMap<(Destination, Option<String>, Option<usize>), Vec<usize>> =
+            BTreeMap::new();
+        for at in &due.positions {
+            let recipient = &envelope.recipients[*at];
+            if recipient.target == DeliveryTarget::Remote && !recipient.is_final() {
+                let destination = match due.servers.destination(recipient) {
+                    Some(server) => server.clone(),
+                    None => outbound.router().destination(recipient.address.domain()),
+                };
+                let forwarded_by = envelope.forwarded_by(*at).map(ToString::to_string);
+                let own_copy = envelope.list_copy(*at).map(|_| *at);
+                by_destination.entry((destination, forwarded_by, own_copy)).or_default().push(*at);
+            }
+        }
+        let max_recipients = outbound.config().recipients_per_transaction.max(1);
+        let mut groups = Vec::new();
+        for ((destination, forwarded_by, own_copy), all) in by_destination {
+            let parts = all.chunks(max_recipients);
+            groups.extend(parts.map(|part| Group {
+                destination: destination.clone(),
+                forwarded_by: forwarded_by.clone(),
+                copy: own_copy.and_then(|at| envelope.list_copy(at)).cloned(),
+                positions: part.to_vec(),
+            }));
+        }
+        groups
+    }
+
+    /// Returns the message. For a mailing list, also returns the message in memory, so that it can be signed
+    /// for each member.
+    async fn content(&self, entry: &Entry, envelope: &Envelope) -> Result<(Content, Option<ListMessage>)> {
+        let reader = self.open_message(entry.body).await?;
+        let list_message = match envelope.list_copy(0) {
+            None => None,
+            Some(_) => {
+                let memory = self.reserve_memory(reader.len()).await?;
+                let octets = reader.read_all(0..reader.len()).await?;
+                Some(ListMessage { added_header: envelope.added_header.clone(), octets, _memory: memory })
+            }
+        };
+        let (head, budget) = (envelope.added_header.clone(), self.inner.parts.budget.clone());
+        Ok((Content::stored(head, reader, budget), list_message))
+    }
+
+    /// Adds the header fields that are specific to a member of a mailing list, and a DKIM signature of the
+    /// list's domain that covers these fields (RFC 8058 §4).
+    async fn with_copy(
+        &self,
+        request: DeliveryRequest,
+        copy: &ListCopy,
+        message: &ListMessage,
+    ) -> DeliveryRequest {
+        let front = format!("{}{}", copy.header, message.added_header);
+        let signature = match copy.return_path.domain() {
+            MailDomain::Name(name) => {
+                let (directory, signers) = (&self.inner.parts.directory, &self.inner.signers);
+                signatures::sign_with_fields(directory, signers, name, front, message.octets.clone()).await
+            }
+            MailDomain::Literal(_) => String::new(),
+        };
+        let content = request.content.with_field(&format!("{signature}{}", copy.header));
+        let transaction = OutgoingTransaction { size_octets: content.octets(), ..request.request };
+        DeliveryRequest { content, request: transaction, ..request }
+    }
+
+    fn request(&self, claim: &Claim, envelope: &Envelope, group: Group, content: Content) -> DeliveryRequest {
+        let recipient = |at: &usize| {
+            let recipient = &envelope.recipients[*at];
+            OutgoingRecipient {
+                address: recipient.address.clone(),
+                notify: recipient.notify,
+                original: recipient.original.clone(),
+            }
+        };
+        // The Delivered-To field reveals a loop if the message comes back to the forwarding address.
+        let content = match &group.forwarded_by {
+            Some(address) => content.with_field(&format!("Delivered-To: {address}\r\n")),
+            None => content,
+        };
+        // The mailbox server of a relay domain gets the original reverse-path, not the one for forwarding.
+        let return_path = match group.destination {
+            Destination::MailboxServer { .. } => None,
+            _ => envelope.return_path.clone(),
+        };
+        let is_bulk = group.copy.is_some() || envelope.recipients.len() > BULK_RECIPIENTS;
+        let return_path = group.copy.map(|copy| copy.return_path).or(return_path);
+        let request = OutgoingTransaction {
+            sender: return_path.or_else(|| envelope.sender.clone()),
+            size_octets: content.octets(),
+            body: envelope.body,
+            smtp_utf8: envelope.smtp_utf8,
+            sender_tls: envelope.sender_tls,
+            return_content: envelope.return_content,
+            envelope_id: envelope.envelope_id.clone(),
+            recipients: group.positions.iter().map(recipient).collect(),
+        };
+        let (queue, claim) = (self.inner.parts.queue.clone(), claim.clone());
+        let claim_check = move || {
+            let (queue, claim) = (queue.clone(), claim.clone());
+            async move { queue.check_claim(&claim).await.is_ok() }.boxed()
+        };
+        DeliveryRequest {
+            destination: group.destination,
+            request,
+            content,
+            claim_check: Arc::new(claim_check),
+            retry_requested: None,
+            is_bulk,
+        }
+    }
+
+    /// Postpones recipients without counting an attempt.
+    fn postpone(&self, envelope: &mut Envelope, positions: &[usize], by: Duration) {
+        let next_attempt = self.inner.parts.queue.now().plus(by);
+        for at in positions {
+            envelope.recipients[*at].next_attempt = next_attempt;
+        }
+    }
+
+    fn record_results(
+        &self,
+        id: QueueId,
+        envelope: &mut Envelope,
+        servers: &MailboxServers,
+        tried: GroupResult,
+    ) {
+        match tried.delivery {
+            DeliveryResult::Busy { retry_after, reason } => {
+                self.postpone(envelope, &tried.positions, retry_after);
+                if let Some(reason) = reason {
+                    note_reason(envelope, &tried.positions, &reason);
+                }
+            }
+            // If the claim is lost, the next write of the entry fails with `NotFound`.
+            DeliveryResult::ClaimUnconfirmed => {
+                let soon = QUEUE_CLAIM_BACKOFF.mul_f64(0.5 + rand::random::<f64>());
+                self.postpone(envelope, &tried.positions, soon);
+            }
+            DeliveryResult::Attempted(outcomes) => {
+                let mut refused = Vec::new();
+                for (at, outcome) in tried.positions.into_iter().zip(outcomes) {
+                    match outcome {
+                        RecipientResult::Relayed { host, dsn, reply, tls } => {
+                            let recipient = &envelope.recipients[at];
+                            tracing::info!(%id, recipient = %recipient.address, host, tls, "delivered");
+                            let step = steps::step("delivered")
+                                .with("recipient", recipient.address.to_string())
+                                .with("host", host.clone())
+                                .with("tls", tls)
+                                .with("reply", reply.clone());
+                            self.trace().record(step.of(id));
+                            metrics::delivered(&recipient.target);
+                            envelope.finish_recipient(at, RecipientState::Relayed { host, dsn, reply });
+                        }
+                        RecipientResult::Refused(refusal) => refused.push((at, refusal)),
+                    }
+                }
+                self.record_failures(id, envelope, servers, refused);
+            }
+        }
+    }
+}
+
+/// Records why recipients have to wait, so that a DSN can give the reason. Applies only to recipients that
+/// have not been tried yet.
+fn note_reason(envelope: &mut Envelope, positions: &[usize], reason: &str) {
+    for at in positions {
+        let recipient = &envelope.recipients[*at];
+        if recipient.attempts == 0 {
+            let next_attempt = recipient.next_attempt;
+            envelope.record_failure(*at, RecipientFailure::temporary("4.4.5", reason, None), next_attempt);
+        }
+    }
+}

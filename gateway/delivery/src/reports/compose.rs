@@ -1,0 +1,195 @@
+//! Composes DMARC and TLS reports to other domains from this system's observations.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::hash::Hash;
+
+use mail_auth::dmarc::Dmarc;
+use mail_auth::report::tlsrpt;
+use mail_auth::report::{
+    ActionDisposition, AuthResult, DKIMAuthResult, DateRange, DkimResult, DmarcResult, Identifier,
+    PolicyEvaluated, PolicyOverride, PolicyOverrideReason, PolicyPublished, Record, Report, ReportMetadata,
+    Row, SPFAuthResult, SPFDomainScope, SpfResult,
+};
+use sterna_gateway_checks::{Disposition, ObservedMessage};
+
+use super::observer::{AppliedTlsPolicy, ObservedConnection};
+
+/// Maximum number of rows that are stored per report. The rows with the most messages are kept.
+pub(super) const REPORT_ROWS: usize = 2000;
+
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+
+/// What all reports about a day and a domain have in common.
+pub(super) struct ReportContext<'a> {
+    /// The local domain that sends the reports.
+    pub(super) submitter: &'a str,
+    /// The address to which people can send questions about the reports.
+    pub(super) contact: &'a str,
+    /// The day, counted from 1970.
+    pub(super) day: u32,
+    /// The domain that the reports are about.
+    pub(super) domain: &'a str,
+}
+
+impl ReportContext<'_> {
+    /// Returns the first and the last second of the day.
+    fn period(&self) -> (u64, u64) {
+        let begin = u64::from(self.day) * DAY_SECONDS;
+        (begin, begin + DAY_SECONDS - 1)
+    }
+
+    /// Returns an id that is the same whenever this report is composed.
+    fn id(&self, kind: &str) -> String {
+        format!("{kind}.{}.{}@{}", self.period().0, self.domain, self.submitter)
+    }
+}
+
+/// Adds up the counts of equal observations from several nodes. Keeps the first `REPORT_ROWS` distinct
+/// observations, and returns them with the most frequent first.
+pub(super) fn add_up<T: Eq + Hash>(rows: Vec<(T, u64)>) -> Vec<(T, u64)> {
+    let mut sums: HashMap<T, u64> = HashMap::new();
+    for (row, count) in rows {
+        let is_full = sums.len() >= REPORT_ROWS;
+        match sums.get_mut(&row) {
+            Some(sum) => *sum = sum.saturating_add(count),
+            None if is_full => {}
+            None => drop(sums.insert(row, count)),
+        }
+    }
+    let mut sums: Vec<(T, u64)> = sums.into_iter().collect();
+    sums.sort_by_key(|(_, count)| Reverse(*count));
+    sums
+}
+
+/// Composes a DMARC report (RFC 9990). `policy` is the domain's DMARC record.
+pub(super) fn dmarc(
+    context: &ReportContext<'_>,
+    policy: &Dmarc,
+    rows: Vec<(ObservedMessage, u64)>,
+) -> Report {
+    let (begin, end) = context.period();
+    Report {
+        version: 1.0,
+        report_metadata: ReportMetadata {
+            org_name: context.submitter.to_owned(),
+            email: context.contact.to_owned(),
+            report_id: context.id("dmarc"),
+            date_range: DateRange { begin, end },
+            generator: Some(concat!("Sterna ", env!("CARGO_PKG_VERSION")).to_owned()),
+            ..ReportMetadata::default()
+        },
+        policy_published: PolicyPublished::from_record(context.domain, policy),
+        record: rows.into_iter().map(record).collect(),
+        extensions: Vec::new(),
+    }
+}
+
+fn record((observed, count): (ObservedMessage, u64)) -> Record {
+    let result = |is_aligned| if is_aligned { DmarcResult::Pass } else { DmarcResult::Fail };
+    let disposition = match observed.disposition {
+        _ if observed.dkim_aligned || observed.spf_aligned => ActionDisposition::Pass,
+        Disposition::Delivered => ActionDisposition::None,
+        Disposition::Quarantined => ActionDisposition::Quarantine,
+        Disposition::Rejected => ActionDisposition::Reject,
+    };
+    let reason = PolicyOverrideReason::new(PolicyOverride::LocalPolicy);
+    let signature = |(domain, selector, result): (String, String, String)| DKIMAuthResult {
+        domain,
+        selector,
+        result: dkim_result(&result),
+        human_result: None,
+    };
+    Record {
+        row: Row {
+            source_ip: Some(observed.source),
+            count: u32::try_from(count).unwrap_or(u32::MAX),
+            policy_evaluated: PolicyEvaluated {
+                disposition,
+                dkim: result(observed.dkim_aligned),
+                spf: result(observed.spf_aligned),
+                reason: if observed.is_overridden { vec![reason] } else { Vec::new() },
+            },
+        },
+        identifiers: Identifier {
+            envelope_to: None,
+            envelope_from: observed.sender.clone(),
+            header_from: observed.author,
+        },
+        auth_results: AuthResult {
+            dkim: observed.signatures.into_iter().map(signature).collect(),
+            spf: vec![SPFAuthResult {
+                domain: observed.sender,
+                scope: SPFDomainScope::MailFrom,
+                result: spf_result(&observed.spf),
+                human_result: None,
+            }],
+        },
+        extensions: Vec::new(),
+    }
+}
+
+fn spf_result(name: &str) -> SpfResult {
+    match name {
+        "pass" => SpfResult::Pass,
+        "fail" => SpfResult::Fail,
+        "softfail" => SpfResult::SoftFail,
+        "neutral" => SpfResult::Neutral,
+        "temperror" => SpfResult::TempError,
+        "permerror" => SpfResult::PermError,
+        _ => SpfResult::None,
+    }
+}
+
+fn dkim_result(name: &str) -> DkimResult {
+    match name {
+        "pass" => DkimResult::Pass,
+        "fail" => DkimResult::Fail,
+        "policy" => DkimResult::Policy,
+        "temperror" => DkimResult::TempError,
+        "permerror" => DkimResult::PermError,
+        _ => DkimResult::None,
+    }
+}
+
+/// Composes a TLS report (RFC 8460 §4.4).
+pub(super) fn tls(context: &ReportContext<'_>, rows: Vec<(ObservedConnection, u64)>) -> tlsrpt::TlsReport {
+    let mut policies: BTreeMap<AppliedTlsPolicy, tlsrpt::Policy> = BTreeMap::new();
+    for (observed, count) in rows {
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        let policy = policies.entry(observed.policy).or_insert_with(|| tlsrpt::Policy {
+            policy: tlsrpt::PolicyDetails::new(policy_type(observed.policy), context.domain),
+            summary: tlsrpt::Summary { total_success: 0, total_failure: 0 },
+            failure_details: Vec::new(),
+        });
+        let Some(failure) = observed.failure else {
+            policy.summary.total_success = policy.summary.total_success.saturating_add(count);
+            continue;
+        };
+        policy.summary.total_failure = policy.summary.total_failure.saturating_add(count);
+        // An unknown result type becomes `other`.
+        let result_type = serde_json::from_value(failure.into()).unwrap_or_default();
+        policy.failure_details.push(tlsrpt::FailureDetails {
+            result_type,
+            receiving_mx_hostname: Some(observed.host),
+            failed_session_count: count,
+            ..tlsrpt::FailureDetails::default()
+        });
+    }
+    let (begin, end) = context.period();
+    tlsrpt::TlsReport {
+        organization_name: Some(context.submitter.to_owned()),
+        date_range: tlsrpt::DateRange::from_timestamps(begin.cast_signed(), end.cast_signed()),
+        contact_info: Some(context.contact.to_owned()),
+        report_id: context.id("tls"),
+        policies: policies.into_values().collect(),
+    }
+}
+
+fn policy_type(policy: AppliedTlsPolicy) -> tlsrpt::PolicyType {
+    match policy {
+        AppliedTlsPolicy::None => tlsrpt::PolicyType::NoPolicyFound,
+        AppliedTlsPolicy::MtaSts => tlsrpt::PolicyType::Sts,
+        AppliedTlsPolicy::Dane => tlsrpt::PolicyType::Tlsa,
+    }
+}

@@ -1,0 +1,341 @@
+//! Sends reports to other domains, once a day. All nodes store what they observe; the first node that checks
+//! after midnight (UTC) sends the reports.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use mail_auth::common::parse::TxtRecordParser;
+use mail_auth::mta_sts::{ReportUri, TlsRpt};
+use sterna_gateway_checks::ObservedMessage;
+use sterna_gateway_checks::dmarc::report_addresses::{REPORT_ADDRESSES, report_target};
+use sterna_gateway_net::Drain;
+use sterna_gateway_net::dns::{LookupError, Resolver};
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_kv::Database;
+use sterna_storage_kv::record::Record;
+use sterna_storage_stores::auxiliary::observations::{DueReport, ObservationStore, Observed};
+use sterna_storage_stores::directory::{Directory, Domain};
+use sterna_storage_types::{Error, Result, Timestamp};
+
+use super::address::{ADDRESS, is_report_address};
+use super::compose::{self, ReportContext};
+use super::observer::{Counted, ObservedConnection, Observer};
+use super::receive::receive;
+use crate::deliver::paths::DeliveryPath;
+use crate::deliver::routes::Route;
+use crate::deliver::{AutomaticMail, Deliverer, signatures};
+use crate::dkim::SignerCache;
+
+/// How often a node stores its observations, and looks for reports that are due. Observations are the results
+/// that go into DMARC and TLS reports to other domains.
+const OBSERVATIONS_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// Maximum number of observations in one stored record. An observation takes at most 1.6 kB.
+const OBSERVATION_ROWS: usize = 40;
+/// Number of observation records that are stored in one transaction.
+const OBSERVATIONS_BATCH: usize = 50;
+
+/// Stores observations, and sends reports about them.
+pub struct ReportSender {
+    /// Counts what this node observes.
+    pub observer: Observer,
+    /// The metadata store, which all nodes share.
+    pub database: Database,
+    /// Looks up the addresses to which a domain wants its reports sent.
+    pub resolver: Resolver,
+    /// Provides the domain that sends the reports.
+    pub directory: Directory,
+    /// Queues the reports.
+    pub deliverer: Deliverer,
+}
+
+/// Why a report was not sent.
+#[derive(Debug, thiserror::Error)]
+enum SendError {
+    #[error(transparent)]
+    Storage(#[from] Error),
+    #[error(transparent)]
+    Lookup(#[from] LookupError),
+    #[error("cannot compose the report: {0}")]
+    Compose(#[from] std::io::Error),
+}
+
+impl ReportSender {
+    /// Stores observations and sends reports until the shutdown starts. Then stores the remaining
+    /// observations.
+    pub async fn run(self, drain: Drain) {
+        loop {
+            let is_last = tokio::select! {
+                () = drain.started() => true,
+                () = tokio::time::sleep(OBSERVATIONS_INTERVAL) => false,
+            };
+            if let Err(error) = self.store_observations().await {
+                tracing::warn!(%error, "cannot store observations for reports to other domains, they are lost");
+            }
+            if is_last {
+                return;
+            }
+            if let Err(error) = self.send_due(&drain).await {
+                tracing::warn!(%error, "cannot send reports to other domains, retrying later");
+            }
+        }
+    }
+
+    async fn store_observations(&self) -> Result<()> {
+        self.store(Observed::Messages, self.observer.take_messages()).await?;
+        self.store(Observed::Connections, self.observer.take_connections()).await
+    }
+
+    async fn store<T: Clone>(&self, kind: Observed, domains: Vec<(String, Vec<(T, u64)>)>) -> Result<()>
+    where
+        Counted<T>: Record,
+    {
+        let mut records: Vec<(String, Bytes)> = Vec::new();
+        for (domain, rows) in domains {
+            let parts = rows.chunks(OBSERVATION_ROWS).map(|rows| Counted { rows: rows.to_vec() }.encode());
+            records.extend(parts.map(|record| (domain.clone(), record)));
+        }
+        for batch in records.chunks(OBSERVATIONS_BATCH) {
+            self.observations().add(kind, batch).await?;
+        }
+        Ok(())
+    }
+
+    fn observations(&self) -> ObservationStore {
+        ObservationStore::new(self.database.clone())
+    }
+
+    /// Sends all reports about past days.
+    async fn send_due(&self, drain: &Drain) -> Result<()> {
+        for kind in [Observed::Messages, Observed::Connections] {
+            let mut last = None;
+            while let Some(due) = self.observations().next_due(kind, last.as_ref()).await? {
+                let Some(author) = self.author().await? else { return Ok(()) };
+                if drain.is_started() {
+                    return Ok(());
+                }
+                if let Err(error) = self.send(kind, &author, &due).await {
+                    tracing::info!(%error, domain = due.domain, "report to another domain not sent");
+                }
+                last = Some(due);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the domain that sends the reports, which is the default domain. Returns `None` if that domain
+    /// has no DKIM key, because reports must be signed (RFC 9990 §3.5.2, RFC 8460 §3).
+    async fn author(&self) -> Result<Option<Arc<Domain>>> {
+        let domain = match self.directory.settings().await?.default_domain {
+            Some(id) => self.directory.domain_by_id(id).await?,
+            None => None,
+        };
+        let signing = domain.filter(|domain| !domain.dkim.is_empty());
+        if signing.is_none() {
+            tracing::warn!("cannot send reports to other domains: set a default domain that has a DKIM key");
+        }
+        Ok(signing)
+    }
+
+    async fn send(
+        &self,
+        kind: Observed,
+        author: &Arc<Domain>,
+        due: &DueReport,
+    ) -> std::result::Result<(), SendError> {
+        let (submitter, domain) = (author.name.as_str(), due.domain.as_str());
+        let (from, contact) = (format!("{ADDRESS}@{submitter}"), format!("postmaster@{submitter}"));
+        let context = ReportContext { submitter, contact: &contact, day: due.day, domain };
+        // Do the DNS lookups first. Taking the observations removes them from the store, so a lookup that
+        // failed afterwards would lose them.
+        match kind {
+            Observed::Messages => {
+                let target = report_target(&self.resolver, domain).await?;
+                let rows = compose::add_up(self.take::<ObservedMessage>(kind, due).await?);
+                let Some(target) = target.filter(|_| !rows.is_empty()) else { return Ok(()) };
+                let report = compose::dmarc(&context, &target.record, rows);
+                for (to, max_octets) in target.addresses {
+                    let (mut message, address) = (Vec::new(), to.to_string());
+                    report.write_rfc5322(submitter, &*from, [&*address].into_iter(), &mut message)?;
+                    if max_octets == 0 || message.len() <= max_octets {
+                        self.queue(author, &from, to, message).await?;
+                    }
+                }
+            }
+            Observed::Connections => {
+                let addresses = self.tls_report_addresses(domain).await?;
+                let rows = compose::add_up(self.take::<ObservedConnection>(kind, due).await?);
+                if rows.is_empty() || addresses.is_empty() {
+                    return Ok(());
+                }
+                let report = compose::tls(&context, rows);
+                for to in addresses {
+                    let (mut message, address) = (Vec::new(), to.to_string());
+                    let to_all = [&*address].into_iter();
+                    report.write_rfc5322(domain, submitter, &*from, to_all, &mut message)?;
+                    self.queue(author, &from, to, message).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn take<T>(&self, kind: Observed, due: &DueReport) -> Result<Vec<(T, u64)>>
+    where
+        Counted<T>: Record,
+    {
+        let records = self.observations().take(kind, due).await?;
+        // A record that a newer release has written cannot be decoded, and is left out.
+        let decoded = records.into_iter().filter_map(|record| Counted::<T>::decode(&record).ok());
+        Ok(decoded.flat_map(|counted| counted.rows).collect())
+    }
+
+    /// Returns the addresses that a domain names for TLS reports (RFC 8460 §3).
+    async fn tls_report_addresses(&self, domain: &str) -> std::result::Result<Vec<SmtpAddress>, LookupError> {
+        let mut records = self.resolver.txt(&format!("_smtp._tls.{domain}")).await?;
+        records.retain(|text| text.starts_with(b"v=TLSRPTv1"));
+        let [only] = records.as_slice() else { return Ok(Vec::new()) };
+        let named = TlsRpt::parse(only).map(|record| record.rua).unwrap_or_default();
+        let address = |uri: ReportUri| match uri {
+            ReportUri::Mail(address) => address.parse().ok(),
+            ReportUri::Http(_) => None,
+        };
+        Ok(named.into_iter().filter_map(address).take(REPORT_ADDRESSES).collect())
+    }
+
+    async fn queue(&self, author: &Arc<Domain>, from: &str, to: SmtpAddress, message: Vec<u8>) -> Result<()> {
+        let (message, address) = (Bytes::from(message), to.to_string());
+        let own = match to.address().filter(|_| is_report_address(to.local_part())) {
+            Some(address) => self.directory.domain(address.domain()).await?,
+            None => None,
+        };
+        let signers = SignerCache::default();
+        let mail = AutomaticMail {
+            route: Route::new(DeliveryPath::Report),
+            sender: from.parse().ok(),
+            to,
+            message: message.clone(),
+            signatures: signatures::sign(&self.directory, &signers, &author.name, message.clone()).await,
+            body_domain: author.id,
+            written: Timestamp::now(),
+        };
+        match mail.queue(&self.deliverer, &self.directory).await? {
+            Some(id) => tracing::info!(%id, to = address, "report to another domain queued"),
+            // The report is addressed to the report address of a local domain, so it is stored directly.
+            None if let Some(own) = own => {
+                if let Err(error) = receive(&self.database, own.id, message).await {
+                    tracing::info!(?error, to = address, "report not stored");
+                }
+            }
+            None => {}
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use sterna_gateway_checks::Disposition;
+    use sterna_gateway_net::dns::test_names::TestNames;
+    use sterna_storage_kv::MemoryEngine;
+    use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+    use sterna_storage_stores::directory::{DkimAlgorithm, NewDomain};
+    use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+    use sterna_storage_stores::queue::{Queue, QueueConfig};
+    use sterna_storage_types::Secret;
+
+    use super::*;
+    use crate::deliver::{DelivererParts, Envelope};
+    use crate::dkim;
+    use crate::reports::{AppliedTlsPolicy, Report, parse};
+    use crate::trace::Trace;
+
+    #[tokio::test]
+    async fn observations_are_reported_once_after_their_day() {
+        let (folder, database) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+        let key = Secret::new([1; 32]);
+        let bodies = BodyStore::open(database.clone(), objects, key, BodyStoreConfig::default()).await;
+        let bodies = bodies.expect("opens");
+        let queue = Queue::open(database.clone(), bodies.clone(), QueueConfig::default()).await;
+        let queue = queue.expect("opens");
+        let directory = Directory::open(database.clone()).await.expect("opens");
+        let key = dkim::generate("s1", DkimAlgorithm::Ed25519Sha256, Timestamp::now()).expect("a key");
+        let domain = NewDomain { dkim: vec![key], ..NewDomain::named("us.example".parse().expect("a name")) };
+        directory.create_domain(domain).await.expect("made");
+        let resolver = TestNames::with_texts(&[
+            ("_dmarc.far.example", "v=DMARC1; p=reject; rua=mailto:dmarc@far.example"),
+            ("_smtp._tls.far.example", "v=TLSRPTv1; rua=mailto:tls@far.example"),
+        ]);
+        let sender = ReportSender {
+            observer: Observer::new(),
+            database: database.clone(),
+            resolver: resolver.await,
+            directory,
+            deliverer: Deliverer::new(DelivererParts {
+                database: database.clone(),
+                bodies: bodies.clone(),
+                mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
+                queue: queue.clone(),
+                drain: Drain::new(),
+                trace: Trace::default(),
+            }),
+        };
+        for _ in 0..2 {
+            let observed = ObservedMessage {
+                source: "192.0.2.7".parse().expect("an address"),
+                author: "far.example".into(),
+                sender: "bounces.far.example".into(),
+                spf: "fail".into(),
+                spf_aligned: false,
+                dkim_aligned: false,
+                signatures: vec![("far.example".into(), "s1".into(), "fail".into())],
+                disposition: Disposition::Quarantined,
+                is_overridden: true,
+            };
+            sender.observer.message("far.example", observed);
+            let observed = ObservedConnection {
+                policy: AppliedTlsPolicy::MtaSts,
+                host: "mx.far.example".into(),
+                failure: Some("certificate-expired".into()),
+            };
+            sender.observer.connection("far.example", observed);
+            // Store after each observation, to simulate two nodes.
+            sender.store_observations().await.expect("stored");
+        }
+        let drain = Drain::new();
+        sender.send_due(&drain).await.expect("nothing is due");
+        assert!(queue.list(None, 10).await.expect("lists").is_empty());
+        database.advance_clock(Duration::from_secs(24 * 60 * 60)).await.expect("set");
+        sender.send_due(&drain).await.expect("sent");
+        sender.send_due(&drain).await.expect("nothing is left");
+
+        let mut found = Vec::new();
+        for listed in queue.list(None, 10).await.expect("lists") {
+            let envelope = Envelope::decode(&listed.entry.payload).expect("an envelope");
+            assert_eq!(envelope.logged_sender(), "sterna-reports@us.example");
+            assert!(envelope.added_header.contains("d=us.example"), "{}", envelope.added_header);
+            let reader = bodies.open_body(listed.entry.body).await.expect("a body");
+            let message = reader.read_all(0..reader.len()).await.expect("reads");
+            let report = match parse(&message).expect("a report") {
+                Report::Dmarc(report, _) => {
+                    let row = &report.rows[0];
+                    assert_eq!((row.messages, row.disposition), (2, Disposition::Quarantined));
+                    report.reporter
+                }
+                Report::Tls(report, _) => {
+                    let failure = &report.failures[0];
+                    assert_eq!((failure.result.as_str(), failure.sessions), ("certificate-expired", 2));
+                    report.reporter
+                }
+            };
+            found.push((envelope.recipients[0].address.to_string(), report));
+        }
+        found.sort();
+        let expected =
+            ["dmarc@far.example", "tls@far.example"].map(|to| (to.to_owned(), "us.example".to_owned()));
+        assert_eq!(found, expected);
+    }
+}

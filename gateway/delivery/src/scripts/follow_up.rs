@@ -1,0 +1,72 @@
+//! Follow-ups: tasks that result from a script and are carried out after the message was accepted.
+
+use std::sync::Arc;
+
+use sterna_gateway_sieve::{Action, DuplicateKey, Notification, Outcome, Reply, ScriptError};
+use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_stores::directory::{Account, FilterScript};
+use sterna_storage_types::{AccountId, Timestamp};
+
+use super::personal::Original;
+use crate::deliver::AcceptRequest;
+use crate::deliver::envelope::{Envelope, Recipient};
+
+/// The delivery that caused a follow-up.
+#[derive(Debug, Clone)]
+pub(super) struct Received {
+    pub(super) sender: ReversePath,
+    pub(super) recipient: SmtpAddress,
+    pub(super) account: Arc<Account>,
+    pub(super) at: Timestamp,
+    /// The account that has submitted the message.
+    pub(super) submitter: Option<AccountId>,
+}
+
+/// One task, for one recipient.
+#[derive(Debug)]
+pub struct FollowUp {
+    pub(super) received: Received,
+    pub(super) task: Task,
+}
+
+#[derive(Debug)]
+pub(super) enum Task {
+    /// Remembers a message for later `duplicate` tests, for the given number of seconds.
+    Remember(DuplicateKey, u64),
+    Reply(Reply, Original),
+    Notify(Notification, Original),
+    /// Notifies the script's owner that the script has failed.
+    ReportFailure {
+        script: String,
+        text: String,
+        error: String,
+    },
+}
+
+impl Received {
+    pub(super) fn new(envelope: &Envelope, recipient: &Recipient, account: Arc<Account>) -> Self {
+        let (sender, at) = (envelope.sender.clone(), envelope.origin.received);
+        Self { sender, recipient: recipient.address.clone(), account, at, submitter: envelope.origin.account }
+    }
+}
+
+impl FollowUp {
+    /// Returns the follow-up tasks that result from a script's outcome.
+    pub(super) fn of(received: &Received, arrival: &AcceptRequest, outcome: &Outcome) -> Vec<Self> {
+        let (message, is_junk) = (&arrival.message, arrival.envelope.is_junk(received.account.domain));
+        let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
+        // Junk gets no answer. Its sender may be forged, and a real sender would learn that the address is in
+        // use.
+        let answers = outcome.actions.iter().filter(|_| !is_junk).filter_map(|action| match action {
+            Action::Reply(reply) => Some(Task::Reply(reply.clone(), Original::read(message))),
+            Action::Notify(notification) => Some(Task::Notify(notification.clone(), Original::read(message))),
+            Action::File(_) | Action::Redirect { .. } | Action::Reject { .. } => None,
+        });
+        remember.chain(answers).map(|task| Self { received: received.clone(), task }).collect()
+    }
+
+    pub(super) fn failure(received: Received, script: &FilterScript, error: &ScriptError) -> Self {
+        let (name, text) = (script.name.clone(), script.text.clone());
+        Self { received, task: Task::ReportFailure { script: name, text, error: error.to_string() } }
+    }
+}

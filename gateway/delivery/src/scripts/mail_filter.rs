@@ -1,0 +1,321 @@
+//! Runs the scripts of a message's local recipients, and changes its envelope accordingly.
+
+use std::collections::{HashSet, VecDeque};
+
+use sterna_gateway_checks::VirusScan;
+use sterna_gateway_message::mailbox_id;
+use sterna_gateway_sieve::{Action, Facts, Folder, ScriptError, ScriptResult, summary};
+use sterna_gateway_smtp::codec::{EnhancedCode, MailDomain, Reply, SmtpAddress};
+use sterna_storage_kv::idempotency;
+use sterna_storage_stores::directory::{Account, Directory};
+use sterna_storage_stores::mailstore::{MailStore, Mailbox, SpecialUse};
+use sterna_storage_types::{AccountId, DomainId, DomainName, Error, QueueId, Result};
+
+use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};
+use super::compiling::ScriptCache;
+use super::follow_up::{FollowUp, Received};
+use super::plan::{Decision, Plan};
+use super::results::{RECIPIENT_FILING_OCTETS, Space};
+use super::return_path::{self, ReturnPaths};
+use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::filing::FiledCopy;
+use crate::deliver::storage_reply::reply_for;
+use crate::deliver::{AcceptRequest, Deliverer, RecipientFailure};
+use crate::trace::steps;
+
+/// What a round of scripts leaves to do.
+#[derive(Default)]
+struct Round {
+    follow_ups: Vec<FollowUp>,
+    /// The position of each recipient that rejects the message, and its reason.
+    rejections: Vec<(usize, String)>,
+    /// Octets of recipients that the next recipient's redirects may add.
+    redirect_octets: usize,
+}
+
+/// Runs scripts with the stores of this node.
+#[derive(Clone)]
+pub struct MailFilter {
+    pub(super) directory: Directory,
+    pub(super) mail: MailStore,
+    pub(super) deliverer: Deliverer,
+    pub(super) host: DomainName,
+    cache: ScriptCache,
+}
+
+impl MailFilter {
+    /// Creates a filter. `host` is this server's name.
+    pub fn new(directory: Directory, mail: MailStore, deliverer: Deliverer, host: DomainName) -> Self {
+        Self { directory, mail, deliverer, host, cache: ScriptCache::default() }
+    }
+
+    /// Runs the scripts of all local recipients, including the recipients that a script forwards to. Recipients
+    /// for whose results the envelope has no space are left to the queue worker ([`Envelope::unfiltered`]).
+    /// Returns what is left to do once the message is accepted.
+    ///
+    /// # Errors
+    ///
+    /// The reply to the client: `550` if every recipient rejects the message, `451` if a store fails.
+    pub async fn apply(&self, arrival: &mut AcceptRequest) -> std::result::Result<Vec<FollowUp>, Reply> {
+        let all = (0..arrival.envelope.recipients.len()).collect();
+        let round = self.run_round(arrival, all).await.map_err(failed)?;
+        if let Some((_, reason)) = round.rejections.first()
+            && round.rejections.len() == arrival.envelope.recipients.len()
+        {
+            return Err(Reply::with_text(550, EnhancedCode(5, 7, 1), reason.clone()));
+        }
+        self.end_round(&mut arrival.envelope, round).await.map_err(failed)
+    }
+
+    /// Works like [`Self::apply`], for a queued message and those of its unfiltered recipients that are at these
+    /// positions.
+    pub async fn apply_later(
+        &self,
+        queued: &mut AcceptRequest,
+        positions: &[usize],
+    ) -> Result<Vec<FollowUp>> {
+        let taken: HashSet<&usize> = positions.iter().collect();
+        queued.envelope.unfiltered.retain(|at| !taken.contains(&(*at as usize)));
+        let round = self.run_round(queued, positions.iter().copied().collect()).await?;
+        self.end_round(&mut queued.envelope, round).await
+    }
+
+    /// Leaves the scripts of all local recipients to the queue worker.
+    pub async fn postpone(&self, envelope: &mut Envelope) -> Result<()> {
+        let local =
+            envelope.recipients.iter().zip(0..).filter(|(one, _)| one.target != DeliveryTarget::Remote);
+        envelope.unfiltered = local.map(|(_, at)| at).collect();
+        self.end_round(envelope, Round::default()).await.map(drop)
+    }
+
+    /// Runs the scripts of the recipients at these positions, as long as the envelope has space.
+    async fn run_round(&self, arrival: &mut AcceptRequest, mut waiting: VecDeque<usize>) -> Result<Round> {
+        let (mut round, mut space) = (Round::default(), None);
+        while let Some(at) = waiting.pop_front() {
+            let DeliveryTarget::Local { account, domain } = arrival.envelope.recipients[at].target else {
+                continue;
+            };
+            let scripts = ActiveScripts::read(&self.directory, account, domain).await?;
+            let scripts = scripts.in_order();
+            if scripts.is_empty() {
+                continue;
+            }
+            let space = space.get_or_insert_with(|| Space::of(&arrival.envelope));
+            if space.is_used_up(round.follow_ups.len()) {
+                arrival.envelope.unfiltered.push(at as u32);
+                continue;
+            }
+            round.redirect_octets = space.for_redirects();
+            let decision = match Box::pin(self.decide(arrival, at, scripts, &mut round)).await {
+                Ok(Some(decision)) => decision,
+                Ok(None) => continue,
+                // One recipient that has used up its memory does not hold up the others.
+                Err(Error::Overloaded(_)) if arrival.envelope.recipients.len() > 1 => {
+                    arrival.envelope.unfiltered.push(at as u32);
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
+            decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(arrival.id)));
+            round.rejections.extend(decision.rejection.map(|reason| (at, one_line(&reason))));
+            let before = arrival.envelope.recipients.len();
+            space.add_recipients(&mut arrival.envelope, at, decision.forwards, decision.route);
+            space.add_filing(&mut arrival.envelope, decision.filing);
+            waiting.extend(before..arrival.envelope.recipients.len());
+        }
+        Ok(round)
+    }
+
+    async fn end_round(&self, envelope: &mut Envelope, round: Round) -> Result<Vec<FollowUp>> {
+        self.reject(envelope, round.rejections).await?;
+        let (database, now) = (self.deliverer.database(), envelope.origin.received);
+        return_path::rewrite(&self.directory, database, envelope, now).await?;
+        Ok(round.follow_ups)
+    }
+
+    /// Runs the scripts for one recipient. Returns `None` if the account has just been deleted.
+    async fn decide(
+        &self,
+        arrival: &AcceptRequest,
+        at: usize,
+        mut scripts: Vec<ActiveScript<'_>>,
+        round: &mut Round,
+    ) -> Result<Option<Decision>> {
+        let DeliveryTarget::Local { account: id, .. } = arrival.envelope.recipients[at].target else {
+            return Ok(None);
+        };
+        let Some(account) = self.directory.account(id).await? else { return Ok(None) };
+        let (envelope, recipient) = (&arrival.envelope, &arrival.envelope.recipients[at]);
+        let mailboxes = self.mail.mailboxes(id).await?;
+        let folders: Vec<Folder> = mailboxes.iter().map(|mailbox| folder(id, mailbox)).collect();
+        let (sender, address) =
+            (envelope.sender.as_ref().map(ToString::to_string), recipient.address.to_string());
+        let verdict = envelope.verdict_for(account.domain);
+        let added_header = envelope.added_header_in(account.domain);
+        let facts = Facts {
+            added_header: added_header.as_bytes(),
+            message: &arrival.message,
+            sender: sender.as_deref().unwrap_or_default(),
+            recipient: &address,
+            now: envelope.origin.received,
+            folders: &folders,
+            spam_percent: verdict.map(|verdict| verdict.score_tenths.min(100) as u8),
+            virus_score: verdict.and_then(|verdict| virus_score(verdict.virus_scan)),
+            host: self.host.as_str(),
+            remote_ip: &envelope.origin.peer.map(|peer| peer.to_string()).unwrap_or_default(),
+        };
+        let lookups = Lookups {
+            directory: &self.directory,
+            database: self.deliverer.database(),
+            account: &account,
+            cache: &self.cache,
+        };
+        let plan = Plan {
+            directory: &self.directory,
+            mail: &self.mail,
+            arrival,
+            recipient,
+            account: &account,
+            mailboxes: &mailboxes,
+            deliverer: &self.deliverer,
+            redirect_octets: round.redirect_octets,
+        };
+        let mut too_large = Vec::new();
+        let (decision, ran) = loop {
+            let mut chain = ScriptChain::new(&scripts);
+            let (decision, ran) = loop {
+                let ran = lookups.run(&mut chain, &facts).await?;
+                match plan.decide(&ran.outcome).await? {
+                    Ok(decision) => break (decision, ran),
+                    Err((action, reason)) => chain.fail(&ran, &action, reason),
+                }
+            };
+            drop(chain);
+            if decision.filing.octets() <= RECIPIENT_FILING_OCTETS {
+                break (decision, ran);
+            }
+            // The account's script fails first, so that it cannot switch off those of its domain.
+            let own = scripts.iter().position(|script| !script.is_of_domain);
+            let reason = format!("flags and header changes take more than {RECIPIENT_FILING_OCTETS} octets");
+            let failure = ScriptResult::Failed(ScriptError::new(1, reason));
+            too_large.push((scripts.remove(own.unwrap_or(scripts.len() - 1)), failure));
+        };
+        let (received, follow_ups) =
+            (Received::new(envelope, recipient, account.clone()), &mut round.follow_ups);
+        let too_large = too_large.iter().map(|(script, failure)| (script, failure));
+        for (script, result) in scripts.iter().zip(&ran.results).chain(too_large) {
+            self.record(arrival.id, &account, *script, result);
+            if let ScriptResult::Failed(error) = result
+                && !script.is_of_domain
+            {
+                follow_ups.push(FollowUp::failure(received.clone(), script.script, error));
+            }
+        }
+        follow_ups.extend(FollowUp::of(&received, arrival, &ran.outcome));
+        Ok(Some(decision))
+    }
+
+    /// Records a script's result in the log and in the message trace.
+    fn record(&self, id: QueueId, account: &Account, script: ActiveScript<'_>, result: &ScriptResult) {
+        let (name, of_domain, address) = (&script.script.name, script.is_of_domain, &account.address);
+        let named = |step: &str| {
+            let domain = of_domain.then(|| address.domain().to_string());
+            let step = steps::step(step).with("account", address.to_string()).with("script", name.clone());
+            step.with_some("domain", domain)
+        };
+        let step = match result {
+            ScriptResult::Skipped => return,
+            ScriptResult::Finished(actions) => {
+                let count = |is_meant: fn(&&Action) -> bool| actions.iter().filter(is_meant).count();
+                let copies = count(|action| matches!(action, Action::File(_)));
+                let redirects = count(|action| matches!(action, Action::Redirect { .. }));
+                tracing::info!(%id, account = %address, script = name, of_domain, copies, redirects, "filtered");
+                named("filtered").with("actions", summary(actions))
+            }
+            ScriptResult::Failed(error) => {
+                tracing::warn!(%id, account = %address, script = name, of_domain, %error, "mail filter script failed");
+                named("filter_failed").with("error", error.to_string())
+            }
+        };
+        self.deliverer.trace().record(step.of(id));
+    }
+
+    /// Handles the recipients that reject a message which is not refused as a whole. The sender gets a DSN,
+    /// provided that the sender is authenticated or is confirmed by SPF or DMARC. Any other sender address
+    /// may be forged, so it gets no DSN. In that case the message goes to the Junk folder of each rejecting
+    /// recipient.
+    async fn reject(&self, envelope: &mut Envelope, rejections: Vec<(usize, String)>) -> Result<()> {
+        for (at, reason) in rejections {
+            let DeliveryTarget::Local { account, domain } = envelope.recipients[at].target else { continue };
+            let is_confirmed =
+                envelope.verdict_for(domain).is_some_and(|verdict| verdict.is_sender_confirmed);
+            if envelope.origin.account.is_some() || is_confirmed {
+                let (now, failure) = (
+                    envelope.recipients[at].next_attempt,
+                    RecipientFailure::permanent("5.7.1", reason, None),
+                );
+                envelope.record_failure(at, failure, now);
+                continue;
+            }
+            let mailboxes = self.mail.mailboxes(account).await?;
+            let junk = mailboxes.iter().find(|one| one.special_use == Some(SpecialUse::Junk));
+            let copy = FiledCopy { mailbox: junk.map(|junk| junk.id), flags: Vec::new(), edits: 0 };
+            if let Some(filing) = envelope.filings.iter_mut().find(|filing| filing.account == account) {
+                filing.copies = vec![copy];
+            }
+        }
+        Ok(())
+    }
+
+    /// Decodes the return path of forwarded mail: returns the original sender, and the domain of the path.
+    /// Returns `None` if this installation did not create the path, or if the path has expired.
+    pub async fn original_sender(&self, path: &SmtpAddress) -> Result<Option<(SmtpAddress, DomainId)>> {
+        let MailDomain::Name(name) = path.domain() else { return Ok(None) };
+        let Some(domain) = self.directory.domain(name).await? else { return Ok(None) };
+        let sender = match return_path::stored_sender(path.local_part()) {
+            Some(id) => {
+                let mut tx = self.deliverer.database().begin();
+                let stored = idempotency::load_result::<String>(&mut tx, id).await?;
+                stored.and_then(|sender| sender.parse().ok())
+            }
+            None => {
+                let secret = self.directory.mail_secret().await?;
+                ReturnPaths { secret: &secret, now: self.deliverer.now() }.original(path.local_part())
+            }
+        };
+        Ok(sender.map(|sender| (sender, domain.id)))
+    }
+}
+
+fn failed(error: Error) -> Reply {
+    tracing::warn!(%error, "cannot run mail filter scripts");
+    reply_for(&error)
+}
+
+/// Returns the value of `virustest` (RFC 5235 §3).
+fn virus_score(scan: VirusScan) -> Option<u8> {
+    match scan {
+        VirusScan::NotScanned => None,
+        VirusScan::Clean => Some(1),
+        VirusScan::Suspicious => Some(4),
+        VirusScan::Infected => Some(5),
+    }
+}
+
+fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
+    let special_use = mailbox.special_use.map(|special_use| format!("\\{special_use:?}"));
+    let id = mailbox_id(account, mailbox.uid_validity);
+    Folder { name: mailbox.name.as_str().to_owned(), special_use, id }
+}
+
+/// Returns the text on one line of at most 400 octets, for an SMTP reply.
+fn one_line(text: &str) -> String {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let mut line: String = words
+        .join(" ")
+        .chars()
+        .map(|one| if one.is_ascii_graphic() || one == ' ' { one } else { '?' })
+        .collect();
+    line.truncate(400);
+    if line.is_empty() { "Message refused by its recipient".into() } else { line }
+}

@@ -1,0 +1,127 @@
+//! Writes what scripts have decided into the envelope, and keeps track of the space that this takes. A queue
+//! entry has a limited size, so the scripts of a message with many recipients run in several rounds.
+
+use sterna_storage_stores::queue::QUEUE_PAYLOAD_OCTETS;
+
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
+use crate::deliver::filing::Filing;
+use crate::deliver::forwarding;
+use crate::deliver::routes::Route;
+
+/// Maximum recipients of a message whose scripts run in one round. The queue worker runs further rounds.
+const FILTERED_RECIPIENTS: usize = 2_000;
+/// Size of the results of scripts at which a round of scripts ends, in octets. The envelope must fit into its
+/// queue entry together with all recipients.
+const FILING_OCTETS: usize = 128 * 1024;
+
+/// Maximum size of the copies, flags and header changes of one recipient, in octets. A script that needs more
+/// fails.
+pub(super) const RECIPIENT_FILING_OCTETS: usize = 256 * 1024;
+/// Number of replies, notifications and notices after which a round of scripts ends. They are kept in memory
+/// until the round's results are stored.
+const ROUND_FOLLOW_UPS: usize = 256;
+/// Size up to which redirects may add recipients to an envelope, in octets. A new entry may take half of the
+/// largest payload, which leaves space for the other fields.
+const REDIRECTED_OCTETS: usize = QUEUE_PAYLOAD_OCTETS / 8 * 3;
+
+/// The space that an envelope has used.
+pub(super) struct Space {
+    /// Number of recipients whose scripts have run in this round.
+    runs: usize,
+    filing_octets: usize,
+    recipient_octets: usize,
+}
+
+/// Returns an upper bound of the octets that these recipients take in a new queue entry.
+pub(super) fn recipient_octets(recipients: &[Recipient]) -> usize {
+    let octets =
+        |one: &Recipient| one.address.to_string().len() + one.original.as_ref().map_or(0, String::len);
+    recipients.iter().map(|one| octets(one) + 48).sum()
+}
+
+impl Space {
+    pub(super) fn of(envelope: &Envelope) -> Self {
+        let forwards = envelope.forwards.iter().map(forward_octets).sum::<usize>();
+        Self {
+            runs: 0,
+            filing_octets: envelope.filings.iter().map(Filing::octets).sum(),
+            recipient_octets: recipient_octets(&envelope.recipients) + forwards,
+        }
+    }
+
+    /// Returns whether further scripts must wait for the next round.
+    pub(super) fn is_used_up(&self, follow_ups: usize) -> bool {
+        self.runs >= FILTERED_RECIPIENTS
+            || self.filing_octets >= FILING_OCTETS
+            || follow_ups >= ROUND_FOLLOW_UPS
+    }
+
+    /// Returns how many octets of recipients redirects may still add.
+    pub(super) fn for_redirects(&self) -> usize {
+        REDIRECTED_OCTETS.saturating_sub(self.recipient_octets)
+    }
+
+    /// Adds the recipients in `new` to the envelope, and skips those that the envelope already lists. `from` is
+    /// the position of the recipient that forwards the message to them. There is one exception to skipping: if
+    /// the listed recipient is on hold because the message is junk (`forwarding::is_held`), the recipient from
+    /// `new` replaces it.
+    pub(super) fn add_recipients(
+        &mut self,
+        envelope: &mut Envelope,
+        from: usize,
+        new: Vec<Recipient>,
+        route: Route,
+    ) {
+        let (mut recipients, before) = (Vec::new(), envelope.recipients.len());
+        for recipient in new {
+            let is_same = |known: &Recipient| match recipient.target {
+                DeliveryTarget::Local { .. } => known.target == recipient.target,
+                DeliveryTarget::Remote => known.address == recipient.address,
+            };
+            match envelope.recipients.iter().position(is_same) {
+                None => {
+                    recipients.extend(u32::try_from(envelope.recipients.len()).ok());
+                    envelope.recipients.push(recipient);
+                }
+                Some(at) if forwarding::is_held(&envelope.recipients[at]) => {
+                    recipients.extend(u32::try_from(at).ok());
+                    envelope.recipients[at] = recipient;
+                    for forward in &mut envelope.forwards {
+                        forward.recipients.retain(|position| *position as usize != at);
+                    }
+                }
+                Some(_) => {}
+            }
+        }
+        if recipients.is_empty() {
+            return;
+        }
+        envelope.set_route(route, &recipients);
+        let address = envelope.forwarded_by(from).unwrap_or(&envelope.recipients[from].address).clone();
+        let forward = Forward { address, recipients };
+        self.recipient_octets += recipient_octets(&envelope.recipients[before..]) + forward_octets(&forward);
+        envelope.forwards.push(forward);
+    }
+
+    /// Adds the result of one recipient's scripts, unless it is the same as delivery without a script.
+    pub(super) fn add_filing(&mut self, envelope: &mut Envelope, mut filing: Filing) {
+        self.runs += 1;
+        // The copy for the Sent mailbox of a shared mailbox is there already if the scripts run in a later round.
+        if let Some((_, sent)) = envelope.sent_copy.filter(|(account, _)| *account == filing.account)
+            && let Some(at) = envelope.filings.iter().position(|known| known.account == filing.account)
+        {
+            let copies = envelope.filings.remove(at).copies.into_iter();
+            filing.copies.extend(copies.filter(|copy| copy.mailbox == Some(sent)));
+        }
+        let is_usual = matches!(&filing.copies[..], [only] if only.mailbox.is_none() && only.flags.is_empty() && only.edits == 0);
+        if !is_usual {
+            self.filing_octets += filing.octets();
+            envelope.filings.push(filing);
+        }
+    }
+}
+
+/// Returns an upper bound of the octets that a forward and its route take, without their recipients.
+fn forward_octets(forward: &Forward) -> usize {
+    forward.address.to_string().len() + 48
+}

@@ -1,0 +1,85 @@
+//! Builds the steps of the message trace. A step is one event in the handling of a message. It has a name and
+//! named values, called details. `docs/admin/trace.md` describes the steps.
+
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_stores::auxiliary::trace::{Step, Term, TracedSteps};
+use sterna_storage_types::{MailboxKey, QueueId, Timestamp};
+
+/// Maximum length of the detail text of one step in the message trace, in octets: enough for a long reply of
+/// another server.
+const TRACE_DETAIL_OCTETS: usize = 600;
+
+/// Name of the detail that contains an account id. The trace shows the account's address instead of the id.
+pub const ACCOUNT_ID: &str = "account_id";
+/// Name of the detail that contains a mailbox id. The mailbox belongs to the account in the step's
+/// `ACCOUNT_ID` detail. The trace shows the mailbox's name instead of the id.
+pub const MAILBOX_ID: &str = "mailbox_id";
+
+/// Creates a step that happens now.
+pub fn step(name: &str) -> StepBuilder {
+    step_at(name, Timestamp::now())
+}
+
+/// Creates a step that happened at `at`, by the wall clock.
+pub fn step_at(name: &str, at: Timestamp) -> StepBuilder {
+    StepBuilder(Step { at, name: name.to_owned(), details: Vec::new() })
+}
+
+/// Builder that adds details to a step.
+#[derive(Debug, Clone)]
+pub struct StepBuilder(Step);
+
+impl StepBuilder {
+    /// Adds a detail. A long value is shortened.
+    #[must_use]
+    pub fn with(mut self, name: &str, value: impl Into<String>) -> Self {
+        let mut value: String = value.into();
+        value.truncate(value.floor_char_boundary(TRACE_DETAIL_OCTETS));
+        self.0.details.push((name.to_owned(), value));
+        self
+    }
+
+    /// Adds a detail if `value` is set.
+    #[must_use]
+    pub fn with_some(self, name: &str, value: Option<impl Into<String>>) -> Self {
+        match value {
+            Some(value) => self.with(name, value),
+            None => self,
+        }
+    }
+
+    /// Adds the mailbox in which a copy is stored.
+    #[must_use]
+    pub fn in_mailbox(self, mailbox: MailboxKey) -> Self {
+        self.with(ACCOUNT_ID, mailbox.account.0.to_string()).with(MAILBOX_ID, mailbox.mailbox.0.to_string())
+    }
+
+    /// Changes the step's name.
+    #[must_use]
+    pub fn renamed(mut self, name: &str) -> Self {
+        self.0.name = name.to_owned();
+        self
+    }
+
+    /// Finishes the step and assigns it to the message `id`.
+    pub fn of(self, id: QueueId) -> TracedSteps {
+        TracedSteps { id, steps: vec![self.0], terms: Vec::new() }
+    }
+}
+
+/// Returns the terms by which the accounts that a step concerns, and their administrators, find the message.
+pub(super) fn party_terms(step: &Step) -> impl Iterator<Item = Term> {
+    // Recipients at other servers are no parties.
+    let is_local = matches!(step.name.as_str(), "filed" | "discarded" | "journaled");
+    let is_party = move |name: &str| matches!(name, "login" | "account") || (is_local && name == "recipient");
+    let addresses =
+        step.details.iter().filter(move |(name, _)| is_party(name)).map(|(_, address)| address.as_str());
+    let texts =
+        addresses.flat_map(|address| [Some(address), address.rsplit_once('@').map(|(_, domain)| domain)]);
+    texts.flatten().map(|text| Term::Party(text.to_owned()))
+}
+
+/// Returns the search terms for an address: the address itself and its domain.
+pub fn address_terms(address: &SmtpAddress, term: fn(String) -> Term) -> [Term; 2] {
+    [term(address.to_string()), term(address.domain().to_string())]
+}

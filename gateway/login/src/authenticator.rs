@@ -1,0 +1,937 @@
+//! Verifies credentials: checks the throttle, then the cache of successful logins, then hashes the password.
+
+mod admission;
+mod priority;
+mod scram_login;
+mod token_login;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use moka::future::Cache;
+use parking_lot::Mutex;
+use sterna_gateway_message::date;
+use sterna_gateway_net::TlsError;
+use sterna_gateway_net::budget::{self, Payer};
+use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
+use sterna_storage_stores::directory::{Account, Directory};
+use sterna_storage_types::{Credential, Secret, Timestamp};
+use tokio::time::timeout;
+
+use super::app_password;
+use super::error::LoginError;
+use super::external::ExternalDirectories;
+use super::identity_provider::{IdentityProvider, IdentityProviderConfig};
+use super::ldap::LdapConfig;
+use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
+use super::protocol::Protocol;
+use super::recent_logins::RecentLogins;
+use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
+use super::sql::SqlConfig;
+use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
+use crate::external::LOGIN_CACHE_ENTRIES;
+use crate::metrics;
+
+/// Maximum login name length, in octets: the longest address.
+const LOGIN_OCTETS: usize = 320;
+/// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
+/// for example without a quorum, the login stops waiting after this time and proceeds.
+const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Lifetime of a cached login. The cache avoids hashing the password each time for clients that reconnect
+/// every few minutes.
+const LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
+/// The reply to a refused login is delayed until the elapsed time is a multiple of this interval, so that the
+/// response time does not depend on the cost of the password hash. The interval is longer than nearly all
+/// password checks.
+const LOGIN_REFUSAL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Login settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LoginConfig {
+    /// Networks in which many users share one address, for example behind a webmail server or load balancer.
+    /// Failures from these networks are counted only per login name, not per source.
+    pub shared_sources: Vec<Network>,
+    /// Memory per password hash, in KiB.
+    pub hash_memory_kib: u32,
+    /// Number of passes over the memory per password hash (argon2 `t`).
+    pub hash_passes: u32,
+    /// Threads for hashing; limited to the number of cores.
+    pub hash_threads: usize,
+    /// LDAP directories that check passwords. They are used for accounts with no password stored in Sterna.
+    pub ldap: Vec<LdapConfig>,
+    /// SQL databases that hold password hashes. They are used for accounts with no password stored in Sterna.
+    pub sql: Vec<SqlConfig>,
+    /// Identity providers for logins by token.
+    pub identity_providers: Vec<IdentityProviderConfig>,
+    /// Whether SCRAM keys are stored. If so, SCRAM is offered once keys exist for all passwords.
+    pub scram: bool,
+    /// Whether a hint (a few bits of a hash) is stored for each password. During an attack, passwords that
+    /// match their hint are checked first.
+    pub stored_hints: bool,
+    /// Whether mail programs may use the temporary password of an account that needs a second factor.
+    pub temporary_password_skips_second_factor: bool,
+    /// Whether the app passwords and API tokens of an account with a password in LDAP or SQL work only while
+    /// the user is found there.
+    pub look_up_external_users: bool,
+}
+
+impl LoginConfig {
+    /// Returns the SASL mechanisms that work with these settings, regardless of the accounts in the
+    /// directory.
+    pub fn mechanisms(&self) -> Mechanisms {
+        match self.identity_providers.is_empty() {
+            true => Mechanisms::PASSWORDS,
+            false => Mechanisms::PASSWORDS_AND_TOKENS,
+        }
+    }
+}
+
+impl Default for LoginConfig {
+    fn default() -> Self {
+        let cost = HashCost::default();
+        Self {
+            shared_sources: Vec::new(),
+            hash_memory_kib: cost.memory_kib,
+            hash_passes: cost.passes,
+            hash_threads: 64,
+            ldap: Vec::new(),
+            sql: Vec::new(),
+            identity_providers: Vec::new(),
+            scram: true,
+            stored_hints: false,
+            temporary_password_skips_second_factor: false,
+            look_up_external_users: true,
+        }
+    }
+}
+
+/// Why logins cannot be verified with these settings.
+#[derive(Debug, thiserror::Error)]
+pub enum SetUpError {
+    /// The configured cost of password hashes is not valid.
+    #[error(transparent)]
+    Password(#[from] PasswordError),
+    /// The CA of an LDAP server, SQL server or identity provider cannot be read.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+}
+
+/// Verifies logins; cheap to clone. Each node has only one authenticator, so that failures count across all
+/// protocols.
+#[derive(Clone)]
+pub struct Authenticator {
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    directory: Directory,
+    passwords: PasswordPool,
+    external: ExternalDirectories,
+    identity_providers: Vec<IdentityProvider>,
+    mechanisms: Mechanisms,
+    /// Whether SCRAM keys are stored.
+    stores_scram_keys: bool,
+    /// Whether password hints are stored.
+    stores_hints: bool,
+    temporary_password_skips_second_factor: bool,
+    look_up_external_users: bool,
+    /// Whether SCRAM works for all accounts.
+    offers_scram: AtomicBool,
+    throttle: Mutex<Throttle>,
+    recent_logins: RecentLogins,
+    /// Successful logins, keyed by `LoginAttempt::credential_hash`. That key is computed from the submitted
+    /// password and from the account's stored password hash. A password change therefore invalidates the
+    /// account's entries at once.
+    recent_successes: Cache<[u8; 32], VerifiedPassword>,
+    /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
+    key: [u8; 32],
+    shared_sources: Vec<Network>,
+    /// The reply to a refused login is delayed until the time since the start of the login is a multiple of
+    /// this interval.
+    refusal_interval: Duration,
+}
+
+/// Which password was correct.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum VerifiedPassword {
+    Own,
+    /// The temporary password, which is valid until the given time.
+    Temporary(Timestamp),
+}
+
+impl VerifiedPassword {
+    fn credential(self) -> Credential {
+        match self {
+            Self::Own => Credential::Password,
+            Self::Temporary(_) => Credential::TemporaryPassword,
+        }
+    }
+
+    fn is_expired(self) -> bool {
+        matches!(self, Self::Temporary(expires) if expires <= Timestamp::now())
+    }
+}
+
+/// One login attempt.
+#[derive(Clone)]
+struct LoginAttempt {
+    account: Option<Arc<Account>>,
+    prepared: Secret<String>,
+    credential_hash: [u8; 32],
+    attempt: AttemptKeys,
+    /// The hint to store if this password is correct; `None` if hints are switched off.
+    stored_hint: Option<u8>,
+    source: IpAddr,
+}
+
+impl Authenticator {
+    /// Creates an authenticator for the accounts of `directory`.
+    pub fn new(directory: Directory, config: &LoginConfig) -> Result<Self, SetUpError> {
+        let cost = HashCost { memory_kib: config.hash_memory_kib, passes: config.hash_passes };
+        let recent_successes =
+            Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_live(LOGIN_CACHE_TTL).build();
+        let shared = Shared {
+            directory,
+            passwords: PasswordPool::new(cost, config.hash_threads)?,
+            external: ExternalDirectories::new(&config.ldap, &config.sql)?,
+            identity_providers: config
+                .identity_providers
+                .iter()
+                .cloned()
+                .map(IdentityProvider::new)
+                .collect::<Result<_, _>>()?,
+            mechanisms: config.mechanisms(),
+            stores_scram_keys: config.scram,
+            stores_hints: config.stored_hints,
+            temporary_password_skips_second_factor: config.temporary_password_skips_second_factor,
+            look_up_external_users: config.look_up_external_users,
+            offers_scram: AtomicBool::new(false),
+            throttle: Mutex::new(Throttle::new()),
+            recent_logins: RecentLogins::new(config.stored_hints),
+            recent_successes,
+            key: rand::random(),
+            shared_sources: config.shared_sources.clone(),
+            refusal_interval: LOGIN_REFUSAL_INTERVAL,
+        };
+        Ok(Self { shared: Arc::new(shared) })
+    }
+
+    /// Returns the pool that hashes passwords. Callers also use it to hash new passwords.
+    pub fn passwords(&self) -> &PasswordPool {
+        &self.shared.passwords
+    }
+
+    /// Returns the logins that [`Self::login_ended`] has recorded.
+    pub fn recent_logins(&self) -> &RecentLogins {
+        &self.shared.recent_logins
+    }
+
+    /// Counts a mail program's login in the metrics. A successful login is also recorded, so that the
+    /// account's owner can see it, and the connection's further work is charged to the account.
+    pub fn login_ended(&self, protocol: Protocol, source: IpAddr, outcome: &Result<Accepted, LoginError>) {
+        metrics::login_ended(protocol.name(), outcome);
+        if let Ok(Accepted::Account(account, credential)) = outcome {
+            budget::charge_to(Payer::Account(account.id));
+            self.shared.recent_logins.record(account.id, protocol.name(), source, *credential);
+        }
+    }
+
+    /// Returns the SASL mechanisms to offer on a connection. `tls_exporter` is the connection's channel
+    /// binding value, if it has one.
+    pub fn mechanisms(&self, tls_exporter: Option<[u8; 32]>) -> Mechanisms {
+        match self.shared.offers_scram.load(Ordering::Relaxed) {
+            true => self.shared.mechanisms.with_scram(tls_exporter),
+            false => self.shared.mechanisms,
+        }
+    }
+
+    /// Returns whether LDAP or SQL checks the password of this account.
+    pub fn has_external_password(&self, account: &Account) -> bool {
+        account.password_hash.is_none() && self.shared.external.serves(account.address.domain())
+    }
+
+    /// Returns whether an identity provider issues tokens for the account's domain.
+    pub fn has_identity_provider(&self, account: &Account) -> bool {
+        self.shared
+            .identity_providers
+            .iter()
+            .any(|provider| provider.config().serves(account.address.domain()))
+    }
+
+    /// Verifies the login of a mail program. Works like [`Authenticator::verify_own_password`], but also
+    /// accepts app passwords. App passwords work even while the account is locked.
+    pub async fn verify(
+        &self,
+        login: &str,
+        password: &Secret<String>,
+        source: IpAddr,
+        protocol: Protocol,
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
+        if app_password::hash(password).is_some() && login.len() <= LOGIN_OCTETS {
+            let directory = &self.shared.directory;
+            let account = directory.account_by_login(login).await.map_err(unavailable)?;
+            if let Some(account) = account.filter(|account| account.may_log_in())
+                && let Some(found) =
+                    app_password::find(directory, &account, password).await.map_err(unavailable)?
+            {
+                let admitted = self.admit_app_password(&account, &found, protocol).await?;
+                let keys = match found.scram {
+                    Some(_) => None,
+                    None => self.app_password_keys(&account.address, password, found.id).await,
+                };
+                app_password::record_use(directory, account.id, &found, keys);
+                return Ok(admitted);
+            }
+        }
+        let (account, credential) = self.verify_own_password(login, password, source).await?;
+        self.admit(&account, credential, None).await
+    }
+
+    /// Returns the account for `login` (an address, or a local part in the default domain) if the password is
+    /// the account's own or its temporary one. A verification that has started continues, and its result
+    /// counts, even if the caller is cancelled. [`LoginError::Invalid`] is returned after the same delay,
+    /// whatever the cause.
+    pub async fn verify_own_password(
+        &self,
+        login: &str,
+        password: &Secret<String>,
+        source: IpAddr,
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
+        let (account, verified) = self.in_equal_time(self.verify_now(login, password, source)).await?;
+        Ok((account, verified.credential()))
+    }
+
+    /// Like [`Authenticator::verify_own_password`], for a user who is logged in already. Ignores the cache of
+    /// successful logins, so that a password in LDAP or SQL is checked there again.
+    pub async fn confirm_password(
+        &self,
+        account: &Account,
+        password: &Secret<String>,
+        source: IpAddr,
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
+        let login = account.address.to_string();
+        if self.has_external_password(account) {
+            let attempt = self.claim(&login, password, source).await?;
+            self.shared.recent_successes.invalidate(&attempt.credential_hash).await;
+        }
+        let confirmed = self.verify_own_password(&login, password, source).await?;
+        if confirmed.0.id == account.id { Ok(confirmed) } else { Err(LoginError::Invalid) }
+    }
+
+    /// Runs `verify`. If the password is wrong or could not be checked, delays the result until the elapsed
+    /// time is a multiple of [`Shared::refusal_interval`].
+    async fn in_equal_time<T>(
+        &self,
+        verify: impl Future<Output = Result<T, LoginError>>,
+    ) -> Result<T, LoginError> {
+        let started = tokio::time::Instant::now();
+        let verified = verify.await;
+        if matches!(verified, Err(LoginError::Invalid | LoginError::Unavailable)) {
+            // Hashes differ in their cost, and an account with a temporary password has two hashes to check.
+            // Without the delay, the response time would reveal that an account exists.
+            let interval = self.shared.refusal_interval;
+            let intervals = started.elapsed().div_duration_f64(interval).ceil().max(1.0);
+            tokio::time::sleep_until(started + interval.mul_f64(intervals)).await;
+        }
+        verified
+    }
+
+    async fn verify_now(
+        &self,
+        login: &str,
+        password: &Secret<String>,
+        source: IpAddr,
+    ) -> Result<(Arc<Account>, VerifiedPassword), LoginError> {
+        let claim = self.claim(login, password, source).await?;
+        let verdict = self.shared.throttle.lock().begin(claim.attempt, Instant::now());
+        match verdict {
+            Decision::Verify => {}
+            Decision::RepeatedFailure => return Err(LoginError::Invalid),
+            Decision::Locked(retry_after) => return Err(LoginError::Locked { retry_after }),
+        }
+        let verified = if let Some(verified) = self.shared.recent_success(&claim).await {
+            self.shared.finish(claim.attempt, Verification::Right);
+            verified
+        } else {
+            let (shared, claim) = (self.shared.clone(), claim.clone());
+            let checked = tokio::spawn(async move { shared.check(&claim).await });
+            checked.await.map_err(|_| LoginError::Unavailable)??
+        };
+        if let (VerifiedPassword::Temporary(expires), Some(account)) = (verified, &claim.account) {
+            let expires = date::rfc5322(expires);
+            tracing::info!(account = %account.address, peer = %source, expires, "login with temporary password");
+        }
+        match self.shared.current_account(claim.account).await {
+            Some(account) if account.may_log_in() => Ok((account, verified)),
+            Some(account) if !account.shared => Err(LoginError::Disabled),
+            // A shared mailbox cannot log in, even if LDAP or SQL has a user with the same name.
+            _ => Err(LoginError::Invalid),
+        }
+    }
+
+    /// Like [`Authenticator::verify`], for the credentials of a SASL exchange. Rejects an authorization id
+    /// that names another account. The exchange may continue with another challenge.
+    pub async fn authenticate(
+        &self,
+        credentials: &Credentials,
+        source: IpAddr,
+        protocol: Protocol,
+    ) -> Result<Accepted, LoginError> {
+        let (account, credential) = match &credentials.proof {
+            Proof::Scram(request) => return self.scram(request, source, protocol).await,
+            Proof::Token(token) => {
+                let account = self.verify_token(&credentials.login, token).await?;
+                self.admit(&account, Credential::Token, None).await?
+            }
+            Proof::Password(password) => self.verify(&credentials.login, password, source, protocol).await?,
+        };
+        self.check_authorization(&account, credentials.authorization_id.as_deref()).await?;
+        Ok(Accepted::Account(account, credential))
+    }
+
+    async fn check_authorization(&self, account: &Account, wanted: Option<&str>) -> Result<(), LoginError> {
+        let Some(wanted) = wanted else { return Ok(()) };
+        let wanted = self.shared.directory.account_by_login(wanted).await;
+        match wanted.map_err(unavailable)? {
+            Some(wanted) if wanted.id == account.id => Ok(()),
+            _ => Err(LoginError::Invalid),
+        }
+    }
+
+    async fn claim(
+        &self,
+        login: &str,
+        password: &Secret<String>,
+        source: IpAddr,
+    ) -> Result<LoginAttempt, LoginError> {
+        let prepared = normalize(password.expose()).map_err(|_| LoginError::Invalid)?;
+        if login.len() > LOGIN_OCTETS {
+            return Err(LoginError::Invalid);
+        }
+        let account = self.shared.directory.account_by_login(login).await.map_err(unavailable)?;
+        let whom = self.shared.whom(account.as_ref(), login).await?;
+        let hash = account.as_ref().and_then(|account| account.password_hash.as_ref());
+        let hash = hash.map_or("", |hash| hash.expose().as_str());
+        let temporary = account.as_ref().and_then(|account| account.temporary_password.as_ref());
+        let expires = temporary.map_or(String::new(), |password| password.expires.as_secs().to_string());
+        let temporary = temporary.map_or("", |password| password.hash.expose().as_str());
+        let credential_hash = self.shared.keyed_hash(&[&whom, hash, temporary, &expires, prepared.expose()]);
+        let fingerprint = u64::from_le_bytes(*credential_hash.first_chunk().expect("a hash has 32 octets"));
+        // The throttle keeps this hint in memory, whereas `stored_hint` goes into the store. Unlike
+        // `credential_hash`, the hint does not depend on the account's password hash, because the first login
+        // may replace the password hash.
+        let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
+        let hint =
+            Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));
+        let attempt = AttemptKeys { hint, ..self.shared.attempt_keys(&whom, source, fingerprint) };
+        let stored_hint =
+            self.shared.stores_hints.then(|| self.shared.directory.password_hint(&whom, &prepared));
+        Ok(LoginAttempt { account, prepared, credential_hash, attempt, stored_hint, source })
+    }
+}
+
+impl Shared {
+    /// Returns the name under which failed logins are counted: the account's id, or the normalized login name
+    /// if the account does not exist.
+    async fn whom(&self, account: Option<&Arc<Account>>, login: &str) -> Result<String, LoginError> {
+        match account {
+            Some(account) => Ok(account.id.to_string()),
+            // All spellings of an existing account's name share one failure count. An unknown name is
+            // normalized so that its spellings share one count too. If each spelling were locked separately,
+            // an attacker could see that the account does not exist.
+            None => Ok(format!("?{}", self.directory.canonical_login(login).await.map_err(unavailable)?)),
+        }
+    }
+
+    fn attempt_keys(&self, whom: &str, source: IpAddr, fingerprint: u64) -> AttemptKeys {
+        let is_shared = self.shared_sources.iter().any(|network| network.contains(source));
+        let mut networks = source_networks(source);
+        let counted =
+            |(network, share): (Network, usize)| (short(self.keyed_hash(&[&network.to_string()])), share);
+        let sources = std::array::from_fn(|_| networks.next().filter(|_| !is_shared).map(counted));
+        let login_source = short(self.keyed_hash(&[whom, &source_key(source).to_string()]));
+        AttemptKeys { login_source, sources, fingerprint, hint: None }
+    }
+
+    /// Verifies the password and counts the result. Concurrent identical attempts share one verification.
+    async fn check(self: &Arc<Self>, claim: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
+        let check = async {
+            let asker = Box::pin(self.priority(claim)).await;
+            let (outcome, result) = match Box::pin(self.find_password(claim, asker)).await {
+                Ok(Some(verified)) => (Verification::Right, Ok(verified)),
+                Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),
+                Err(PasswordError::Busy) if asker != CheckPriority::High => {
+                    (Verification::Evicted, Err(LoginError::Unavailable))
+                }
+                Err(_) => (Verification::Unchecked, Err(LoginError::Unavailable)),
+            };
+            self.finish(claim.attempt, outcome);
+            if let (Ok(VerifiedPassword::Own), Some(account), Some(hint)) =
+                (result, &claim.account, claim.stored_hint)
+            {
+                self.recent_logins.record_hint(account.id, hint);
+            }
+            result
+        };
+        self.recent_successes.try_get_with(claim.credential_hash, check).await.map_err(|error| *error)
+    }
+
+    /// Returns which of the account's passwords matches the attempt, if any.
+    async fn find_password(
+        self: &Arc<Self>,
+        claim: &LoginAttempt,
+        asker: CheckPriority,
+    ) -> Result<Option<VerifiedPassword>, PasswordError> {
+        let hash = claim.account.as_ref().and_then(|account| account.password_hash.clone());
+        let external = match claim.account.as_ref().filter(|_| hash.is_none()) {
+            Some(account) => {
+                self.external.check(&account.address, &claim.prepared, &self.passwords, asker).await?
+            }
+            None => None,
+        };
+        let is_right = match external {
+            Some(is_right) => is_right,
+            None => self.passwords.check(hash.clone(), claim.prepared.clone(), asker).await?,
+        };
+        if is_right {
+            if let (Some(account), Some(hash)) = (&claim.account, hash) {
+                self.replace_hash(account, hash, &claim.prepared).await;
+            }
+            return Ok(Some(VerifiedPassword::Own));
+        }
+        let temporary = claim.account.as_ref().and_then(|account| account.temporary_password.clone());
+        let Some(temporary) = temporary.filter(|password| password.expires > Timestamp::now()) else {
+            return Ok(None);
+        };
+        let is_right = self.passwords.check(Some(temporary.hash), claim.prepared.clone(), asker).await?;
+        Ok(is_right.then_some(VerifiedPassword::Temporary(temporary.expires)))
+    }
+
+    /// Replaces a hash that was imported from another server, or that was computed at less than the
+    /// configured cost. If this fails, the next login tries again.
+    async fn replace_hash(
+        self: &Arc<Self>,
+        account: &Account,
+        old: Secret<String>,
+        password: &Secret<String>,
+    ) {
+        if !self.passwords.is_outdated(old.expose()) {
+            return self.add_scram_keys(account, &old, password);
+        }
+        let Ok(new) = self.passwords.hash(password.expose()).await else { return };
+        let keys = self.scram_keys(&account.address, password, new.expose().as_bytes()).await;
+        let replace = |account: &mut Account| {
+            // An administrator may have set another password meanwhile.
+            if account.password_hash.as_ref().is_some_and(|hash| hash.expose() == old.expose()) {
+                account.password_hash = Some(new.clone());
+                account.scram.extend(keys.clone());
+            }
+            Ok(())
+        };
+        let replaced = self.directory.update_account(account.id, replace);
+        let reason = match timeout(HASH_REPLACEMENT_TIMEOUT, replaced).await {
+            Ok(Ok(_)) => {
+                tracing::info!(account = %account.address, "password hash replaced");
+                return;
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "timed out".to_owned(),
+        };
+        tracing::warn!(account = %account.address, reason, "cannot replace password hash");
+    }
+
+    /// Reads the account again if the login may have replaced the account's password hash. A session ends
+    /// when the stored hash differs from the hash at its login, so the new session must not start with the
+    /// old copy.
+    async fn current_account(&self, known: Option<Arc<Account>>) -> Option<Arc<Account>> {
+        let known = known?;
+        let hash = known.password_hash.as_ref();
+        let was_replaced = hash.is_some_and(|hash| self.passwords.is_outdated(hash.expose()));
+        let current = if was_replaced { self.directory.account(known.id).await.ok().flatten() } else { None };
+        Some(current.unwrap_or(known))
+    }
+
+    /// Returns which password was correct, if the same credentials were verified recently.
+    async fn recent_success(&self, claim: &LoginAttempt) -> Option<VerifiedPassword> {
+        let verified = self.recent_successes.get(&claim.credential_hash).await?;
+        if verified.is_expired() {
+            self.recent_successes.invalidate(&claim.credential_hash).await;
+            return None;
+        }
+        Some(verified)
+    }
+
+    fn finish(&self, attempt: AttemptKeys, outcome: Verification) {
+        self.throttle.lock().finish(attempt, outcome, Instant::now());
+    }
+
+    fn keyed_hash(&self, parts: &[&str]) -> [u8; 32] {
+        let mut hasher = blake3::Hasher::new_keyed(&self.key);
+        for part in parts {
+            hasher.update(&(part.len() as u64).to_le_bytes());
+            hasher.update(part.as_bytes());
+        }
+        *hasher.finalize().as_bytes()
+    }
+}
+
+fn short(hash: [u8; 32]) -> Key {
+    *hash.first_chunk().expect("a hash has 32 octets")
+}
+
+fn unavailable(error: sterna_storage_types::Error) -> LoginError {
+    tracing::warn!(%error, "cannot read the directory, login not checked");
+    LoginError::Unavailable
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use futures::StreamExt as _;
+    use futures::stream::FuturesUnordered;
+    use sterna_storage_kv::{Database, MemoryEngine};
+    use sterna_storage_stores::directory::{
+        AppPassword, NewAccount, NewDomain, Restrictions, TemporaryPassword,
+    };
+
+    use super::*;
+    use crate::password::PASSWORD_CHECKS_WAITING;
+    use crate::throttle::LOGIN_FAILURES;
+
+    const HOME: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+    const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
+
+    struct Fixture {
+        directory: Directory,
+        authenticator: Authenticator,
+        ann: Arc<Account>,
+    }
+
+    impl Fixture {
+        /// Creates ann@a.example with the password `right`.
+        async fn new() -> Self {
+            Self::with_refusal_interval(Duration::from_millis(1)).await
+        }
+
+        async fn with_refusal_interval(interval: Duration) -> Self {
+            let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
+            let config = LoginConfig { hash_memory_kib: 64, hash_passes: 1, ..LoginConfig::default() };
+            let mut authenticator = Authenticator::new(directory.clone(), &config).expect("valid costs");
+            Arc::get_mut(&mut authenticator.shared).expect("not shared yet").refusal_interval = interval;
+            let domain = "a.example".parse().expect("name");
+            directory.create_domain(NewDomain::named(domain)).await.expect("made");
+            let hash = authenticator.passwords().hash("right").await.expect("hashes");
+            let address = "ann@a.example".parse().expect("address");
+            let new = NewAccount { password_hash: Some(hash), ..NewAccount::at(address) };
+            let ann = directory.create_account(new, async |_, _| Ok(())).await.expect("made");
+            Self { directory, authenticator, ann }
+        }
+
+        async fn login(&self, login: &str, password: &str, source: IpAddr) -> Result<(), LoginError> {
+            let password = Secret::new(password.to_owned());
+            self.authenticator.verify(login, &password, source, Protocol::Imap).await.map(|(account, _)| {
+                assert_eq!(account.id, self.ann.id);
+            })
+        }
+
+        /// Stores a new app password, and returns it with its record.
+        async fn add_app_password(&self, restrictions: Restrictions) -> (Secret<String>, AppPassword) {
+            let password = app_password::generate();
+            let (id, created) =
+                (app_password::id(&password, &restrictions).expect("valid"), Timestamp::now());
+            let new =
+                AppPassword { id, name: "Phone".into(), created, last_used: None, scram: None, restrictions };
+            self.directory.put_app_password(self.ann.id, &new).await.expect("stored");
+            (password, new)
+        }
+
+        async fn update(&self, update: impl Fn(&mut Account) + Send + Sync) {
+            let update = |account: &mut Account| {
+                update(account);
+                Ok(())
+            };
+            self.directory.update_account(self.ann.id, update).await.expect("updated");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_correct_password_logs_in() {
+        let fixture = Fixture::new().await;
+        for login in ["ann", "ann@a.example", "ANN@A.example"] {
+            assert_eq!(fixture.login(login, "right", HOME).await, Ok(()), "{login}");
+        }
+        for (login, password) in
+            [("ann", "Right"), ("bob", "right"), ("ann@b.example", "right"), ("", "right"), ("ann", "")]
+        {
+            let refused = fixture.login(login, password, HOME).await;
+            assert_eq!(refused, Err(LoginError::Invalid), "{login} {password}");
+        }
+    }
+
+    #[tokio::test]
+    async fn first_login_replaces_foreign_hash() {
+        let fixture = Fixture::new().await;
+        let foreign = Secret::new("{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep".to_owned());
+        fixture.update(|account| account.password_hash = Some(foreign.clone())).await;
+        assert_eq!(fixture.login("ann", "wrong", HOME).await, Err(LoginError::Invalid));
+        let hash = async || {
+            let account = fixture.directory.account(fixture.ann.id).await.expect("reads").expect("exists");
+            account.password_hash.as_ref().expect("has one").expose().clone()
+        };
+        assert_eq!(hash().await, *foreign.expose());
+        let password = Secret::new("correct horse".to_owned());
+        let (account, _) =
+            fixture.authenticator.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
+        assert!(hash().await.starts_with("$argon2id$"));
+        let known = account.password_hash.as_ref().expect("has one");
+        assert_eq!(*known.expose(), hash().await, "an outdated hash would end the session");
+        assert_eq!(fixture.login("ann", "correct horse", ELSEWHERE).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn login_replaces_cheaper_hash_only() {
+        let fixture = Fixture::new().await;
+        for (memory_kib, is_replaced) in [(32, true), (128, false)] {
+            let other = PasswordPool::new(HashCost { memory_kib, passes: 1 }, 1).expect("valid costs");
+            let stored = other.hash("right").await.expect("hashes");
+            fixture.update(|account| account.password_hash = Some(stored.clone())).await;
+            assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+            let account = fixture.directory.account(fixture.ann.id).await.expect("reads").expect("exists");
+            let hash = account.password_hash.as_ref().expect("has one");
+            assert_eq!(hash.expose() != stored.expose(), is_replaced, "{memory_kib}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn refusals_take_same_time_whether_account_exists() {
+        let fixture = Fixture::with_refusal_interval(LOGIN_REFUSAL_INTERVAL).await;
+        let costly = PasswordPool::new(HashCost { memory_kib: 16 << 10, passes: 4 }, 1).expect("valid costs");
+        let stored = costly.hash("right").await.expect("hashes");
+        fixture.update(|account| account.password_hash = Some(stored.clone())).await;
+        for login in ["ann", "nobody"] {
+            let start = tokio::time::Instant::now();
+            assert_eq!(fixture.login(login, "wrong", HOME).await, Err(LoginError::Invalid));
+            let time = start.elapsed().as_millis();
+            assert_eq!(time / 10, LOGIN_REFUSAL_INTERVAL.as_millis() / 10, "{login}");
+        }
+    }
+
+    #[tokio::test]
+    async fn temporary_password_works_until_it_expires() {
+        let fixture = Fixture::new().await;
+        let hash = fixture.authenticator.passwords().hash("for a tool").await.expect("hashes");
+        let valid_for = async |seconds: i64| {
+            let expires = Timestamp::from_secs(Timestamp::now().as_secs() + seconds);
+            let password = TemporaryPassword { hash: hash.clone(), expires };
+            fixture.update(|account| account.temporary_password = Some(password.clone())).await;
+        };
+        valid_for(60).await;
+        for password in ["for a tool", "for a tool", "right"] {
+            assert_eq!(fixture.login("ann", password, HOME).await, Ok(()), "{password}");
+        }
+        valid_for(-1).await;
+        assert_eq!(fixture.login("ann", "for a tool", HOME).await, Err(LoginError::Invalid));
+        assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn overlong_login_names_are_not_looked_up() {
+        let fixture = Fixture::new().await;
+        let longest = format!("{}@a.example", "x".repeat(LOGIN_OCTETS - "@a.example".len()));
+        for login in [longest.clone(), longest + "x"] {
+            assert_eq!(fixture.login(&login, "right", HOME).await, Err(LoginError::Invalid));
+        }
+        assert_eq!(
+            fixture.authenticator.shared.throttle.lock().failing_pairs(),
+            1,
+            "a login above the limit is not checked"
+        );
+    }
+
+    #[tokio::test]
+    async fn five_failures_lock_even_correct_password() {
+        let fixture = Fixture::new().await;
+        for login in ["ann", "nobody"] {
+            for wrong in 0..5 {
+                let refused = fixture.login(login, &wrong.to_string(), HOME).await;
+                assert_eq!(refused, Err(LoginError::Invalid));
+            }
+            let refused = fixture.login(login, "right", HOME).await;
+            assert!(matches!(refused, Err(LoginError::Locked { .. })), "{login}: {refused:?}");
+        }
+        assert_eq!(fixture.login("ann", "right", ELSEWHERE).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn spellings_of_one_login_share_lock() {
+        let fixture = Fixture::new().await;
+        for (bare, whole) in [("ann", "Ann@A.example"), ("nobody", "Nobody@A.example")] {
+            for wrong in 0..5 {
+                let refused = fixture.login(bare, &wrong.to_string(), HOME).await;
+                assert_eq!(refused, Err(LoginError::Invalid));
+            }
+            let refused = fixture.login(whole, "another", HOME).await;
+            assert!(matches!(refused, Err(LoginError::Locked { .. })), "{whole}: {refused:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn repeated_old_password_does_not_lock_account() {
+        let fixture = Fixture::new().await;
+        for _ in 0..30 {
+            assert_eq!(fixture.login("ann", "old", HOME).await, Err(LoginError::Invalid));
+        }
+        assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn changed_password_applies_immediately() {
+        let fixture = Fixture::new().await;
+        assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+        assert_eq!(fixture.login("ann", "new", HOME).await, Err(LoginError::Invalid));
+        let hash = fixture.authenticator.passwords().hash("new").await.expect("hashes");
+        fixture.update(|account| account.password_hash = Some(hash.clone())).await;
+        assert_eq!(fixture.login("ann", "right", HOME).await, Err(LoginError::Invalid));
+        assert_eq!(fixture.login("ann", "new", HOME).await, Ok(()));
+        fixture.update(|account| account.password_hash = None).await;
+        assert_eq!(fixture.login("ann", "new", HOME).await, Err(LoginError::Invalid));
+    }
+
+    #[tokio::test]
+    async fn disabled_account_is_reported_only_to_owner() {
+        let fixture = Fixture::new().await;
+        assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+        fixture.update(|account| account.enabled = false).await;
+        assert_eq!(fixture.login("ann", "wrong", HOME).await, Err(LoginError::Invalid));
+        assert_eq!(fixture.login("ann", "right", HOME).await, Err(LoginError::Disabled));
+    }
+
+    #[tokio::test]
+    async fn parallel_logins_share_one_password_check() {
+        let fixture = Fixture::new().await;
+        let logins = (0..50).map(|_| fixture.login("ann", "right", HOME));
+        let results = futures::future::join_all(logins).await;
+        assert!(results.iter().all(Result::is_ok), "{results:?}");
+        let guesses: Vec<String> = (0..50).map(|guess| guess.to_string()).collect();
+        let logins = guesses.iter().map(|guess| fixture.login("ann", guess, ELSEWHERE));
+        let results = futures::future::join_all(logins).await;
+        let looked_at = results.iter().filter(|result| **result == Err(LoginError::Invalid)).count();
+        assert_eq!(looked_at, LOGIN_FAILURES);
+    }
+
+    #[tokio::test]
+    async fn cancelled_login_still_counts_as_failure() {
+        let fixture = Fixture::new().await;
+        for wrong in 0..5 {
+            let password = wrong.to_string();
+            let login = fixture.login("ann", &password, HOME);
+            // The caller is cancelled as soon as the attempt has started.
+            let _ = futures::poll!(Box::pin(login));
+        }
+        let mut refused = fixture.login("ann", "right", HOME).await;
+        while refused == Err(LoginError::Locked { retry_after: Duration::from_secs(1) }) {
+            tokio::task::yield_now().await; // let the verifications run
+            refused = fixture.login("ann", "right", HOME).await;
+        }
+        assert!(matches!(refused, Err(LoginError::Locked { .. })), "{refused:?}");
+    }
+
+    #[tokio::test]
+    async fn app_password_works_while_account_is_locked() {
+        let fixture = Fixture::new().await;
+        let (password, AppPassword { id, .. }) = fixture.add_app_password(Restrictions::default()).await;
+        for wrong in 0..LOGIN_FAILURES {
+            assert_eq!(fixture.login("ann", &wrong.to_string(), HOME).await, Err(LoginError::Invalid));
+        }
+        assert!(matches!(fixture.login("ann", "right", HOME).await, Err(LoginError::Locked { .. })));
+        assert_eq!(fixture.login("ann", password.expose(), HOME).await, Ok(()));
+        let bob = fixture.login("bob", password.expose(), HOME).await;
+        assert_eq!(bob, Err(LoginError::Invalid), "passwords belong to one account");
+        fixture.directory.delete_app_password(fixture.ann.id, id).await.expect("deleted");
+        assert!(fixture.login("ann", password.expose(), HOME).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn app_password_ends_when_account_becomes_shared_mailbox() {
+        let fixture = Fixture::new().await;
+        let (password, _) = fixture.add_app_password(Restrictions::default()).await;
+        assert_eq!(fixture.login("ann", password.expose(), HOME).await, Ok(()));
+        let become_shared = |account: &mut Account| (account.shared, account.password_hash) = (true, None);
+        fixture.update(become_shared).await;
+        assert_eq!(fixture.login("ann", password.expose(), HOME).await, Err(LoginError::Invalid));
+    }
+
+    #[tokio::test]
+    async fn authorization_as_other_account_is_rejected() {
+        let fixture = Fixture::new().await;
+        let as_whom = async |whom: Option<&str>| {
+            let credentials = Credentials {
+                authorization_id: whom.map(str::to_owned),
+                login: "ann".into(),
+                proof: Proof::Password(Secret::new("right".into())),
+            };
+            match fixture.authenticator.authenticate(&credentials, HOME, Protocol::Imap).await? {
+                Accepted::Account(account, _) => Ok(account.id),
+                Accepted::Continue(next) => panic!("PLAIN has no challenge: {next:?}"),
+            }
+        };
+        assert_eq!(as_whom(None).await, Ok(fixture.ann.id));
+        assert_eq!(as_whom(Some("ann@a.example")).await, Ok(fixture.ann.id));
+        assert_eq!(as_whom(Some("bob@a.example")).await, Err(LoginError::Invalid));
+    }
+
+    #[tokio::test]
+    async fn app_password_works_within_its_restrictions() {
+        let fixture = Fixture::new().await;
+        let (now, refused) = (Timestamp::now(), Err(LoginError::AppPasswordNeeded));
+        let later = Some(now.plus(Duration::from_secs(3600)));
+        for (protocols, expires, expected) in [
+            (vec!["smtp", "imap"], later, Ok(())),
+            (vec![], later, Ok(())),
+            (vec!["smtp"], None, refused),
+            (vec![], Some(now), refused),
+        ] {
+            let protocols = protocols.into_iter().map(str::to_owned).collect();
+            let (password, stored) = fixture.add_app_password(Restrictions { protocols, expires }).await;
+            assert_eq!(fixture.login("ann", password.expose(), HOME).await, expected, "{stored:?}");
+        }
+        assert_eq!(fixture.authenticator.shared.throttle.lock().failing_pairs(), 0);
+    }
+
+    #[tokio::test]
+    async fn older_release_cannot_widen_restricted_app_password() {
+        let fixture = Fixture::new().await;
+        let restrictions = Restrictions { protocols: vec!["smtp".into()], expires: None };
+        let (password, stored) = fixture.add_app_password(restrictions).await;
+        let older_id = app_password::hash(&password).expect("valid");
+        assert_eq!(fixture.directory.app_password(fixture.ann.id, older_id).await.expect("reads"), None);
+        let rewritten = AppPassword { restrictions: Restrictions::default(), ..stored };
+        fixture.directory.put_app_password(fixture.ann.id, &rewritten).await.expect("stored");
+        assert_eq!(fixture.login("ann", password.expose(), HOME).await, Err(LoginError::Invalid));
+    }
+
+    #[tokio::test]
+    async fn owner_at_new_source_passes_full_queue() {
+        let fixture = Fixture::new().await;
+        assert_eq!(fixture.login("ann", "right", HOME).await, Ok(()));
+        let shared = &fixture.authenticator.shared;
+        shared.recent_successes.invalidate_all();
+        let held = shared.passwords.hold_low_slots().await;
+        let guess = |number: usize| {
+            let source = Ipv4Addr::new(10, (number >> 8) as u8, number as u8, 1);
+            let fixture = &fixture;
+            async move { fixture.login(&format!("nobody{number}"), "wrong", source.into()).await }
+        };
+        let mut guesses: FuturesUnordered<_> = (0..=PASSWORD_CHECKS_WAITING).map(guess).collect();
+        assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "the queue is full");
+        let others = async {
+            assert_eq!(guesses.next().await, Some(Err(LoginError::Unavailable)), "a guess is evicted");
+            drop(held);
+        };
+        let owner = async { assert_eq!(fixture.login("ann", "right", ELSEWHERE).await, Ok(())) };
+        tokio::join!(others, owner);
+    }
+}

@@ -1,0 +1,67 @@
+//! The last step of every login of a mail program: checks what else must hold once the credential is known to
+//! be correct, and records in the session's copy of the account how the session has logged in.
+
+use std::sync::Arc;
+
+use sterna_storage_stores::directory::{Account, AppPassword};
+use sterna_storage_types::{Credential, Login, Timestamp};
+
+use super::{Authenticator, LoginError, unavailable};
+use crate::app_password;
+use crate::protocol::Protocol;
+use crate::session_validity::{SessionKind, needs_second_factor, with_login};
+
+impl Authenticator {
+    /// Returns the account for a new session. `expires` is the expiry of an app password. Refuses the
+    /// account's passwords if it needs a second factor, because a mail program cannot ask for a code.
+    pub(super) async fn admit(
+        &self,
+        account: &Account,
+        credential: Credential,
+        expires: Option<Timestamp>,
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
+        let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
+        let domain = domain.ok_or(LoginError::Invalid)?;
+        let lacks_code = match credential {
+            Credential::Password => true,
+            Credential::TemporaryPassword => !self.shared.temporary_password_skips_second_factor,
+            Credential::AppPassword(_) | Credential::Token => false,
+        };
+        if lacks_code && needs_second_factor(account, &domain) {
+            return Err(LoginError::AppPasswordNeeded);
+        }
+        let login = SessionKind::MailProgram.login(account, &domain, credential);
+        Ok((with_login(account, Login { expires: login.expires.or(expires), ..login }), credential))
+    }
+
+    /// Like [`Self::admit`], and checks the restrictions of the app password and that its user still exists.
+    pub(super) async fn admit_app_password(
+        &self,
+        account: &Account,
+        password: &AppPassword,
+        protocol: Protocol,
+    ) -> Result<(Arc<Account>, Credential), LoginError> {
+        app_password::check_restrictions(account, password, protocol)?;
+        self.check_external_user(account).await?;
+        self.admit(account, Credential::AppPassword(password.id), password.restrictions.expires).await
+    }
+
+    /// Fails with [`LoginError::Disabled`] if the account has its password in LDAP or SQL, and the user was
+    /// removed or disabled there. Call this for a credential that works without that password.
+    pub async fn check_external_user(&self, account: &Account) -> Result<(), LoginError> {
+        if !self.shared.look_up_external_users || !self.has_external_password(account) {
+            return Ok(());
+        }
+        match Box::pin(self.shared.external.has_user(&account.address)).await {
+            Some(true) => Ok(()),
+            Some(false) => {
+                tracing::info!(
+                    account = %account.address,
+                    "credential refused, user is missing or disabled in LDAP or SQL"
+                );
+                Err(LoginError::Disabled)
+            }
+            None => Err(LoginError::Unavailable),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Logins by token: finds the identity provider of a token, and the account that the token names.
+
+use std::sync::Arc;
+
+use sterna_storage_stores::directory::{Account, ExternalIdentity};
+use sterna_storage_types::Secret;
+use tokio::time::timeout;
+
+use super::{Authenticator, LOGIN_OCTETS, LoginError, unavailable};
+use crate::identity_provider::{self, IdentityProvider, TokenError};
+use crate::provider_client::IDENTITY_PROVIDER_TIMEOUT;
+use crate::sasl::logged_login;
+use crate::token_claims::TokenUser;
+
+impl Authenticator {
+    /// Returns the account for which an identity provider has issued this token. `login` is the name that the
+    /// client has sent with the token, and may be empty. Invalid tokens do not count as failed logins,
+    /// because tokens cannot be guessed and mail programs often try an expired token first.
+    pub(super) async fn verify_token(
+        &self,
+        login: &str,
+        token: &Secret<String>,
+    ) -> Result<Arc<Account>, LoginError> {
+        let provider = self.provider_of(login, token).await?;
+        let issuer = &provider.config().issuer;
+        let TokenUser { name, subject } =
+            Box::pin(provider.check(token)).await.map_err(|error| match error {
+                TokenError::Invalid(reason) => {
+                    tracing::info!(issuer, reason, "token refused");
+                    LoginError::Invalid
+                }
+                TokenError::Unavailable(_) => LoginError::Unavailable,
+            })?;
+        let account = self.shared.directory.account_by_login(&name).await.map_err(unavailable)?;
+        let is_served =
+            |account: &Arc<Account>| !account.shared && provider.config().serves(account.address.domain());
+        match account.filter(is_served) {
+            Some(account) if !account.may_log_in() => Err(LoginError::Disabled),
+            Some(account) if !provider.config().binds_subject => Ok(account),
+            Some(account) => {
+                let user = subject.map(|subject| ExternalIdentity { issuer: issuer.clone(), subject });
+                Box::pin(self.check_identity(account, user)).await
+            }
+            None => {
+                tracing::info!(
+                    issuer,
+                    name = logged_login(&name),
+                    "token refused: the provider's domains have no account with this name"
+                );
+                Err(LoginError::Invalid)
+            }
+        }
+    }
+
+    /// Binds the account to the token's user if this is its first login by token. Refuses every other user:
+    /// a provider may give an address to another user, but never a subject.
+    async fn check_identity(
+        &self,
+        mut account: Arc<Account>,
+        user: Option<ExternalIdentity>,
+    ) -> Result<Arc<Account>, LoginError> {
+        if account.identity.is_none() && user.is_some() {
+            let bind = |account: &mut Account| {
+                account.identity = account.identity.take().or_else(|| user.clone());
+                Ok(())
+            };
+            let bound =
+                timeout(IDENTITY_PROVIDER_TIMEOUT, self.shared.directory.update_account(account.id, bind));
+            account = bound.await.map_err(|_| LoginError::Unavailable)?.map_err(unavailable)?;
+            tracing::info!(
+                account = %account.address, identity = ?account.identity,
+                "account bound to a user of an identity provider"
+            );
+        }
+        if account.identity != user {
+            tracing::info!(
+                account = %account.address, ?user,
+                "token refused: the account is bound to another user"
+            );
+            return Err(LoginError::Invalid);
+        }
+        Ok(account)
+    }
+
+    /// Returns the provider that the token names as its issuer. If the token names no issuer, returns the
+    /// provider that serves the login's domain and supports introspection.
+    ///
+    /// Fails if several providers qualify. Asking all of them would disclose the token to providers that did
+    /// not issue it and could misuse it.
+    async fn provider_of(
+        &self,
+        login: &str,
+        token: &Secret<String>,
+    ) -> Result<&IdentityProvider, LoginError> {
+        let providers = &self.shared.identity_providers;
+        if let Some(issuer) = identity_provider::issuer(token) {
+            return providers.iter().find(|provider| provider.config().issuer == issuer).ok_or_else(|| {
+                tracing::info!(
+                    issuer = logged_login(&issuer),
+                    "token of an unknown identity provider refused"
+                );
+                LoginError::Invalid
+            });
+        }
+        let mut candidates: Vec<_> = providers.iter().collect();
+        candidates.retain(|provider| provider.config().introspection.is_some());
+        if !login.is_empty() && login.len() <= LOGIN_OCTETS {
+            let address = self.shared.directory.canonical_login(login).await.map_err(unavailable)?;
+            let domain = address.rsplit_once('@').and_then(|(_, domain)| domain.parse().ok());
+            candidates
+                .retain(|provider| domain.as_ref().is_some_and(|domain| provider.config().serves(domain)));
+        }
+        match candidates[..] {
+            [provider] => Ok(provider),
+            _ => {
+                let (login, providers) = (logged_login(login), candidates.len());
+                tracing::info!(
+                    login,
+                    providers,
+                    "token without an issuer refused: it matches no provider, or more than one"
+                );
+                Err(LoginError::Invalid)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,119 @@
+//! Passwords that are kept outside of Sterna: in LDAP directories and SQL databases. Sterna never changes
+//! them.
+
+use std::time::Duration;
+
+use moka::future::Cache;
+use sterna_gateway_net::TlsError;
+use sterna_storage_types::{Address, DomainName, Secret};
+
+use super::ldap::{LdapAnswer, LdapConfig, LdapDirectory};
+use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
+use super::sql::{SqlConfig, SqlDirectory};
+
+/// Maximum hashes of one LDAP entry that are verified. Each verification occupies a hashing thread.
+const LDAP_HASHES: usize = 4;
+/// Maximum number of cached successful logins. Each takes a few dozen octets.
+pub(super) const LOGIN_CACHE_ENTRIES: u64 = 100_000;
+
+/// How long the answer whether a user exists is remembered. JMAP clients log in for each request.
+const EXTERNAL_USER_TTL: Duration = Duration::from_secs(30);
+
+/// All configured directories. Each domain uses the first directory that serves it. LDAP directories are
+/// considered before SQL databases.
+pub(super) struct ExternalDirectories {
+    ldap: Vec<LdapDirectory>,
+    sql: Vec<SqlDirectory>,
+    /// Results of [`Self::has_user`], by address.
+    users: Cache<String, bool>,
+}
+
+impl ExternalDirectories {
+    pub(super) fn new(ldap: &[LdapConfig], sql: &[SqlConfig]) -> Result<Self, TlsError> {
+        Ok(Self {
+            ldap: ldap.iter().cloned().map(LdapDirectory::new).collect::<Result<_, _>>()?,
+            sql: sql.iter().cloned().map(SqlDirectory::new).collect::<Result<_, _>>()?,
+            users: Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_live(EXTERNAL_USER_TTL).build(),
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.ldap.is_empty() && self.sql.is_empty()
+    }
+
+    /// Returns whether a directory checks passwords for this domain.
+    pub(super) fn serves(&self, domain: &DomainName) -> bool {
+        let ldap = self.ldap.iter().map(LdapDirectory::domains);
+        ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
+    }
+
+    /// Returns whether the user exists and is not disabled, or `None` if no server answers. An LDAP directory
+    /// without a search cannot be asked, so all its users count as existing.
+    pub(super) async fn has_user(&self, address: &Address) -> Option<bool> {
+        let serves = |domains: &[DomainName]| includes(domains, address.domain());
+        let look_up = async {
+            let hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
+                match ldap.look_up(address).await? {
+                    LdapAnswer::Checked(exists) => return Ok(exists),
+                    LdapAnswer::Hashes(hashes) => hashes,
+                }
+            } else if let Some(sql) = self.sql.iter().find(|sql| serves(sql.domains())) {
+                Vec::from_iter(sql.hash(address).await?)
+            } else {
+                return Ok(true);
+            };
+            Ok::<_, PasswordError>(hashes.iter().any(|hash| !is_locked(hash.expose())))
+        };
+        self.users.try_get_with(address.to_string(), look_up).await.ok()
+    }
+
+    /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the
+    /// password with the account's hashes and found no match. Returns `None` if the password was not accepted
+    /// and this node has computed no hash, for example after a failed LDAP bind. The caller then verifies a
+    /// dummy hash, so that the refusal takes the usual time.
+    pub(super) async fn check(
+        &self,
+        address: &Address,
+        password: &Secret<String>,
+        pool: &PasswordPool,
+        priority: CheckPriority,
+    ) -> Result<Option<bool>, PasswordError> {
+        let serves = |domains: &[DomainName]| includes(domains, address.domain());
+        let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
+            match ldap.check(address, password).await? {
+                LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
+                LdapAnswer::Hashes(hashes) => hashes,
+            }
+        } else if let Some(sql) = self.sql.iter().find(|sql| serves(sql.domains())) {
+            Vec::from_iter(sql.hash(address).await?)
+        } else {
+            Vec::new()
+        };
+        hashes.retain(|hash| !is_locked(hash.expose()));
+        if hashes.is_empty() {
+            return Ok(None);
+        }
+        hashes.retain(|hash| is_usable_hash(hash.expose()));
+        if hashes.is_empty() {
+            tracing::warn!(account = %address, "cannot verify an external password hash: unknown kind, or too costly");
+            return Err(PasswordError::Unchecked);
+        }
+        for hash in hashes.into_iter().take(LDAP_HASHES) {
+            if pool.check(Some(hash), password.clone(), priority).await? {
+                return Ok(Some(true));
+            }
+        }
+        Ok(Some(false))
+    }
+}
+
+/// An empty list of domains includes all domains.
+fn includes(domains: &[DomainName], domain: &DomainName) -> bool {
+    domains.is_empty() || domains.contains(domain)
+}
+
+/// Returns whether the value stands for "no password", as in `shadow(5)`.
+fn is_locked(hash: &str) -> bool {
+    let hash = hash.strip_prefix("{CRYPT}").unwrap_or(hash);
+    hash.is_empty() || hash.starts_with(['!', '*'])
+}

@@ -1,0 +1,266 @@
+//! Checks passwords against an LDAP directory (RFC 4511, RFC 4513 §5.1.3). Sterna either binds with the
+//! user's name and password, or reads the user's password hashes. It also looks up whether a user still
+//! exists.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ldap3::{
+    LdapConnAsync, LdapConnSettings, LdapResult, Scope, SearchEntry, SearchOptions, dn_escape, ldap_escape,
+};
+use rustls::ClientConfig;
+use sterna_gateway_net::{TlsError, client_tls as tls};
+use sterna_storage_types::{Address, DomainName, Secret};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::password::PasswordError;
+use super::password_file;
+use super::placeholders::fill_in;
+
+/// Maximum number of concurrent connections to an LDAP directory. Only logins that are not cached need a
+/// connection.
+const LDAP_CONNECTIONS: usize = 32;
+/// Timeout for a password check by one LDAP server. Mail programs give up after about a minute, and several
+/// servers may have to be tried.
+const LDAP_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
+const DISABLING_ATTRIBUTES: [&str; 3] = ["userAccountControl", "nsAccountLock", "pwdAccountLockedTime"];
+
+/// An LDAP directory, and the accounts that it checks passwords for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LdapConfig {
+    /// Domains of the accounts that use this LDAP directory. An empty list means all domains.
+    pub domains: Vec<DomainName>,
+    /// URLs of the servers, in the order in which they are asked: `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`.
+    pub servers: Vec<String>,
+    /// Whether `ldap://` connections switch to TLS before anything else is sent.
+    pub starttls: bool,
+    /// PEM file with a CA that is trusted in addition to the system's CAs.
+    pub authority: Option<PathBuf>,
+    /// How an account's name in the LDAP directory is determined.
+    pub user: LdapUser,
+}
+
+/// How an account is named in an LDAP directory. In the strings, `{address}`, `{local}` and `{domain}` stand
+/// for the account's address and its parts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LdapUser {
+    /// The name is built from this template.
+    Name(String),
+    /// The name is found by a search, which must return exactly one entry.
+    Search {
+        /// Base DN of the search.
+        base: String,
+        /// Filter (RFC 4515).
+        filter: String,
+        /// DN to bind as for the search, and a file with that DN's password; `None` for an anonymous search.
+        reader: Option<(String, PathBuf)>,
+        /// Attribute that contains the password hashes. If it is set, Sterna reads the hashes and verifies
+        /// the password itself. If it is `None`, Sterna checks the password by binding as the user.
+        hash_attribute: Option<String>,
+    },
+}
+
+/// The LDAP directory's answer to a password check.
+pub(super) enum LdapAnswer {
+    /// The directory has checked the password; `true` if it is correct.
+    Checked(bool),
+    /// The password is correct if it matches one of these hashes.
+    Hashes(Vec<Secret<String>>),
+}
+
+/// An LDAP directory in use, created from an [`LdapConfig`].
+pub(super) struct LdapDirectory {
+    config: LdapConfig,
+    tls: Arc<ClientConfig>,
+    /// One permit for each connection.
+    connections: Semaphore,
+}
+
+impl LdapDirectory {
+    pub(super) fn new(config: LdapConfig) -> Result<Self, TlsError> {
+        let tls = tls::verified(config.authority.as_deref())?;
+        Ok(Self { config, tls, connections: Semaphore::new(LDAP_CONNECTIONS) })
+    }
+
+    /// Returns the domains that this LDAP directory serves. An empty list means all domains.
+    pub(super) fn domains(&self) -> &[DomainName] {
+        &self.config.domains
+    }
+
+    /// Asks the directory to check a password. Tries the next server if one does not answer, and fails if
+    /// none answers.
+    pub(super) async fn check(
+        &self,
+        address: &Address,
+        password: &Secret<String>,
+    ) -> Result<LdapAnswer, PasswordError> {
+        self.ask_any(address, Some(password)).await
+    }
+
+    /// Like [`Self::check`], without a password: `Checked(true)` means that the search finds an enabled user,
+    /// or that no search is configured.
+    pub(super) async fn look_up(&self, address: &Address) -> Result<LdapAnswer, PasswordError> {
+        match self.config.user {
+            LdapUser::Name(_) => Ok(LdapAnswer::Checked(true)),
+            LdapUser::Search { .. } => self.ask_any(address, None).await,
+        }
+    }
+
+    async fn ask_any(
+        &self,
+        address: &Address,
+        password: Option<&Secret<String>>,
+    ) -> Result<LdapAnswer, PasswordError> {
+        let _permit = self.connections.acquire().await.map_err(|_| PasswordError::Unchecked)?;
+        for server in &self.config.servers {
+            let reason = match timeout(LDAP_TIMEOUT, self.ask(server, address, password)).await {
+                Ok(Ok(answer)) => return Ok(answer),
+                Ok(Err(reason)) => reason,
+                Err(_) => "timed out".to_owned(),
+            };
+            tracing::warn!(server, reason, "LDAP server cannot check a password");
+        }
+        Err(PasswordError::Unchecked)
+    }
+
+    async fn ask(
+        &self,
+        server: &str,
+        address: &Address,
+        password: Option<&Secret<String>>,
+    ) -> Result<LdapAnswer, String> {
+        let text = |error: ldap3::LdapError| error.to_string();
+        let settings = LdapConnSettings::new()
+            .set_conn_timeout(LDAP_TIMEOUT)
+            .set_starttls(self.config.starttls && server.starts_with("ldap:"))
+            .set_config(self.tls.clone());
+        let (connection, mut ldap) = LdapConnAsync::with_settings(settings, server).await.map_err(text)?;
+        ldap3::drive!(connection);
+        let name = match &self.config.user {
+            // Active Directory accepts an address (the userPrincipalName) in place of a distinguished name.
+            LdapUser::Name(rule) if !rule.contains('=') => fill_in(rule, address, |value| value),
+            LdapUser::Name(rule) => fill_in(rule, address, dn_escape),
+            LdapUser::Search { base, filter, reader, hash_attribute } => {
+                if let Some((name, file)) = reader {
+                    let password = password_file::read(file).await;
+                    let password = password.map_err(|error| format!("{}: {error}", file.display()))?;
+                    let bound = ldap.simple_bind(name, password.expose()).await.and_then(LdapResult::success);
+                    bound.map_err(|error| format!("cannot bind as {name}: {error}"))?;
+                }
+                let filter = fill_in(filter, address, ldap_escape);
+                ldap.with_search_options(SearchOptions::new().sizelimit(2));
+                let attribute = hash_attribute.as_deref().unwrap_or("1.1");
+                let mut wanted = vec![attribute];
+                if password.is_none() {
+                    wanted.extend(DISABLING_ATTRIBUTES);
+                }
+                let found = ldap.search(base, Scope::Subtree, &filter, wanted).await.map_err(text)?;
+                let entries = found.0.into_iter().filter(|entry| !entry.is_ref());
+                let mut entries = entries.map(SearchEntry::construct);
+                match (entries.next(), entries.next()) {
+                    (Some(entry), None) if is_disabled(&entry) => return Ok(LdapAnswer::Checked(false)),
+                    (Some(entry), None) if hash_attribute.is_some() => {
+                        let _ = ldap.unbind().await;
+                        return hashes(entry, attribute);
+                    }
+                    (Some(entry), None) => entry.dn,
+                    (None, _) => return found.1.success().map(|_| LdapAnswer::Checked(false)).map_err(text),
+                    (Some(_), Some(_)) => return Err(format!("{filter} finds more than one entry")),
+                }
+            }
+        };
+        let Some(password) = password else {
+            let _ = ldap.unbind().await;
+            return Ok(LdapAnswer::Checked(true));
+        };
+        let bound = ldap.simple_bind(&name, password.expose()).await.map_err(text)?;
+        let _ = ldap.unbind().await;
+        judge(&bound, &name).map(LdapAnswer::Checked)
+    }
+}
+
+/// Returns whether an administrator has disabled the entry. A lockout after wrong passwords does not count,
+/// because anyone can cause one.
+fn is_disabled(entry: &SearchEntry) -> bool {
+    /// The flag ACCOUNTDISABLE of Active Directory.
+    const DISABLED: u32 = 2;
+    let mut values =
+        entry.attrs.iter().flat_map(|(name, values)| values.iter().map(move |value| (name, value)));
+    values.any(|(name, value)| match name.to_ascii_lowercase().as_str() {
+        "useraccountcontrol" => value.parse::<u32>().is_ok_and(|flags| flags & DISABLED != 0),
+        "nsaccountlock" => value.eq_ignore_ascii_case("true"),
+        "pwdaccountlockedtime" => value == "000001010000Z",
+        _ => false,
+    })
+}
+
+/// Returns the password hashes in the entry. A missing attribute is an error and does not count as a wrong
+/// password. The attribute may exist: a server omits it if the DN used for the search has no permission to
+/// read it.
+fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
+    let is_hash = |name: &str| !DISABLING_ATTRIBUTES.iter().any(|other| other.eq_ignore_ascii_case(name));
+    let values = entry.attrs.into_iter().filter(|(name, _)| is_hash(name)).flat_map(|(_, values)| values);
+    let hashes: Vec<_> = values.map(Secret::new).collect();
+    match hashes.is_empty() {
+        true => Err(format!(
+            "{} has no attribute {attribute}, or search_login lacks permission to read it",
+            entry.dn
+        )),
+        false => Ok(LdapAnswer::Hashes(hashes)),
+    }
+}
+
+/// Returns whether the result of a bind accepts the password (RFC 4511 §4.1.9). Fails for result codes that
+/// neither accept nor refuse the login.
+fn judge(bound: &LdapResult, name: &str) -> Result<bool, String> {
+    const CONSTRAINT_VIOLATION: u32 = 19;
+    const NO_SUCH_OBJECT: u32 = 32;
+    const INAPPROPRIATE_AUTHENTICATION: u32 = 48;
+    const INVALID_CREDENTIALS: u32 = 49;
+    const INSUFFICIENT_ACCESS: u32 = 50;
+    const UNWILLING_TO_PERFORM: u32 = 53;
+    match bound.rc {
+        0 => Ok(true),
+        INVALID_CREDENTIALS | NO_SUCH_OBJECT => Ok(false),
+        // The user is locked or disabled in the LDAP directory, or the password has expired.
+        CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | INSUFFICIENT_ACCESS | UNWILLING_TO_PERFORM => {
+            tracing::info!(name, code = bound.rc, reason = bound.text, "LDAP server refuses a login");
+            Ok(false)
+        }
+        code => Err(format!("result {code}: {}", bound.text)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn disabled_entries_are_recognized() {
+        for (name, value, expected) in [
+            ("userAccountControl", "514", true),
+            ("userAccountControl", "512", false),
+            ("nsAccountLock", "TRUE", true),
+            ("nsaccountlock", "false", false),
+            ("pwdAccountLockedTime", "000001010000Z", true),
+            ("pwdAccountLockedTime", "20270131140512Z", false),
+        ] {
+            let attrs = [(name.to_owned(), vec![value.to_owned()])].into();
+            let entry = SearchEntry { dn: String::new(), attrs, bin_attrs: [].into() };
+            assert_eq!(is_disabled(&entry), expected, "{name}: {value}");
+        }
+    }
+
+    #[test]
+    fn user_names_are_escaped() {
+        let address = Address::new("a,b)(*", "example.org".parse().expect("a name")).expect("an address");
+        let name = fill_in("uid={local},dc={domain},x={y}", &address, dn_escape);
+        assert_eq!(name, "uid=a\\2cb)(*,dc=example.org,x={y}");
+        let filter = fill_in("(&(mail={address})(objectClass=*))", &address, ldap_escape);
+        assert_eq!(filter, "(&(mail=a,b\\29\\28\\2a@example.org)(objectClass=*))");
+    }
+}

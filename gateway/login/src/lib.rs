@@ -1,0 +1,47 @@
+//! Authentication for all protocols: SASL, password hashing, throttling, and a cache of successful logins.
+//! SMTP submission uses this module, and so do IMAP, POP3 and HTTP in the layer above, so that failures are
+//! counted across protocols.
+//!
+//! Reading order: [`sasl`] (turns client lines into credentials), `throttle` (limits on failed logins),
+//! `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
+//! [`app_password`], [`totp`] (codes of authenticator apps), `ldap`, `sql` and `external` (passwords that are
+//! kept elsewhere), `provider_client`, `introspection`, `token_claims` and `identity_provider` (tokens),
+//! [`Authenticator`] (combines all of the above), [`session_validity`] (when sessions end), [`RecentLogins`]
+//! (the login history that account owners see).
+
+pub mod app_password;
+mod authenticator;
+mod error;
+mod external;
+mod foreign_hash;
+mod identity_provider;
+mod introspection;
+mod ldap;
+mod md5_crypt;
+pub mod metrics;
+pub mod password;
+pub mod password_file;
+mod placeholders;
+mod protocol;
+mod provider_client;
+mod ranked_slots;
+mod recent_logins;
+pub mod sasl;
+pub mod scram;
+pub mod session_validity;
+mod sql;
+mod throttle;
+mod token_claims;
+pub mod totp;
+
+pub use authenticator::{Authenticator, LoginConfig};
+pub use error::LoginError;
+pub use identity_provider::IdentityProviderConfig;
+pub use introspection::IntrospectionConfig;
+pub use ldap::{LdapConfig, LdapUser};
+pub use protocol::Protocol;
+pub use recent_logins::RecentLogins;
+pub use scram::StoredPassword;
+pub use sql::{SqlConfig, SqlKind, SqlServer};
+pub use throttle::LOGIN_FAILURES;
+pub use token_claims::ClaimRules;

@@ -1,0 +1,31 @@
+//! Metrics of logins.
+
+use metrics::{counter, describe_counter};
+
+use super::LoginError;
+use super::sasl::Accepted;
+
+const LOGINS: &str = "sterna_logins_total";
+
+/// Describes the metrics to the recorder. Metrics that might otherwise never be recorded are also registered
+/// with the value zero.
+pub fn describe() {
+    describe_counter!(LOGINS, "Login attempts. Those refused after too many failed logins count as locked");
+    for protocol in ["smtp", "imap", "pop3", "managesieve", "http", "jmap"] {
+        for result in ["ok", "refused", "locked", "unavailable"] {
+            counter!(LOGINS, "protocol" => protocol, "result" => result).increment(0);
+        }
+    }
+}
+
+/// Counts a login attempt. `protocol` is one of the label values that [`describe`] lists.
+pub fn login_ended(protocol: &'static str, outcome: &Result<Accepted, LoginError>) {
+    let result = match outcome {
+        Ok(Accepted::Continue(_)) => return,
+        Ok(Accepted::Account(..)) => "ok",
+        Err(LoginError::Invalid | LoginError::Disabled | LoginError::AppPasswordNeeded) => "refused",
+        Err(LoginError::Locked { .. }) => "locked",
+        Err(LoginError::Unavailable) => "unavailable",
+    };
+    counter!(LOGINS, "protocol" => protocol, "result" => result).increment(1);
+}

@@ -1,0 +1,306 @@
+//! Collects the logins of mail programs in memory, and stores them in batches. No login waits for a commit.
+//! An account's logins with the same protocol, IP address and credential are stored only once per
+//! `LOGIN_RECORD_INTERVAL`.
+
+use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sterna_gateway_net::ip_network::source_key;
+use sterna_storage_stores::mailstore::{LoginHistory, MailStore, RECENT_LOGINS, RecentLogin};
+use sterna_storage_types::{AccountId, Credential, Result, Timestamp};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+/// A node records identical logins only once within this interval. Logins are identical if they have the same
+/// account, protocol, IP address and credential.
+const LOGIN_RECORD_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// Maximum number of logins that a node remembers in order to detect repetitions. Each takes about 64 octets.
+/// When the limit is reached, the node forgets them all.
+const LOGIN_RECORDED_ENTRIES: usize = 200_000;
+/// Interval at which a node stores the recorded logins.
+const LOGIN_STORE_INTERVAL: Duration = Duration::from_secs(5);
+/// How long the shutdown waits for the remaining logins to be stored.
+const LOGIN_LAST_STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of accounts with logins that have not yet been stored. Logins of further accounts are not
+/// recorded.
+const LOGIN_PENDING_ACCOUNTS: usize = 10_000;
+/// Number of accounts for which logins are stored in one transaction.
+const LOGIN_BATCH_ACCOUNTS: usize = 200;
+/// How long a source counts as known after a successful login.
+pub(super) const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// Timeout for reading an account's login history. While password checks are queued, the history is read to
+/// find out whether the client's source is known. After a timeout the source is treated as unknown.
+const KNOWN_SOURCE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Pause between two batches of the removal of password hints, so that it does not compete with mail.
+const HINT_BATCH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The recent logins of all accounts. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct RecentLogins(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    /// Logins that were recorded in the current `LOGIN_RECORD_INTERVAL`.
+    recorded: HashSet<(AccountId, &'static str, IpAddr, Credential)>,
+    /// Logins that are not stored yet, oldest first.
+    pending: HashMap<AccountId, Vec<RecentLogin>>,
+    /// Hints of verified passwords. A hint is a few bits of a keyed hash of the password. It is stored with
+    /// its account's next logins, so it needs no commit of its own.
+    hints: HashMap<AccountId, u8>,
+    /// Whether stored hints are kept. Otherwise [`RecentLogins::run`] removes them.
+    keeps_hints: bool,
+    /// The store for logins; set while [`RecentLogins::run`] runs.
+    store: Option<MailStore>,
+}
+
+impl State {
+    fn pending_histories(&self) -> Vec<(AccountId, LoginHistory)> {
+        let history = |(account, logins): (&AccountId, &Vec<RecentLogin>)| {
+            (
+                *account,
+                LoginHistory { logins: logins.clone(), password_hint: self.hints.get(account).copied() },
+            )
+        };
+        self.pending.iter().map(history).collect()
+    }
+}
+
+/// Returns whether the history has a recent login from this source.
+pub(super) fn has_source(history: &LoginHistory, source: IpAddr) -> bool {
+    let since = Timestamp::now().minus(SOURCE_KNOWN);
+    history.logins.iter().any(|login| login.at > since && source_key(login.source) == source_key(source))
+}
+
+/// Removes all stored password hints. Each node does this once after its start, because a node with another
+/// setting or release may have stored hints until then.
+async fn remove_hints(store: &MailStore) {
+    let (mut after, mut hints) = (None, 0);
+    loop {
+        match store.remove_password_hints(after.as_ref()).await {
+            Ok((removed, next)) => {
+                (hints, after) = (hints + removed, next);
+                if after.is_none() {
+                    break;
+                }
+                tokio::time::sleep(HINT_BATCH_INTERVAL).await;
+            }
+            Err(error) if error.is_temporary() => {
+                tracing::debug!(%error, "cannot remove stored password hints, will retry");
+                tokio::time::sleep(LOGIN_STORE_INTERVAL).await;
+            }
+            Err(error) => return tracing::warn!(%error, "cannot remove stored password hints"),
+        }
+    }
+    if hints > 0 {
+        tracing::info!(hints, "stored password hints removed");
+    }
+}
+
+impl RecentLogins {
+    pub(super) fn new(keeps_hints: bool) -> Self {
+        Self(Arc::new(Mutex::new(State { keeps_hints, ..State::default() })))
+    }
+
+    /// Records a login, unless it repeats a recent login or too many logins wait to be stored.
+    pub(super) fn record(
+        &self,
+        account: AccountId,
+        protocol: &'static str,
+        source: IpAddr,
+        credential: Credential,
+    ) {
+        let source = source.to_canonical();
+        let (key, mut state) = ((account, protocol, source, credential), self.0.lock());
+        if state.recorded.contains(&key) {
+            return;
+        }
+        let is_full = match state.pending.get(&account) {
+            Some(pending) => pending.len() >= RECENT_LOGINS,
+            None => state.pending.len() >= LOGIN_PENDING_ACCOUNTS,
+        };
+        if is_full {
+            return;
+        }
+        if state.recorded.len() >= LOGIN_RECORDED_ENTRIES {
+            state.recorded.clear();
+        }
+        state.recorded.insert(key);
+        let login = RecentLogin { protocol: protocol.to_owned(), source, credential, at: Timestamp::now() };
+        state.pending.entry(account).or_default().push(login);
+    }
+
+    /// Returns the logins of an account on all nodes, newest first. Logins on other nodes appear only after
+    /// those nodes have stored them.
+    pub async fn list(&self, store: &MailStore, account: AccountId) -> Result<Vec<RecentLogin>> {
+        // Read the pending logins before the stored ones. A login stays pending until it is stored, so this
+        // order misses none.
+        let pending = self.0.lock().pending.get(&account).cloned().unwrap_or_default();
+        Ok(RecentLogin::newest(
+            [pending, store.login_history(account).await?.logins].concat(),
+            Timestamp::now(),
+        ))
+    }
+
+    /// Records the hint of a password that was just verified.
+    pub(super) fn record_hint(&self, account: AccountId, hint: u8) {
+        let hints = &mut self.0.lock().hints;
+        if hints.len() >= LOGIN_RECORDED_ENTRIES {
+            hints.clear();
+        }
+        hints.insert(account, hint);
+    }
+
+    /// Returns the account's login history, as stored by all nodes. Returns an empty history if the store
+    /// cannot be read quickly.
+    pub(super) async fn stored(&self, account: AccountId) -> LoginHistory {
+        let Some(store) = self.0.lock().store.clone() else { return LoginHistory::default() };
+        let read = tokio::time::timeout(KNOWN_SOURCE_TIMEOUT, store.login_history(account)).await;
+        read.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Stores the pending logins at intervals, and once more after `stop` is cancelled. Also removes the
+    /// stored password hints if hints are switched off.
+    pub async fn run(self, store: MailStore, stop: CancellationToken) {
+        self.0.lock().store = Some(store.clone());
+        let mut began = Instant::now();
+        let repeat = async {
+            loop {
+                tokio::time::sleep(LOGIN_STORE_INTERVAL).await;
+                if began.elapsed() >= LOGIN_RECORD_INTERVAL {
+                    began = Instant::now();
+                    self.0.lock().recorded = HashSet::new();
+                }
+                self.store_pending(&store).await;
+            }
+        };
+        let keeps_hints = self.0.lock().keeps_hints;
+        let remove = async {
+            if !keeps_hints {
+                remove_hints(&store).await;
+            }
+        };
+        stop.run_until_cancelled(Box::pin(futures::future::join(repeat, remove))).await;
+        self.0.lock().store = None;
+        // If the cluster has no quorum, this last write fails and the pending logins are lost.
+        let _ = tokio::time::timeout(LOGIN_LAST_STORE_TIMEOUT, self.store_pending(&store)).await;
+    }
+
+    async fn store_pending(&self, store: &MailStore) {
+        let all = self.0.lock().pending_histories();
+        for batch in all.chunks(LOGIN_BATCH_ACCOUNTS) {
+            match store.add_logins(batch, Timestamp::now()).await {
+                Ok(()) => {}
+                Err(error) if error.is_temporary() => {
+                    return tracing::debug!(%error, "cannot store recent logins, will retry");
+                }
+                Err(error) => tracing::warn!(%error, "cannot store recent logins, dropping them"),
+            }
+            let mut state = self.0.lock();
+            for (account, stored) in batch {
+                let mut pending = state.pending.remove(account).unwrap_or_default();
+                pending.retain(|login| !stored.logins.contains(login));
+                if state.hints.get(account) == stored.password_hint.as_ref() {
+                    state.hints.remove(account);
+                }
+                state.pending.extend((!pending.is_empty()).then_some((*account, pending)));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use sterna_storage_kv::{Database, MemoryEngine};
+    use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+    use sterna_storage_stores::mailstore::MailStoreConfig;
+    use sterna_storage_types::{DomainId, Secret};
+
+    use super::*;
+
+    const HOME: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
+
+    #[tokio::test]
+    async fn logins_share_commits_and_repeats_cause_none() {
+        let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+        let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
+        let store = MailStore::new(db.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
+        let accounts: Vec<_> = (1..=50).map(|id| (AccountId(id), DomainId(1))).collect();
+        store.add_accounts(&accounts).await.expect("made");
+        let version = async || db.begin().read_version().await.expect("reads");
+        let (one, other, ann) = (RecentLogins::default(), RecentLogins::default(), AccountId(1));
+        let log_in = |source: IpAddr| {
+            accounts
+                .iter()
+                .for_each(|(account, _)| one.record(*account, "imap", source, Credential::Password));
+        };
+        let count = async |node: &RecentLogins| node.list(&store, ann).await.expect("lists").len();
+
+        let before = version().await;
+        log_in(HOME.into());
+        assert_eq!((count(&one).await, count(&other).await, version().await), (1, 0, before));
+        one.store_pending(&store).await;
+        assert_eq!((count(&one).await, count(&other).await), (1, 1));
+
+        let before = version().await;
+        log_in(HOME.into());
+        log_in(HOME.to_ipv6_mapped().into());
+        one.store_pending(&store).await;
+        assert_eq!(version().await, before);
+
+        other.record(ann, "smtp", HOME.into(), Credential::Token);
+        let stop = CancellationToken::new();
+        let mut running = Box::pin(other.clone().run(store.clone(), stop.clone()));
+        assert!(futures::poll!(&mut running).is_pending());
+        let history = other.stored(AccountId(2)).await;
+        assert!(has_source(&history, HOME.to_ipv6_mapped().into()), "includes the other node's login");
+        assert!(!has_source(&history, Ipv4Addr::new(192, 0, 2, 2).into()));
+        stop.cancel();
+        running.await;
+        assert_eq!(count(&one).await, 2, "stored at the shutdown");
+    }
+
+    #[tokio::test]
+    async fn removal_of_hints_spans_batches_and_keeps_logins() {
+        let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+        let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
+        let store = MailStore::new(db, bodies.await.expect("opens"), MailStoreConfig::default());
+        let accounts: Vec<_> = (1..=600).map(|id| (AccountId(id), DomainId(1))).collect();
+        let logins = RecentLogins::new(true);
+        for batch in accounts.chunks(50) {
+            store.add_accounts(batch).await.expect("made");
+        }
+        for (account, _) in &accounts {
+            logins.record_hint(*account, 7);
+            logins.record(*account, "imap", HOME.into(), Credential::Password);
+        }
+        logins.store_pending(&store).await;
+        let (removed, next) = store.remove_password_hints(None).await.expect("removes");
+        assert!((1..accounts.len()).contains(&removed) && next.is_some(), "{removed} in one batch");
+        remove_hints(&store).await;
+        for (account, _) in accounts {
+            let history = store.login_history(account).await.expect("reads");
+            assert_eq!((history.password_hint, history.logins.len()), (None, 1));
+        }
+    }
+
+    #[test]
+    fn pending_logins_are_limited() {
+        let logins = RecentLogins::default();
+        for host in 0..=255 {
+            logins.record(AccountId(0), "imap", Ipv4Addr::new(192, 0, 2, host).into(), Credential::Password);
+        }
+        for id in 1..2 * LOGIN_PENDING_ACCOUNTS as u64 {
+            logins.record(AccountId(id), "imap", HOME.into(), Credential::Password);
+        }
+        let pending = &logins.0.lock().pending;
+        assert_eq!((pending.len(), pending[&AccountId(0)].len()), (LOGIN_PENDING_ACCOUNTS, RECENT_LOGINS));
+    }
+}

@@ -1,0 +1,56 @@
+//! Parses and writes messages: MIME structure, summary, Received fields, clean-up at submission, DSNs. Works
+//! on octets in memory, without I/O.
+
+// Modules for the header and its fields.
+pub mod address;
+pub mod authors;
+pub mod base_subject;
+pub mod cleanup;
+pub mod date;
+pub mod header;
+mod html_entity;
+pub mod imap_envelope;
+pub mod mailbox_id;
+pub mod parameter;
+pub mod references;
+mod summary_codec;
+
+// The MIME tree and the stored summary.
+mod parse;
+mod preview;
+pub mod section;
+pub mod structure;
+pub mod summary;
+
+// Decoding and searching.
+pub mod charset;
+pub mod collation;
+pub mod encoded_word;
+pub mod search;
+pub mod transfer_encoding;
+
+// CPU-bound work on large messages.
+pub mod offload;
+
+// Modules for the fields and messages that the server writes.
+pub mod dsn;
+pub mod line_length;
+pub mod mailing_list;
+mod part_encoding;
+pub mod raw_files;
+pub mod received;
+pub mod seven_bit;
+
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
+
+pub mod documents;
+
+pub use imap_envelope::ImapEnvelope;
+pub use mailbox_id::mailbox_id;
+pub use parse::MIME_LIST_ENTRIES;
+pub use parse::outline;
+pub use parse::{MIME_DEPTH, MIME_PARTS};
+pub use section::Section;
+pub use structure::{Encoding, Kind, Part, Structure};
+pub use summary::Summary;

@@ -1,0 +1,132 @@
+//! The budget of a node: its pools of memory, its processors, and each payer's share of them.
+//!
+//! The part of a reservation above 1 MiB counts as large. All large parts together may use at most three
+//! quarters of the memory. The remaining quarter stays available for small reservations, even while large
+//! reservations are held or are waiting. One payer may hold a quarter of the memory that is allowed for large
+//! parts, and an eighth of the memory in small parts.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use super::memory_share::MemoryShare;
+use super::payer::Payer;
+use super::processor::{ProcessorShare, Processors};
+use crate::ip_network::{Network, source_networks};
+
+/// Memory that one message may reserve before the memory budget treats the reservation as large, in octets.
+/// This is enough for nearly all mail.
+const SMALL_RESERVATION_OCTETS: usize = 1 << 20;
+
+/// Octets per semaphore permit.
+pub(super) const UNIT_OCTETS: usize = 1024;
+/// Units that a reservation may hold without counting as large.
+pub(super) const SMALL_UNITS: usize = SMALL_RESERVATION_OCTETS / UNIT_OCTETS;
+
+/// Budget of a node. It only counts, and allocates nothing. Cheap to clone; clones share it.
+#[derive(Debug, Clone)]
+pub struct Budget {
+    pub(super) pools: Arc<Pools>,
+    /// Networks in which many clients share an address. The limits for a single payer do not apply to them
+    /// before login.
+    shared_sources: Arc<[Network]>,
+}
+
+#[derive(Debug)]
+pub(super) struct Pools {
+    pub(super) units: Arc<Semaphore>,
+    pub(super) total_units: usize,
+    /// Semaphore for the units that a reservation holds beyond its first [`SMALL_UNITS`].
+    pub(super) large: Arc<Semaphore>,
+    large_units: usize,
+    processors: Arc<Processors>,
+    shares: Mutex<HashMap<Payer, Share>>,
+}
+
+/// What one payer may use.
+#[derive(Debug, Clone)]
+pub(super) struct Share {
+    /// The shares for small and for large parts of reservations; `None` for [`Payer::Node`].
+    pub(super) memory: Option<[Arc<MemoryShare>; 2]>,
+    pub(super) processor: Arc<ProcessorShare>,
+}
+
+impl Budget {
+    /// Creates a budget of `octets`, rounded down to KiB, at least 1 KiB, and of this machine's processors.
+    pub fn new(octets: usize) -> Self {
+        Self::with_processors(octets, std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
+    }
+
+    pub(super) fn with_processors(octets: usize, processors: usize) -> Self {
+        let total_units = (octets / UNIT_OCTETS).clamp(1, u32::MAX as usize);
+        let large_units = total_units / 4 * 3;
+        let pools = Pools {
+            units: Arc::new(Semaphore::new(total_units)),
+            total_units,
+            large: Arc::new(Semaphore::new(large_units)),
+            large_units,
+            processors: Processors::new(processors),
+            shares: Mutex::default(),
+        };
+        Self { pools: Arc::new(pools), shared_sources: Arc::default() }
+    }
+
+    /// Exempts clients in these networks from the limits for a single payer until they log in, because many
+    /// of them share one IP address.
+    pub fn with_shared_sources(self, networks: Arc<[Network]>) -> Self {
+        Self { shared_sources: networks, ..self }
+    }
+
+    /// Returns the payer for a client that has not logged in.
+    pub fn client(&self, address: IpAddr) -> Payer {
+        let is_shared = self.shared_sources.iter().any(|network| network.contains(address));
+        let network = source_networks(address).last().filter(|_| !is_shared);
+        network.map_or(Payer::Node, |(network, _)| Payer::Client(network))
+    }
+
+    /// Returns the largest possible reservation, in octets.
+    pub fn max_reservation_octets(&self) -> usize {
+        self.pools.total_units.min(self.pools.large_units + SMALL_UNITS) * UNIT_OCTETS
+    }
+
+    /// Returns the free octets.
+    pub fn available_octets(&self) -> usize {
+        self.pools.units.available_permits() * UNIT_OCTETS
+    }
+
+    pub(super) fn share_of(&self, payer: Payer) -> Share {
+        let Pools { total_units, large_units, processors, shares, .. } = &*self.pools;
+        let mut shares = shares.lock();
+        // Before the map grows, it forgets the payers that use nothing and owe nothing.
+        if shares.len() == shares.capacity() {
+            let now = Instant::now();
+            shares.retain(|_, share| share.is_needed(now));
+            let kept = shares.len();
+            shares.reserve(kept);
+        }
+        let is_limited = payer != Payer::Node;
+        let new = || Share {
+            memory: is_limited.then(|| [total_units / 8, large_units / 4].map(MemoryShare::new)),
+            processor: processors.share(is_limited),
+        };
+        shares.entry(payer).or_insert_with(new).clone()
+    }
+
+    #[cfg(test)]
+    pub(super) fn known_payers(&self) -> usize {
+        self.pools.shares.lock().len()
+    }
+}
+
+impl Share {
+    fn is_needed(&self, now: Instant) -> bool {
+        Arc::strong_count(&self.processor) > 1
+            || self.processor.is_in_debt(now)
+            || self.memory.iter().flatten().any(|share| !share.is_unused())
+    }
+}

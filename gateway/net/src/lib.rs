@@ -1,0 +1,57 @@
+//! Network layer for all protocols: listeners with connection limits, TLS, DNS, the budget of memory and
+//! processor time, and graceful shutdown.
+//!
+//! Reading order:
+//!
+//! - [`Listener`] accepts connections within [`ConnectionLimits`].
+//! - [`ProxyProtocol`] reads the client's address behind load balancers. [`AddressMonitor`] detects when the
+//!   server does not see the real addresses of its clients.
+//! - The protocol drivers read and write through [`Connection`] and [`Stream`].
+//! - [`ServerTls`] holds the certificates, and reloads them when they change. It also answers the challenges
+//!   of a certificate authority ([`ChallengeResponder`]).
+//! - [`Drain`] shuts down gracefully.
+
+mod address_monitor;
+mod certificate_files;
+mod certificate_sources;
+mod certificates;
+mod connection;
+mod connection_limits;
+mod deflate;
+mod drain;
+mod eviction;
+pub mod http_client;
+pub mod ip_network;
+mod listener;
+pub mod metrics;
+mod proxy_header;
+mod proxy_protocol;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod tls_challenge;
+mod verified_tls;
+
+pub mod budget;
+pub mod client_tls;
+pub mod dns;
+pub mod http_upgrade;
+pub mod log_rate_limit;
+
+pub use address_monitor::AddressMonitor;
+pub use certificate_sources::IssuedCertificates;
+pub use certificates::{CertificateFiles, TlsError, is_valid_for, presented_for};
+pub use connection::with_timeout;
+pub use connection::{CLOSE_TIMEOUT, TLS_HANDSHAKE};
+pub use connection::{Connection, NegotiatedTls, Stream};
+pub use connection_limits::{ConnectionLimits, ConnectionPermit};
+pub use drain::{Drain, ShutdownSlot};
+pub use eviction::Eviction;
+pub use ip_network::{source_key, source_networks};
+pub use listener::{Listener, TlsMode};
+#[cfg(any(test, fuzzing))]
+pub use proxy_header::check as check_proxy_header;
+pub use proxy_protocol::ProxyProtocol;
+pub use tls::{LoadedFiles, ServerTls, certified_key, crypto_provider, load_certificate};
+pub use tls_challenge::{CHALLENGE_PROTOCOL, ChallengeResponder};
+pub use verified_tls::VerifiedTls;

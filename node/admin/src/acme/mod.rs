@@ -1,0 +1,22 @@
+//! Certificates from a certificate authority (ACME, RFC 8555). One node orders and renews the certificates
+//! for the whole cluster, and saves them in the shared store. Every node uses the certificates. Every node
+//! also answers the authority's challenges, because a load balancer may send the authority's requests to any
+//! node.
+//!
+//! Reading order: [`service`] (a node's tasks), `stored` (loads the certificates), `renewal` (orders them),
+//! `schedule` (renewal and retry times), `order` (gets one certificate), `http_client`, `challenges`
+//! (publishes challenge answers), `error`, `responses` (serves the answers on every node).
+
+mod challenges;
+mod error;
+mod http_client;
+mod order;
+mod renewal;
+mod responses;
+mod schedule;
+pub mod service;
+mod stored;
+
+pub use renewal::CERTIFICATES_INTERVAL;
+pub use responses::routes;
+pub use service::Acme;

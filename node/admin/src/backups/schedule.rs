@@ -1,0 +1,78 @@
+//! Makes backups when they are due, and exports the time of the last successful backup as a metric.
+
+use std::time::Duration;
+
+use metrics::{describe_gauge, gauge};
+use sterna_storage_transfer::backup::BackupState;
+use sterna_storage_types::Error;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::service::{BackupService, is_interval_over};
+
+/// How often each node checks whether a backup is due.
+const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// How long a node waits after a failed backup before it makes another one.
+const BACKUP_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
+
+/// Registers the help texts of the backup metrics.
+pub(crate) fn describe_metrics() {
+    describe_gauge!(
+        "sterna_backup_last_success_timestamp_seconds",
+        "When the last good backup was made, since 1970 in seconds; 0 if there is none"
+    );
+    describe_gauge!("sterna_backup_failed", "1 if the last backup has failed");
+    describe_gauge!("sterna_backup_enabled", "1 if a place for backups is configured");
+}
+
+/// Starts the schedule on this node. A backup that is in progress when `stop` is cancelled is continued
+/// later.
+pub fn spawn(backups: BackupService, tasks: &TaskTracker, stop: CancellationToken) {
+    gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
+    publish(&BackupState::default());
+    if !backups.is_configured() {
+        return;
+    }
+    tasks.spawn(async move { stop.run_until_cancelled(run(&backups)).await });
+}
+
+async fn run(backups: &BackupService) {
+    let mut failed: Option<Instant> = None;
+    loop {
+        match backups.state().await {
+            Ok(state) => {
+                publish(&state);
+                let may_retry = failed.is_none_or(|failed| failed.elapsed() >= BACKUP_RETRY_INTERVAL);
+                if let Some(interval) = backups.interval().filter(|_| may_retry)
+                    && is_interval_over(&state, interval)
+                {
+                    failed = make(backups, interval).await;
+                    continue;
+                }
+            }
+            Err(error) => tracing::debug!(%error, "reading the state of backups failed, will be retried"),
+        }
+        tokio::time::sleep(BACKUP_CHECK_INTERVAL).await;
+    }
+}
+
+/// Makes a backup. If that fails, returns the time of the failure, so that the caller can delay the next
+/// attempt.
+async fn make(backups: &BackupService, interval: Duration) -> Option<Instant> {
+    match backups.run(false, Some(interval), &|_| {}).await {
+        Ok(_) => None,
+        Err(Error::Overloaded(reason)) => {
+            tracing::debug!(%reason, "no backup made by this node");
+            Some(Instant::now())
+        }
+        // `BackupService::run` logs a failed backup.
+        Err(_) => Some(Instant::now()),
+    }
+}
+
+fn publish(state: &BackupState) {
+    let last = state.last.map_or(0, |last| last.at.as_secs());
+    gauge!("sterna_backup_last_success_timestamp_seconds").set(last as f64);
+    gauge!("sterna_backup_failed").set(f64::from(u8::from(state.failure.is_some())));
+}

@@ -1,0 +1,96 @@
+//! Configuration profile for Mail on Apple's devices, which users download and install.
+
+use aws_lc_rs::digest::{SHA256, digest};
+use sterna_node_config::mail_servers::MailServers;
+use sterna_storage_types::{Address, DomainName};
+
+use super::xml::escape;
+
+/// Returns the profile for an address, as a property list. The profile contains no password, because the
+/// device asks the user for it.
+pub(super) fn document(servers: &MailServers, address: &Address) -> String {
+    let MailServers { host_name, imaps_port, submissions_port, calendar_host } = servers;
+    // A new profile with the same identifiers replaces the old one.
+    let (profile, account) = (uuid("profile", address), uuid("account", address));
+    let calendars = calendar_host.as_ref().map_or(String::new(), |calendar_host| {
+        let payload = |service| calendar_account(service, host_name, calendar_host, address);
+        payload("CalDAV") + &payload("CardDAV")
+    });
+    let address = escape(&address.to_string());
+    let server = |direction: &str, port: &u16| {
+        format!(
+            "      <key>{direction}MailServerHostName</key><string>{host_name}</string>
+      <key>{direction}MailServerPortNumber</key><integer>{port}</integer>
+      <key>{direction}MailServerUseSSL</key><true/>
+      <key>{direction}MailServerUsername</key><string>{address}</string>
+      <key>{direction}MailServerAuthentication</key><string>EmailAuthPassword</string>
+"
+        )
+    };
+    let (incoming, outgoing) = (server("Incoming", imaps_port), server("Outgoing", submissions_port));
+    format!(
+        r#"<?xml version="1.0" encoding="UTF-8"?>
+<!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
+<plist version="1.0">
+<dict>
+  <key>PayloadType</key><string>Configuration</string>
+  <key>PayloadVersion</key><integer>1</integer>
+  <key>PayloadIdentifier</key><string>{host_name}.{profile}</string>
+  <key>PayloadUUID</key><string>{profile}</string>
+  <key>PayloadDisplayName</key><string>{address}</string>
+  <key>PayloadContent</key>
+  <array>
+    <dict>
+      <key>PayloadType</key><string>com.apple.mail.managed</string>
+      <key>PayloadVersion</key><integer>1</integer>
+      <key>PayloadIdentifier</key><string>{host_name}.{account}</string>
+      <key>PayloadUUID</key><string>{account}</string>
+      <key>PayloadDisplayName</key><string>{address}</string>
+      <key>EmailAccountDescription</key><string>{address}</string>
+      <key>EmailAccountType</key><string>EmailTypeIMAP</string>
+      <key>EmailAddress</key><string>{address}</string>
+{incoming}{outgoing}      <key>OutgoingPasswordSameAsIncomingPassword</key><true/>
+    </dict>
+{calendars}  </array>
+</dict>
+</plist>
+"#
+    )
+}
+
+/// Returns the payload for calendars (`CalDAV`) or contacts (`CardDAV`).
+fn calendar_account(
+    service: &str,
+    host_name: &DomainName,
+    calendar_host: &DomainName,
+    address: &Address,
+) -> String {
+    let (kind, id) = (service.to_lowercase(), uuid(service, address));
+    let address = escape(&address.to_string());
+    format!(
+        "    <dict>
+      <key>PayloadType</key><string>com.apple.{kind}.account</string>
+      <key>PayloadVersion</key><integer>1</integer>
+      <key>PayloadIdentifier</key><string>{host_name}.{id}</string>
+      <key>PayloadUUID</key><string>{id}</string>
+      <key>PayloadDisplayName</key><string>{address}</string>
+      <key>{service}AccountDescription</key><string>{address}</string>
+      <key>{service}HostName</key><string>{calendar_host}</string>
+      <key>{service}Port</key><integer>443</integer>
+      <key>{service}UseSSL</key><true/>
+      <key>{service}Username</key><string>{address}</string>
+    </dict>
+"
+    )
+}
+
+/// Returns an identifier that is always the same for this account (RFC 9562 §5.8).
+fn uuid(purpose: &str, address: &Address) -> String {
+    let hash = digest(&SHA256, format!("sterna {purpose} {}", address.lookup_key()).as_bytes());
+    let mut octets: [u8; 16] = hash.as_ref()[..16].try_into().expect("the hash has 32 octets");
+    // Version 8 and the variant of RFC 9562.
+    octets[6] = 0x80 | (octets[6] & 0x0F);
+    octets[8] = 0x80 | (octets[8] & 0x3F);
+    let text = format!("{:032X}", u128::from_be_bytes(octets));
+    [&text[..8], &text[8..12], &text[12..16], &text[16..20], &text[20..]].join("-")
+}

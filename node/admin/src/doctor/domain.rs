@@ -1,0 +1,306 @@
+//! Compares the records of a domain with those that `sterna domain dns` prints.
+
+use std::net::Ipv4Addr;
+
+use futures::future::join_all;
+use sterna_gateway_checks::spf::{self, SpfRequest, SpfResult};
+use sterna_gateway_net::dns::Resolver;
+use sterna_node_api::{DnsRecord, RelayTarget};
+
+use super::finding::{Finding, State};
+use super::lookup::{addresses, mail_hosts, unknown};
+use super::relay::check_relay;
+
+/// Checks the zone of `domain`. `wanted` are the records that it needs. `relay_to` is the server that has the
+/// domain's mailboxes, or `None` if this installation has them.
+pub(super) async fn check_domain(
+    resolver: &Resolver,
+    domain: &str,
+    wanted: &[DnsRecord],
+    relay_to: Option<&RelayTarget>,
+) -> Vec<Finding> {
+    match relay_to {
+        Some(target) => check_relay(resolver, domain, wanted, target).await,
+        None => check_zone(resolver, domain, wanted).await,
+    }
+}
+
+async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> Vec<Finding> {
+    let hosts: Vec<String> = mail_hosts(wanted).collect();
+    let own = wanted.iter().filter(|record| record.kind == "TXT" && !is_spf(record));
+    let optional = wanted.iter().filter(|record| ["SRV", "CNAME"].contains(&&*record.kind));
+    let (mail, senders, texts, others) = tokio::join!(
+        check_exchanges(resolver, domain, &hosts),
+        join_all(wanted.iter().filter(|record| is_spf(record)).map(|record| {
+            // The SPF record of a host name applies only to delivery reports. Only the host itself sends
+            // reports under that name.
+            let senders = if record.name == domain { &hosts[..] } else { std::slice::from_ref(&record.name) };
+            check_senders(resolver, record, senders)
+        })),
+        join_all(own.map(|record| check_text(resolver, domain, record))),
+        join_all(optional.map(|record| check_optional(resolver, domain, record))),
+    );
+    std::iter::once(mail).chain(senders).chain(texts).chain(others).collect()
+}
+
+fn is_spf(record: &DnsRecord) -> bool {
+    record.value.starts_with("v=spf1 ")
+}
+
+/// Returns the instruction to publish `record`.
+fn publish(record: &DnsRecord) -> String {
+    let value = match record.kind == "TXT" {
+        true => format!("\"{}\"", record.value),
+        false => record.value.clone(),
+    };
+    format!("publish {}. {} {value}", record.name, record.kind)
+}
+
+async fn check_exchanges(resolver: &Resolver, domain: &str, hosts: &[String]) -> Finding {
+    let found = match resolver.mx_hosts(domain).await {
+        Ok(found) => found,
+        Err(error) => return unknown(domain, "MX", &error),
+    };
+    let wanted = hosts.iter().map(|host| format!("wanted {host}"));
+    judge_exchanges(domain, hosts, &found).with_values(wanted.chain(found))
+}
+
+fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding {
+    let finding = |state, text: String| Finding::new(domain, "MX", state, text);
+    let missing: Vec<&str> = hosts.iter().filter(|host| !found.contains(host)).map(String::as_str).collect();
+    let foreign: Vec<&str> = found.iter().filter(|host| !hosts.contains(host)).map(String::as_str).collect();
+    let cure = format!("publish MX records for {}", missing.join(", "));
+    match (missing.is_empty(), foreign.is_empty()) {
+        (true, true) => finding(State::Ok, found.join(", ")),
+        (true, false) => {
+            let text = format!("{} may receive the domain's mail too", foreign.join(", "));
+            finding(State::Problem, text)
+                .with_cure("remove these MX records, unless the servers forward the mail to Sterna")
+        }
+        (false, true) if found.is_empty() => {
+            finding(State::Problem, "there are no MX records: no mail arrives".into()).with_cure(cure)
+        }
+        (false, true) => {
+            finding(State::Problem, format!("records are missing for {}", missing.join(", "))).with_cure(cure)
+        }
+        (false, false) => {
+            finding(State::Problem, format!("the domain's mail goes to {}", foreign.join(", ")))
+                .with_cure(cure)
+        }
+    }
+}
+
+/// An address that is reserved for documentation (RFC 5737). No SPF record lists this address, so an SPF
+/// check for it evaluates all terms of the record.
+const FOREIGN_SENDER: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 0);
+
+const INVALID_SPF: &str = "the record is not valid, or needs more than ten lookups (RFC 7208 §4.6.4)";
+
+/// Evaluates the domain's SPF record to check that the mail hosts may send the domain's mail. The published
+/// record may differ from `wanted`.
+async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]) -> Finding {
+    let domain = wanted.name.as_str();
+    let cure = publish(wanted);
+    let mut records = match resolver.txt(domain).await {
+        Ok(texts) => texts,
+        Err(error) => return unknown(domain, "SPF", &error),
+    };
+    records.retain(|text| is_version(text, b"v=spf1"));
+    let finding = |state, text: String| {
+        let values = records.iter().map(Vec::as_slice).chain([text.as_bytes()]);
+        Finding::new(domain, "SPF", state, &text).with_values(values)
+    };
+    match records.len() {
+        0 => {
+            return finding(State::Problem, "there is no record: others may refuse your mail".into())
+                .with_cure(cure);
+        }
+        1 => {}
+        count => {
+            let text = format!("there are {count} records, so that none counts (RFC 7208 §4.5)");
+            return finding(State::Problem, text).with_cure("keep one record");
+        }
+    }
+    let mut allowed = Vec::new();
+    for host in hosts {
+        let found = match addresses(resolver, host).await {
+            Ok(found) => found,
+            Err(error) => return unknown(domain, "SPF", &error),
+        };
+        for address in found {
+            let request = SpfRequest { client: address, helo_name: host, domain, local_part: "postmaster" };
+            match spf::check_host(resolver, request).await {
+                SpfResult::Pass => allowed.push(address.to_string()),
+                SpfResult::TempError => {
+                    return finding(State::Unknown, "a name server did not answer".into());
+                }
+                SpfResult::PermError => {
+                    return finding(State::Problem, INVALID_SPF.into()).with_cure(cure);
+                }
+                _ => {
+                    let text = format!("the record does not allow {address}, the address of {host}");
+                    return finding(State::Problem, text).with_cure(cure);
+                }
+            }
+        }
+    }
+    let request =
+        SpfRequest { client: FOREIGN_SENDER.into(), helo_name: domain, domain, local_part: "postmaster" };
+    match spf::check_host(resolver, request).await {
+        SpfResult::PermError => return finding(State::Problem, INVALID_SPF.into()).with_cure(cure),
+        SpfResult::TempError => return finding(State::Unknown, "a name server did not answer".into()),
+        _ => {}
+    }
+    match allowed.is_empty() {
+        true => finding(State::Unknown, "the mail hosts have no address to check".into()),
+        false => finding(State::Ok, format!("allows {}", allowed.join(", "))),
+    }
+}
+
+/// Returns whether a TXT record begins with `version`, ignoring case (RFC 7208 §4.5).
+fn is_version(text: &[u8], version: &[u8]) -> bool {
+    let first = text.split(|octet| matches!(octet, b' ' | b';')).next().unwrap_or_default();
+    first.eq_ignore_ascii_case(version)
+}
+
+/// Checks a DKIM, DMARC, MTA-STS or TLS report record.
+async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
+    let check = match wanted.name.strip_suffix(domain) {
+        Some("_dmarc.") => "DMARC".to_owned(),
+        Some("_mta-sts.") => "MTA-STS".to_owned(),
+        Some("_smtp._tls.") => "TLS reports".to_owned(),
+        _ => format!("DKIM {}", wanted.name.split('.').next().unwrap_or_default()),
+    };
+    let found = match resolver.txt(&wanted.name).await {
+        Ok(found) => found,
+        Err(error) => return unknown(domain, &check, &error),
+    };
+    let (state, text) = match check.as_str() {
+        "DMARC" => judge_dmarc(&found),
+        "MTA-STS" => judge_announcement(wanted, &found),
+        "TLS reports" if found.iter().any(|text| is_version(text, b"v=TLSRPTv1")) => {
+            (State::Ok, "other servers can send you reports".into())
+        }
+        "TLS reports" => (State::Optional, "you get no reports when TLS to your server fails".into()),
+        _ => judge_key(wanted, &found),
+    };
+    let values = found.iter().map(Vec::as_slice).chain([wanted.value.as_bytes()]);
+    let finding = Finding::new(domain, &check, state, text).with_values(values);
+    if state == State::Ok { finding } else { finding.with_cure(publish(wanted)) }
+}
+
+fn judge_announcement(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) {
+    match found.iter().any(|text| text == wanted.value.as_bytes()) {
+        true => (State::Ok, "the policy is announced".into()),
+        false => {
+            (State::Problem, "the record is missing or has an old id: senders do not fetch the policy".into())
+        }
+    }
+}
+
+fn judge_dmarc(found: &[Vec<u8>]) -> (State, String) {
+    let records = found.iter().filter(|text| is_version(text, b"v=DMARC1"));
+    match &records.filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
+        [] => (State::Problem, "there is no record: large receivers refuse or junk your mail".into()),
+        [policy] => (State::Ok, format!("policy {policy}")),
+        _ => (State::Problem, SEVERAL_RECORDS.into()),
+    }
+}
+
+fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) {
+    match &found.iter().filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
+        [] => (State::Problem, "the key is not published: your signatures cannot be verified".into()),
+        [key] if Some(key) == p_tag(wanted.value.as_bytes()).as_ref() => {
+            (State::Ok, "the key is published".into())
+        }
+        [_] => (State::Problem, "another key is published: your signatures fail".into()),
+        _ => (State::Problem, SEVERAL_RECORDS.into()),
+    }
+}
+
+const SEVERAL_RECORDS: &str = "there are several records, so none of them is valid";
+
+/// Returns the value of the tag `p`, a key or a policy, without white space.
+fn p_tag(text: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(text);
+    let value = text.split(';').find_map(|tag| tag.trim().strip_prefix("p="))?;
+    Some(value.split_ascii_whitespace().collect())
+}
+
+/// Checks an SRV or CNAME record. Such records lead mail programs to their settings, and other servers to the
+/// MTA-STS policy. A CNAME is compared by the addresses that it resolves to, so A or AAAA records are
+/// accepted in its place.
+async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
+    let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
+    let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');
+    // `found` holds two things: whether the record points to the target, and the hosts or addresses
+    // that it does point to.
+    let found = match wanted.kind == "SRV" {
+        true => resolver
+            .service_hosts(&wanted.name)
+            .await
+            .map(|hosts| (hosts.iter().any(|host| host == target), hosts)),
+        false => tokio::try_join!(addresses(resolver, &wanted.name), addresses(resolver, target)).map(
+            |(found, right)| {
+                (
+                    found.iter().any(|address| right.contains(address)),
+                    found.iter().map(ToString::to_string).collect(),
+                )
+            },
+        ),
+    };
+    match found {
+        Ok((true, _)) => Finding::new(domain, &label, State::Ok, target),
+        Ok((false, places)) if !places.is_empty() => {
+            let text = format!("leads to another server, not {target}: mail programs get wrong settings");
+            Finding::new(domain, &label, State::Problem, text).with_values(places).with_cure(publish(wanted))
+        }
+        Ok(_) if wanted.required => {
+            let text = "missing: other servers cannot read the MTA-STS policy";
+            Finding::new(domain, &label, State::Problem, text).with_cure(publish(wanted))
+        }
+        Ok(_) => {
+            let text = "missing: some mail programs do not find their settings";
+            Finding::new(domain, &label, State::Optional, text).with_cure(publish(wanted))
+        }
+        Err(error) => unknown(domain, &label, &error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mail_that_goes_elsewhere_is_a_problem() {
+        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
+        let own = names(&["mx1.a.example", "mx2.a.example"]);
+        for (found, state, text) in [
+            (&["mx2.a.example", "mx1.a.example"][..], State::Ok, "mx2.a.example, mx1.a.example"),
+            (&[], State::Problem, "no mail arrives"),
+            (&["mx1.a.example"], State::Problem, "missing for mx2.a.example"),
+            (&["old.example"], State::Problem, "goes to old.example"),
+            (&["mx1.a.example", "mx2.a.example", "old.example"], State::Problem, "old.example may receive"),
+        ] {
+            let finding = judge_exchanges("a.example", &own, &names(found));
+            assert!(finding.state == state && finding.text.contains(text), "{finding:?}");
+            assert_eq!(finding.cure.is_empty(), state == State::Ok);
+        }
+    }
+
+    #[test]
+    fn keys_are_compared_without_their_white_space() {
+        let wanted =
+            DnsRecord::new("s._domainkey.a.example".into(), "TXT", "v=DKIM1; k=rsa; p=AAAABBBB".into(), true);
+        let texts = |found: &[&str]| found.iter().map(|text| text.as_bytes().to_vec()).collect::<Vec<_>>();
+        let judge = |check: &str, found: &[&str]| match check {
+            "DMARC" => judge_dmarc(&texts(found)).0,
+            _ => judge_key(&wanted, &texts(found)).0,
+        };
+        assert_eq!(judge("DKIM s", &["k=rsa; t=s; p=AAAA BBBB"]), State::Ok);
+        assert_eq!(judge("DKIM s", &["v=DKIM1; p=CCCC"]), State::Problem);
+        assert_eq!(judge("DKIM s", &[]), State::Problem);
+        assert_eq!(judge("DMARC", &["v=DMARC1; p=reject", "another text"]), State::Ok);
+        assert_eq!(judge("DMARC", &["v=DMARC1; p=none", "v=DMARC1; p=reject"]), State::Problem);
+    }
+}

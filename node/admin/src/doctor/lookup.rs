@@ -1,0 +1,55 @@
+//! Helpers shared by the domain checks and the host checks.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use sterna_gateway_net::dns::{LookupError, Resolver};
+use sterna_node_api::DnsRecord;
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
+
+use super::finding::{ADDRESS, Finding, State};
+
+/// Timeout for connecting and for the greeting. Real senders wait longer, but a healthy server answers within
+/// this time.
+pub(super) const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longest greeting line (RFC 5321 §4.5.3.1.5).
+const GREETING_OCTETS: u64 = 512;
+
+/// Returns the names of the mail hosts in these MX records, in their order.
+pub fn mail_hosts(wanted: &[DnsRecord]) -> impl Iterator<Item = String> {
+    let exchanges = wanted.iter().filter(|record| record.kind == "MX");
+    exchanges.filter_map(|record| Some(record.value.split_once(' ')?.1.trim_end_matches('.').to_owned()))
+}
+
+/// Returns the finding for a failed DNS lookup.
+pub(super) fn unknown(domain: &str, check: &str, error: &LookupError) -> Finding {
+    Finding::new(domain, check, State::Unknown, format!("{error}: try again later"))
+}
+
+/// Returns the addresses of a mail host, or a finding if the host has no addresses.
+pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, Finding> {
+    let found = addresses(resolver, host).await.map_err(|error| unknown(host, ADDRESS, &error))?;
+    if found.is_empty() {
+        let finding = Finding::new(host, ADDRESS, State::Problem, "the name has no address: no mail arrives");
+        return Err(finding.with_cure(format!("publish an A record for {host}, and AAAA if it has IPv6")));
+    }
+    Ok(found)
+}
+
+/// Returns the addresses of a host.
+pub(super) async fn addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, LookupError> {
+    let (v4, v6) = tokio::join!(resolver.host_addresses(host, false), resolver.host_addresses(host, true));
+    let mut found = [v4?, v6?].concat();
+    // Name servers rotate the order of records. Sorting ensures that the same addresses always give the
+    // same findings.
+    found.sort_unstable();
+    Ok(found)
+}
+
+/// Reads the first line that a server sends.
+pub(super) async fn read_greeting(stream: impl AsyncRead + Unpin) -> std::io::Result<String> {
+    let mut line = Vec::new();
+    BufReader::new(stream.take(GREETING_OCTETS)).read_until(b'\n', &mut line).await?;
+    Ok(String::from_utf8_lossy(line.trim_ascii()).into_owned())
+}

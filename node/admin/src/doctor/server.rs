@@ -1,0 +1,129 @@
+//! Checks the state that the server reports: old messages in the queue, and nodes or storage that are
+//! unavailable.
+
+use sterna_node_api::{BodiesView, ClusterView, CountsView};
+use sterna_storage_raft::cluster::Node;
+use sterna_storage_types::Timestamp;
+
+use super::finding::{Finding, SERVER, State};
+
+/// A message that has been in the queue for longer than this is reported.
+const OLD_MESSAGE_HOURS: i64 = 4;
+
+/// Judges the state of the queue, the body storage and the cluster. `cluster` is `None` on a single server.
+pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&ClusterView>) -> Vec<Finding> {
+    let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
+    let waiting = |oldest: Timestamp| (Timestamp::now().as_millis() - oldest.as_millis()) / 3_600_000;
+    let hours = counts.oldest.map_or(0, waiting);
+    let queue = match hours >= OLD_MESSAGE_HOURS {
+        true => {
+            let text = format!("a message has waited for {hours} hours");
+            finding("queue", State::Problem, text)
+                .with_values(["old"])
+                .with_cure("`sterna queue list` shows the reasons")
+        }
+        false => finding("queue", State::Ok, format!("{} messages", counts.entries)),
+    };
+    let store = &bodies.store;
+    let storage = match bodies.away {
+        true => {
+            let text =
+                format!("{store} is unavailable: messages wait on the nodes, and old ones cannot be read");
+            finding("bodies", State::Problem, text).with_cure("see docs/operate/bucket.md")
+        }
+        false => finding("bodies", State::Ok, store.clone()),
+    };
+    [queue, storage].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
+}
+
+fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
+    let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
+    let silent = cluster.nodes.iter().filter(|node| node.answers == Some(false)).map(|node| {
+        let text = format!("node {} at {} cannot be reached", node.id, node.address);
+        finding("cluster", State::Problem, text)
+            .with_cure("start it, or replace it: see docs/operate/cluster.md")
+    });
+    let mut findings: Vec<Finding> = silent.collect();
+    if findings.is_empty() {
+        findings.push(finding("cluster", State::Ok, "all nodes answer".into()));
+    }
+    let leaderless = cluster.groups.iter().find(|group| !group.voters.is_empty() && group.leader.is_none());
+    findings.push(match leaderless {
+        Some(group) => finding(
+            "quorum",
+            State::Problem,
+            format!("the group {} has no leader: it stores nothing", group.name),
+        )
+        .with_cure("start a majority of its voters: `sterna cluster status` lists them"),
+        None => finding("quorum", State::Ok, "each group has a leader".into()),
+    });
+    findings
+}
+
+/// Checks that all nodes support the same data format. Reports each node that runs an older release and so
+/// cannot read the newest format that another node supports.
+pub fn check_versions(nodes: &[Node]) -> Finding {
+    let members = || nodes.iter().filter(|node| node.removed.is_none());
+    let newest = members().map(|node| node.data_format).max();
+    let older = members().filter(|node| Some(node.data_format) < newest);
+    let older: Vec<String> = older.map(|node| node.id.0.to_string()).collect();
+    if older.is_empty() {
+        return Finding::new(SERVER, "versions", State::Ok, "all nodes read the same data format");
+    }
+    let text =
+        format!("nodes with an older release: {}; features that need new data are off", older.join(", "));
+    Finding::new(SERVER, "versions", State::Problem, text)
+        .with_cure("finish the upgrade: see docs/operate/cluster.md")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use sterna_storage_kv::DataFormat;
+    use sterna_storage_raft::NodeId;
+    use sterna_storage_raft::cluster::{Fingerprint, Site};
+
+    use super::*;
+
+    #[test]
+    fn group_with_voters_and_no_leader_is_problem() {
+        for (leader, voters, expected) in [
+            (Some(1), vec![1, 2, 3], State::Ok),
+            (None, vec![1, 2, 3], State::Problem),
+            (None, vec![], State::Ok),
+        ] {
+            let group = json!({
+                "name": "mail", "role": "follower", "leader": leader, "term": 1, "voters": voters,
+                "learners": [], "applied_entries": 0,
+            });
+            let node = json!({ "id": 2, "address": "b:1", "state": "member", "answers": false });
+            let view = json!({ "id": "c", "node": 1, "authority": "", "nodes": [node], "groups": [group] });
+            let findings = check_cluster(&serde_json::from_value(view).expect("a view"));
+            let states: Vec<_> = findings.iter().map(|one| (&*one.check, one.state)).collect();
+            assert_eq!(states, [("cluster", State::Problem), ("quorum", expected)]);
+        }
+    }
+
+    #[test]
+    fn older_node_is_problem_until_removed() {
+        let time = Timestamp::from_secs(0);
+        let node = |id, data_format, removed| Node {
+            id: NodeId(id),
+            address: "a.example:1".to_owned().try_into().expect("an address"),
+            key: Fingerprint([0; 32]),
+            certified_until: time,
+            joined: time,
+            removed,
+            data_format,
+            site: Site::default(),
+        };
+        let check = |removed| {
+            check_versions(&[
+                node(1, DataFormat::UNREFERENCED_BY_TIME, None),
+                node(2, DataFormat::FIRST, removed),
+            ])
+        };
+        assert_eq!((check(None).state, check(Some(time)).state), (State::Problem, State::Ok));
+        assert!(check(None).text.contains("older release: 2;"));
+    }
+}

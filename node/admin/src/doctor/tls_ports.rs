@@ -1,0 +1,135 @@
+//! Tests TLS connections as a client: by STARTTLS to a mail host, and by implicit TLS to the ports for mail
+//! programs.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use anyhow::ensure;
+use futures::future::join_all;
+use rustls_pki_types::ServerName;
+use sterna_gateway_delivery::outbound::StrictSender;
+use sterna_gateway_net::TlsError;
+use sterna_gateway_net::client_tls::verified as verified_tls;
+use sterna_gateway_net::dns::Resolver;
+use sterna_node_config::Config;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+use super::finding::{ADDRESS, Finding, State};
+use super::lookup::{GREETING_TIMEOUT, addresses, read_greeting, unknown};
+
+/// A port with implicit TLS, as mail programs see it.
+#[derive(Clone, Copy)]
+pub(super) struct ClientPort {
+    protocol: &'static str,
+    port: u16,
+    /// Expected start of the server's greeting on this port.
+    greeting: &'static str,
+}
+
+impl ClientPort {
+    /// Returns the ports of IMAP and submission, unless they are turned off.
+    pub(super) fn all_of(config: &Config) -> Vec<Self> {
+        let known = config.mail_services().into_iter().filter_map(|(service, port)| match service {
+            "imaps" => Some(Self { protocol: "IMAP", port, greeting: "* OK" }),
+            "submissions" => Some(Self { protocol: "submission", port, greeting: "220" }),
+            _ => None,
+        });
+        known.collect()
+    }
+}
+
+/// Verifies the certificates of the installation's ports.
+pub(super) struct TlsClient {
+    sender: StrictSender,
+    connector: TlsConnector,
+    /// Whether the configuration has no certificate, so that an untrusted, self-signed certificate is
+    /// expected.
+    is_self_signed: bool,
+}
+
+impl TlsClient {
+    /// Creates the client. `authority` is a PEM file with CA certificates that are trusted in addition to the
+    /// system's CAs.
+    pub(super) fn new(
+        helo_name: &str,
+        authority: Option<&Path>,
+        is_self_signed: bool,
+    ) -> Result<Self, TlsError> {
+        let sender = StrictSender::new(helo_name.to_owned(), authority.map(Path::to_owned))?;
+        Ok(Self { sender, connector: verified_tls(authority)?.into(), is_self_signed })
+    }
+
+    /// Checks STARTTLS and the certificate of a mail host.
+    pub(super) async fn check_starttls(&self, host: &str, at: SocketAddr) -> Finding {
+        let outcome = timeout(GREETING_TIMEOUT, Box::pin(self.sender.connect(host, at))).await.ok();
+        self.judge(host, &format!("STARTTLS at {at}"), outcome, "senders that require TLS cannot deliver")
+    }
+
+    /// Checks each port at each address of `host`, which is the host that mail programs connect to.
+    pub(super) async fn check_ports(
+        &self,
+        resolver: &Resolver,
+        host: &str,
+        ports: &[ClientPort],
+    ) -> Vec<Finding> {
+        let found = match addresses(resolver, host).await {
+            Ok(found) => found,
+            Err(error) => return vec![unknown(host, ADDRESS, &error)],
+        };
+        if found.is_empty() {
+            let text = "the name has no address: mail programs cannot connect";
+            let finding = Finding::new(host, ADDRESS, State::Problem, text);
+            return vec![finding.with_cure(format!("publish an A record for {host}"))];
+        }
+        let mut checks = Vec::new();
+        for address in found {
+            checks.extend(ports.iter().map(|port| self.check_port(host, (address, port.port).into(), *port)));
+        }
+        join_all(checks).await
+    }
+
+    async fn check_port(&self, host: &str, at: SocketAddr, port: ClientPort) -> Finding {
+        let greeting = async {
+            let name = ServerName::try_from(host.to_owned())?;
+            let socket = TcpStream::connect(at).await?;
+            let line = read_greeting(self.connector.connect(name, socket).await?).await?;
+            ensure!(line.starts_with(port.greeting), "the greeting is {line:?}");
+            anyhow::Ok(())
+        };
+        let outcome = timeout(GREETING_TIMEOUT, Box::pin(greeting)).await.ok();
+        let outcome = outcome.map(|result| result.map_err(|error| error.to_string()));
+        self.judge(
+            host,
+            &format!("{} at {at}", port.protocol),
+            outcome,
+            "mail programs warn or cannot connect",
+        )
+    }
+
+    /// Converts the outcome of a TLS connection into a finding. `outcome` is `None` after a timeout.
+    fn judge(
+        &self,
+        host: &str,
+        check: &str,
+        outcome: Option<Result<(), String>>,
+        consequence: &str,
+    ) -> Finding {
+        let finding = |state, text: String| Finding::new(host, check, state, text);
+        let reason = match outcome {
+            Some(Ok(())) => return finding(State::Ok, "answers, with a valid certificate".into()),
+            Some(Err(reason)) => reason,
+            // Many routers do not let a machine reach its own public address.
+            None => return finding(State::Unknown, "timed out from this machine".into()),
+        };
+        let (state, cure) = match (reason.contains("invalid peer certificate"), self.is_self_signed) {
+            (true, true) => (State::Optional, "replace the self-signed certificate: set [acme] or [tls]"),
+            (true, false) => {
+                (State::Problem, "use a valid certificate for this name; doctor.authority adds a CA")
+            }
+            (false, _) => (State::Problem, "check the firewall, and which program or proxy uses this port"),
+        };
+        finding(state, format!("{reason}: {consequence}")).with_error(&reason).with_cure(cure)
+    }
+}

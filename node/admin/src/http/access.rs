@@ -1,0 +1,145 @@
+//! What each route requires of its callers.
+
+use std::sync::Arc;
+
+use axum::extract::{RawPathParams, Request, State};
+use axum::http::Method;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use sterna_storage_types::{Address, DomainName};
+
+use super::caller::{Caller, Proof};
+use super::error::{ApiError, ApiResult};
+use super::state::ApiState;
+
+/// Which callers a route serves. The admin token may do everything.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::http) enum Access {
+    /// Administrators of the server.
+    Server,
+    /// Administrators of the server or of any domain. The handler checks which objects they may see and
+    /// change.
+    Admins,
+    /// Administrators of the server, and administrators of the domain `{name}` in the path.
+    Domain,
+    /// Administrators of the server, and administrators of the domain of `{address}` in the path.
+    /// No administrator can change an account that has rights beyond the administrator's own.
+    Address,
+    /// The administrators that [`Self::Address`] allows, and the account `{address}` itself.
+    Account,
+    /// Administrators of the server, the owners of the group `{address}` in the path, and administrators of
+    /// that group's domain.
+    Group,
+    /// Only the account itself and the admin token, for example because the route shows the account's mail.
+    Own,
+    /// All callers, even without a login.
+    Anyone,
+    /// Every account. The handler checks which objects the account may see.
+    Everyone,
+}
+
+/// Marks a request of an account that has logged in, for itself or for a group that it owns.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct OwnObject;
+
+impl Access {
+    /// Fails unless the route serves the caller.
+    async fn check(
+        self,
+        admin: &ApiState,
+        caller: &Caller,
+        path: &RawPathParams,
+        is_read: bool,
+    ) -> ApiResult<Option<OwnObject>> {
+        let Some(signed_in) = caller.signed_in() else { return Ok(None) };
+        if matches!(signed_in.proof, Proof::Token { is_read_only: true, .. }) && !is_read {
+            return Err(ApiError::forbidden("this token may only read"));
+        }
+        let is_person = caller.session().is_some();
+        let mut own = None;
+        let is_allowed = match self {
+            Self::Anyone | Self::Everyone => true,
+            Self::Server => caller.is_server_admin(),
+            Self::Admins => caller.is_admin(),
+            Self::Domain => {
+                let name = parameter::<DomainName>(path, "name")?;
+                return caller.check_domain(admin, &name).await.map(|()| None);
+            }
+            Self::Group => {
+                let address = parameter::<Address>(path, "address")?;
+                let group = admin.directory.group(&address).await?;
+                if is_person && group.is_some_and(|group| group.is_owner(&signed_in.account.address)) {
+                    return Ok(Some(OwnObject));
+                }
+                return caller.check_domain(admin, address.domain()).await.map(|()| None);
+            }
+            Self::Address | Self::Account | Self::Own => {
+                let address = parameter::<Address>(path, "address")?;
+                let account = admin.directory.account_by_address(&address).await?;
+                let is_own =
+                    is_person && account.as_ref().is_some_and(|account| account.id == signed_in.account.id);
+                own = is_own.then_some(OwnObject);
+                if is_own && self != Self::Address {
+                    return Ok(own);
+                }
+                if self == Self::Own {
+                    return Err(ApiError::forbidden("only the account itself may do this"));
+                }
+                caller.check_domain(admin, address.domain()).await?;
+                match account {
+                    Some(account) if !is_read => {
+                        caller.covers(&admin.directory.admin_role(account.id).await?)
+                    }
+                    _ => true,
+                }
+            }
+        };
+        match is_allowed {
+            true => Ok(own),
+            false => Err(ApiError::forbidden("this needs more rights than your account has")),
+        }
+    }
+}
+
+fn parameter<T: std::str::FromStr>(path: &RawPathParams, name: &str) -> ApiResult<T> {
+    let text = path.iter().find(|(key, _)| *key == name).map(|(_, text)| text);
+    let text = text.ok_or_else(|| ApiError::internal(format!("route without the parameter {name}")))?;
+    text.parse().map_err(|_| ApiError::invalid(format!("{name} in the path is not valid")).in_field(name))
+}
+
+/// Returns whether the request is for the caller's own session or second factor. An account that still has to
+/// set up a second factor may use nothing else.
+fn is_setup_request(path: &str, parameters: &RawPathParams, own: &Address) -> bool {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        ["", "session"] => true,
+        ["", "accounts", _, "second-factor"] => parameter::<Address>(parameters, "address")
+            .is_ok_and(|address| address.lookup_key() == own.lookup_key()),
+        _ => false,
+    }
+}
+
+/// Rejects callers that the route does not serve.
+pub(super) async fn check(
+    State((admin, access)): State<(Arc<ApiState>, Access)>,
+    caller: Caller,
+    path: RawPathParams,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    if let Some(signed_in) = caller.signed_in()
+        && signed_in.needs_second_factor
+        && !is_setup_request(request.uri().path(), &path, &signed_in.account.address)
+    {
+        return ApiError::forbidden("your domain requires a second factor: set it up first").into_response();
+    }
+    let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+    match access.check(&admin, &caller, &path, is_read).await {
+        Ok(own) => {
+            if let Some(own) = own {
+                request.extensions_mut().insert(own);
+            }
+            next.run(request).await
+        }
+        Err(refusal) => refusal.into_response(),
+    }
+}

@@ -1,0 +1,137 @@
+//! Handlers for the stored result of `sterna doctor`, and for accepted findings.
+
+use axum::Json;
+use schemars::JsonSchema;
+use serde::Serialize;
+use sterna_node_api::{AcceptanceView, Empty, FindingsQuery, LastRunView, Page, PageQuery};
+use sterna_storage_stores::auxiliary::doctor::{Acceptance, StoredFinding, SubjectFindings};
+use sterna_storage_types::Timestamp;
+use tokio::sync::watch;
+
+use super::account::ADMIN_PAGE_ITEMS;
+use crate::doctor::service::DOCTOR_PAGE_SUBJECTS;
+use crate::doctor::{Doctor, Finding, State, Tally};
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::progress::progress_response;
+use crate::http::reply::Lines;
+use crate::http::state::Context;
+
+/// Maximum length of each text field in an operator's request to accept a doctor finding, in octets. These
+/// fields are the subject (such as a domain or host), the name of the check, and the note.
+pub(crate) const DOCTOR_TEXT_OCTETS: usize = 400;
+
+/// The stored findings about a domain, a mail host or the server.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(in crate::http) struct SubjectView {
+    /// The domain or host, or `server`.
+    subject: String,
+    /// The findings, with problems first.
+    findings: Vec<StoredFindingView>,
+}
+
+/// A finding with its history.
+#[derive(Debug, Serialize, JsonSchema)]
+struct StoredFindingView {
+    #[serde(flatten)]
+    finding: Finding,
+    /// Number of runs in a row with this result.
+    runs: u32,
+    /// Whether the finding causes an alert.
+    alert: bool,
+}
+
+pub(in crate::http) async fn last(admin: Context) -> ApiResult<Json<LastRunView>> {
+    Ok(Json(last_run(&admin.doctor).await?))
+}
+
+async fn last_run(doctor: &Doctor) -> ApiResult<LastRunView> {
+    let Tally { problems, unknown, accepted, alerts } = doctor.tally().await?;
+    let last = doctor.store().last_run().await?;
+    let (started, node, domains) =
+        last.map_or((None, None, 0), |run| (Some(run.started), run.node, run.domains));
+    Ok(LastRunView { started, node, domains, problems, unknown, accepted, alerts })
+}
+
+/// Runs all checks and stores the result. Reports the number of domains checked so far.
+pub(in crate::http) async fn run(admin: Context) -> ApiResult<Lines<LastRunView>> {
+    let (previous, admin) = (admin.doctor.store().last_run().await?, admin.0);
+    Ok(progress_response(async move |progress| {
+        let (done, seen) = watch::channel(0);
+        progress.follow(seen, Box::pin(admin.doctor.run(&admin, previous, Timestamp::now(), done))).await?;
+        last_run(&admin.doctor).await
+    }))
+}
+
+/// Lists the stored findings by subject. If the filter `attention` is set, a page may be empty although more
+/// pages follow.
+pub(in crate::http) async fn findings(
+    admin: Context,
+    query: ApiQuery<FindingsQuery>,
+) -> ApiResult<Json<Page<SubjectView>>> {
+    let FindingsQuery { after, limit, attention } = query.0;
+    if after.as_ref().is_some_and(|after| after.len() > DOCTOR_TEXT_OCTETS) {
+        return Err(ApiError::invalid("`after` must be the `next` value of a page").in_field("after"));
+    }
+    let limit = limit.unwrap_or(DOCTOR_PAGE_SUBJECTS).clamp(1, DOCTOR_PAGE_SUBJECTS);
+    let stored = admin.doctor.store().subjects(after.as_deref(), limit).await?;
+    let next = stored.get(limit - 1).map(|last| last.subject.clone());
+    let accepted = admin.doctor.accepted_ids().await?;
+    let view = |SubjectFindings { subject, findings }: SubjectFindings| {
+        let view = |StoredFinding { id, check, state, text, cure, runs, is_confirmed }: StoredFinding| {
+            let (accepted, state, subject) = (accepted.contains(&id), State::named(&state), subject.clone());
+            let finding = Finding { id, subject, check, state, text, cure, accepted };
+            StoredFindingView { finding, runs, alert: is_confirmed && !accepted }
+        };
+        let mut findings: Vec<_> = findings.into_iter().map(view).collect();
+        findings.retain(|one| attention != Some(true) || one.finding.state.needs_attention());
+        (!findings.is_empty()).then_some(SubjectView { subject, findings })
+    };
+    Ok(Json(Page { items: stored.into_iter().filter_map(view).collect(), next }))
+}
+
+pub(in crate::http) async fn accepted(
+    admin: Context,
+    query: ApiQuery<PageQuery>,
+) -> ApiResult<Json<Page<AcceptanceView>>> {
+    let PageQuery { after, limit } = query.0;
+    let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS).max(1);
+    let mut all = admin.doctor.store().acceptances().await?;
+    all.retain(|one| Some(&one.id) > after.as_ref());
+    let next = (all.len() > limit).then(|| all[limit - 1].id.clone());
+    let view = |Acceptance { id, subject, check, note }| AcceptanceView { id, subject, check, note };
+    Ok(Json(Page { items: all.into_iter().take(limit).map(view).collect(), next }))
+}
+
+/// Accepts a finding. The finding does not have to be a stored one, because it may come from a check that
+/// the command line ran itself.
+pub(in crate::http) async fn accept(
+    admin: Context,
+    given: ApiJson<AcceptanceView>,
+) -> ApiResult<Json<AcceptanceView>> {
+    let AcceptanceView { id, subject, check, note } = given.0.clone();
+    check_id(&id)?;
+    for (field, text) in [("subject", &subject), ("check", &check), ("note", &note)] {
+        if text.len() > DOCTOR_TEXT_OCTETS || text.contains(char::is_control) {
+            return Err(ApiError::invalid(format!(
+                "{field} must be one line of at most {DOCTOR_TEXT_OCTETS} octets"
+            )));
+        }
+    }
+    admin.doctor.store().accept(&Acceptance { id, subject, check, note }).await?;
+    Ok(Json(given.0))
+}
+
+pub(in crate::http) async fn reopen(admin: Context, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
+    check_id(&id.0)?;
+    admin.doctor.store().reopen(&id.0).await?;
+    Ok(Json(Empty {}))
+}
+
+fn check_id(id: &str) -> ApiResult<()> {
+    if Finding::is_id(id) {
+        Ok(())
+    } else {
+        Err(ApiError::invalid("id is not the id of a finding").in_field("id"))
+    }
+}

@@ -1,0 +1,121 @@
+//! Handlers that run the checks of `sterna doctor`. The daily run uses the same checks.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use axum::Json;
+use axum::extract::State as Shared;
+use sterna_node_api::{ChecksQuery, RelayTarget};
+use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
+use sterna_storage_types::{DomainName, Error};
+
+use super::account::ADMIN_PAGE_ITEMS;
+use super::domain::load_or_404;
+use super::{bodies, cluster, dns_records, queue};
+use crate::doctor::{Checker, Finding, Installation, RECORDS, State, check_server, check_versions};
+use crate::http::error::ApiResult;
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::state::{ApiState, Context};
+
+/// Checks the state of the server, and checks its mail hosts from the point of view of other mail servers.
+pub(in crate::http) async fn server(
+    admin: Context,
+    query: ApiQuery<ChecksQuery>,
+) -> ApiResult<Json<Vec<Finding>>> {
+    let checker = admin.doctor.checker()?;
+    let findings = server_findings(&admin, &checker, query.0.hosts.unwrap_or(true)).await?;
+    marked(&admin, findings).await
+}
+
+/// Compares the DNS records of a domain with the required records. If the domain relays its mail, also checks
+/// the target server.
+pub(in crate::http) async fn domain(
+    admin: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Json<Vec<Finding>>> {
+    let checker = admin.doctor.checker()?;
+    let findings = domain_findings(&admin, &checker, &name.0).await?;
+    marked(&admin, findings).await
+}
+
+async fn marked(admin: &ApiState, mut findings: Vec<Finding>) -> ApiResult<Json<Vec<Finding>>> {
+    let accepted = admin.doctor.accepted_ids().await?;
+    findings.iter_mut().for_each(|finding| finding.accepted = accepted.contains(&finding.id));
+    Ok(Json(findings))
+}
+
+async fn server_findings(
+    admin: &Arc<ApiState>,
+    checker: &Checker,
+    with_hosts: bool,
+) -> ApiResult<Vec<Finding>> {
+    let counts = queue::counts_of(&admin.queue).await?;
+    let Json(bodies) = bodies::status(Shared(admin.clone())).await?;
+    let cluster = match admin.cluster {
+        Some(_) => Some(cluster::status(Shared(admin.clone())).await?.0),
+        None => None,
+    };
+    let mut findings = check_server(&counts, &bodies, cluster.as_ref());
+    if let Some(cluster) = &admin.cluster
+        && let Ok(Ok(nodes)) =
+            tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
+    {
+        findings.push(check_versions(&nodes));
+    }
+    let mut hosts = Vec::new();
+    if with_hosts {
+        let all = admin.mail_hosts().await?;
+        hosts.extend(all.primary.iter().chain(&all.backup).map(ToString::to_string));
+    }
+    let (machine, hosts) = tokio::join!(Box::pin(checker.machine()), checker.hosts(&hosts));
+    Ok([findings, machine, hosts].concat())
+}
+
+async fn domain_findings(
+    admin: &Arc<ApiState>,
+    checker: &Checker,
+    name: &DomainName,
+) -> ApiResult<Vec<Finding>> {
+    let relay_to = load_or_404(admin, name).await?.relay.as_ref().map(RelayTarget::from);
+    let Json(records) = dns_records::needed(Shared(admin.clone()), ApiPath(name.clone())).await?;
+    Ok(checker.domain(name.as_str(), &records, relay_to.as_ref()).await)
+}
+
+#[async_trait]
+impl Installation for Arc<ApiState> {
+    async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>, Error> {
+        let findings = server_findings(self, checker, true).await;
+        findings.map_err(|error| Error::Unavailable(error.into_view().message.into()))
+    }
+
+    async fn domain_names(&self) -> Result<Vec<DomainName>, Error> {
+        let mut names: Vec<DomainName> = Vec::new();
+        loop {
+            let page = self.directory.domains(names.last(), ADMIN_PAGE_ITEMS).await?;
+            names.extend(page.items.iter().map(|domain| domain.name.clone()));
+            if page.next.is_none() {
+                break;
+            }
+        }
+        let domains = names.len();
+        loop {
+            let page = self.directory.alias_domains(names[domains..].last(), ADMIN_PAGE_ITEMS).await?;
+            names.extend(page.items.into_iter().map(|alias| alias.name));
+            if page.next.is_none() {
+                return Ok(names);
+            }
+        }
+    }
+
+    async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding> {
+        domain_findings(self, checker, &name).await.unwrap_or_else(|error| {
+            let error = error.into_view();
+            let state = match error.kind.as_str() {
+                "not_found" => return Vec::new(),
+                "invalid" => State::Problem,
+                _ => State::Unknown,
+            };
+            vec![Finding::new(name.as_str(), RECORDS, state, error.message)]
+        })
+    }
+}

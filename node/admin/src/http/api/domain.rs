@@ -1,0 +1,333 @@
+//! Handlers for domains and their DKIM keys.
+
+use std::sync::Arc;
+
+use axum::Json;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use sterna_gateway_delivery::dkim;
+use sterna_gateway_net::budget;
+use sterna_node_api::{
+    DeletedView, DomainChange, DomainView, NewDkimView, NewDomainView, Page, SearchQuery, TypedAddress,
+    WithPropagation,
+};
+use sterna_storage_stores::directory::{
+    AdminRole, Directory, DkimAlgorithm, DkimKey, Domain, NewDomain, check_personal_aliases, check_trash_days,
+};
+use sterna_storage_types::{Address, DomainName, Error, Result, Timestamp};
+
+use super::account::{ADMIN_PAGE_ITEMS, check_not_held};
+use super::list_search::{SearchText, select};
+use super::relay;
+use crate::http::audit::changed_fields;
+use crate::http::caller::Caller;
+use crate::http::entity_tag::{IfMatch, Tagged};
+use crate::http::error::{ApiError, ApiResult, InField as _};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::progress::{Progress, progress_response};
+use crate::http::reply::{Created, Lines, Naming};
+use crate::http::state::{ApiState, Context};
+
+const NOT_RELAYED: &str = "any_recipient is for domains that relay their mail: set relay_to";
+
+/// Options of deleting a domain.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::http) struct DeleteQuery {
+    /// Delete its accounts too.
+    accounts: bool,
+}
+
+pub(in crate::http) async fn list(
+    admin: Context,
+    caller: Caller,
+    query: ApiQuery<SearchQuery>,
+) -> ApiResult<Json<Page<DomainView>>> {
+    let SearchQuery { search, after, limit } = query.0;
+    let (search, first) = (SearchText::new(search.as_deref()), parse_after(after.as_deref())?);
+    if let Some(signed_in) = caller.signed_in().filter(|_| !caller.is_server_admin()) {
+        let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS);
+        return Ok(Json(administered(&admin, &signed_in.role, &search, first, limit).await?));
+    }
+    let directory = &admin.directory;
+    let read = |after: Option<String>, limit| async move {
+        let after: Option<DomainName> = after.and_then(|name| name.parse().ok());
+        directory.domains(after.as_ref(), limit).await
+    };
+    let name = |domain: &Arc<Domain>| domain.name.to_string();
+    let page = select((after, limit), read, name, |domain| search.is_in(&domain.name)).await?;
+    Ok(Json(Page { items: page.items.iter().map(Into::into).collect(), next: page.next }))
+}
+
+/// Returns a page of the domains that an administrator's role covers.
+async fn administered(
+    admin: &ApiState,
+    role: &AdminRole,
+    search: &SearchText,
+    after: Option<DomainName>,
+    limit: usize,
+) -> ApiResult<Page<DomainView>> {
+    let mut domains = Vec::with_capacity(role.domains.len());
+    for id in &role.domains {
+        domains.extend(admin.directory.domain_by_id(*id).await?);
+    }
+    domains.retain(|domain| {
+        search.is_in(&domain.name) && after.as_ref().is_none_or(|after| domain.name > *after)
+    });
+    domains.sort_by(|one, other| one.name.cmp(&other.name));
+    let rest = domains.split_off(limit.max(1).min(domains.len()));
+    let next = domains.last().filter(|_| !rest.is_empty()).map(|last| last.name.to_string());
+    Ok(Page { items: domains.iter().map(Into::into).collect(), next })
+}
+
+/// Parses the parameter `after` of a list of domain names.
+pub(super) fn parse_after(text: Option<&str>) -> ApiResult<Option<DomainName>> {
+    text.map(str::parse)
+        .transpose()
+        .map_err(|_| ApiError::invalid("after: not a valid domain name").in_field("after"))
+}
+
+pub(in crate::http) async fn create(
+    admin: Context,
+    given: ApiJson<NewDomainView>,
+) -> ApiResult<Naming<Created<WithPropagation<DomainView>>>> {
+    let NewDomainView { name, catch_all, contact, quota_octets, relay_to, any_recipient } = given.0;
+    if any_recipient && relay_to.is_none() {
+        return Err(ApiError::invalid(NOT_RELAYED).in_field("any_recipient"));
+    }
+    let relay = match relay_to {
+        Some(target) => Some(relay::relay(&admin, target, any_recipient).await.in_field("relay_to")?),
+        None => None,
+    };
+    let (catch_all, contact) =
+        (catch_all.map(TypedAddress::into_inner), contact.map(TypedAddress::into_inner));
+    let rsa = generate("rsa1".into(), DkimAlgorithm::RsaSha256).await?;
+    let ed25519 = generate("ed1".into(), DkimAlgorithm::Ed25519Sha256).await?;
+    let new = NewDomain { name, catch_all, contact, quota_octets, dkim: vec![rsa, ed25519], relay };
+    let domain = admin.directory.create_domain(new).await.in_field("name")?;
+    tracing::info!(domain = %domain.name, "domain created");
+    Ok(Naming::one(&domain.name, Created(admin.changed(DomainView::from(&domain)).await)))
+}
+
+/// Generates a DKIM key beside the async workers, because this takes up to a second.
+async fn generate(selector: String, algorithm: DkimAlgorithm) -> ApiResult<DkimKey> {
+    let task = budget::spawn_compute(move || dkim::generate(&selector, algorithm, Timestamp::now()));
+    task.await.map_err(ApiError::internal)?.map_err(ApiError::internal)
+}
+
+pub(in crate::http) async fn show(
+    admin: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Tagged<Json<DomainView>>> {
+    let domain = load_or_404(&admin, &name.0).await?;
+    Ok(Tagged::new(&*domain, Json(DomainView::from(&domain))))
+}
+
+pub(super) async fn load_or_404(admin: &ApiState, name: &DomainName) -> ApiResult<Arc<Domain>> {
+    let domain = admin.directory.domain(name).await?;
+    domain.ok_or_else(|| ApiError::not_found(format!("domain {name}")))
+}
+
+pub(in crate::http) async fn update(
+    admin: Context,
+    caller: Caller,
+    name: ApiPath<DomainName>,
+    if_match: IfMatch,
+    change: ApiJson<DomainChange>,
+) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
+    let change = change.0;
+    check_change(&admin, &caller, &change)?;
+    let fields = changed_fields(&change);
+    let relay_to = match change.relay_to {
+        Some(Some(target)) => Some(Some(relay::relay(&admin, target, false).await.in_field("relay_to")?)),
+        Some(None) => Some(None),
+        None => None,
+    };
+    let catch_all = change.catch_all.map(|typed| typed.map(TypedAddress::into_inner));
+    let contact = change.contact.map(|typed| typed.map(TypedAddress::into_inner));
+    let journal = change.journal.map(|typed| typed.map(TypedAddress::into_inner));
+    let domain = load_or_404(&admin, &name.0).await?;
+    let before: Vec<Address> = domain.catch_all.iter().chain(&domain.contact).cloned().collect();
+    for (field, target) in [("catch_all", &catch_all), ("contact", &contact)] {
+        caller.check_targets(&admin, target.iter().flatten(), &before).await.in_field(field)?;
+    }
+    let apply = |domain: &mut Domain| -> Result<()> {
+        domain.enabled = change.enabled.unwrap_or(domain.enabled);
+        if let Some(catch_all) = &catch_all {
+            domain.catch_all.clone_from(catch_all);
+        }
+        if let Some(contact) = &contact {
+            domain.contact.clone_from(contact);
+        }
+        if let Some(journal) = &journal {
+            domain.journal.clone_from(journal);
+        }
+        domain.quota_octets = change.quota_octets.unwrap_or(domain.quota_octets);
+        domain.mta_sts = change.mta_sts.unwrap_or(domain.mta_sts);
+        domain.needs_second_factor = change.needs_second_factor.unwrap_or(domain.needs_second_factor);
+        domain.trash_days = change.trash_days.unwrap_or(domain.trash_days);
+        domain.personal_aliases = change.personal_aliases.unwrap_or(domain.personal_aliases);
+        let any_recipient = domain.relay.as_ref().is_some_and(|relay| relay.any_recipient);
+        if let Some(relay) = &relay_to {
+            domain.relay.clone_from(relay);
+        }
+        match &mut domain.relay {
+            Some(relay) => relay.any_recipient = change.any_recipient.unwrap_or(any_recipient),
+            None if change.any_recipient == Some(true) => return Err(Error::Invalid(NOT_RELAYED.into())),
+            None => {}
+        }
+        if let Some(rules) = &change.rules {
+            domain.rules = rules.clone().unwrap_or_default();
+        }
+        let policy = &mut domain.policy;
+        policy.dmarc_fail = change.dmarc_fail.unwrap_or(policy.dmarc_fail);
+        let own_domain = change.own_domain_unauthenticated;
+        policy.own_domain_unauthenticated = own_domain.unwrap_or(policy.own_domain_unauthenticated);
+        policy.listed_clients = change.listed_clients.unwrap_or(policy.listed_clients);
+        if let Some(score) = change.junk_score {
+            policy.junk_score_tenths = score.map(junk_score_tenths).transpose()?;
+        }
+        Ok(())
+    };
+    let domain = admin.directory.only_if(if_match.0).update_domain(&name.0, apply).await?;
+    tracing::info!(domain = %domain.name, fields, "domain changed");
+    Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
+}
+
+/// Validates a change as far as is possible without loading the domain.
+fn check_change(admin: &ApiState, caller: &Caller, change: &DomainChange) -> ApiResult<()> {
+    let for_server = [
+        ("quota_octets", change.quota_octets.is_some()),
+        ("enabled", change.enabled.is_some()),
+        ("relay_to", change.relay_to.is_some()),
+        ("any_recipient", change.any_recipient.is_some()),
+        ("journal", change.journal.is_some()),
+    ];
+    if let Some((field, _)) = for_server.into_iter().find(|(_, is_set)| *is_set && !caller.is_server_admin())
+    {
+        return Err(
+            ApiError::forbidden(format!("only server administrators may change {field}")).in_field(field)
+        );
+    }
+    if matches!(change.mta_sts, Some(Some(_))) && !admin.has_client_setup {
+        let text = "MTA-STS policies are served by HTTPS: set public.https first";
+        return Err(ApiError::invalid(text).in_field("mta_sts"));
+    }
+    change.junk_score.flatten().map(junk_score_tenths).transpose().in_field("junk_score")?;
+    change.trash_days.flatten().map(check_trash_days).transpose().in_field("trash_days")?;
+    change.personal_aliases.map(check_personal_aliases).transpose().in_field("personal_aliases").map(drop)
+}
+
+fn junk_score_tenths(score: f64) -> Result<u32> {
+    match (1.0..=100.0).contains(&score) {
+        true => Ok((score * 10.0).round() as u32),
+        false => Err(Error::Invalid(format!("junk score {score} must be from 1 to 100").into())),
+    }
+}
+
+/// Deletes a domain. Reports progress, because the domain may have many accounts.
+pub(in crate::http) async fn delete(
+    admin: Context,
+    name: ApiPath<DomainName>,
+    query: ApiQuery<DeleteQuery>,
+    if_match: IfMatch,
+) -> ApiResult<Lines<WithPropagation<DeletedView>>> {
+    let (admin, name) = (admin.0, name.0);
+    let domain = load_or_404(&admin, &name).await?.name.clone();
+    if domain != name {
+        return Err(ApiError::invalid(format!("{name} is an alias of the domain {domain}")));
+    }
+    let guarded = admin.directory.only_if(if_match.0);
+    // If no accounts are to be deleted, the deletion is quick. It then runs before the response starts, so
+    // that an error can still set the HTTP status.
+    if !query.0.accounts {
+        let deleted = delete_empty(&admin, &guarded, &name, 0).await?;
+        return Ok(progress_response(async move |_| Ok(deleted)));
+    }
+    guarded.check_domain_precondition(&name).await?;
+    Ok(progress_response(async move |teller| {
+        check_none_held(&admin, &name).await?;
+        let accounts = delete_accounts(&admin, &name, &teller).await?;
+        delete_empty(&admin, &admin.directory, &name, accounts).await
+    }))
+}
+
+/// Deletes a domain that has no accounts left. `accounts` is the number deleted, for the reply and the log.
+async fn delete_empty(
+    admin: &ApiState,
+    directory: &Directory,
+    name: &DomainName,
+    accounts: u64,
+) -> ApiResult<WithPropagation<DeletedView>> {
+    directory.delete_domain(name).await?;
+    admin.doctor.forget(name).await;
+    tracing::info!(domain = %name, accounts, "domain deleted");
+    Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: admin.in_force().await })
+}
+
+/// Fails if an account of the domain is under a legal hold.
+async fn check_none_held(admin: &ApiState, name: &DomainName) -> ApiResult<()> {
+    let mut after = None;
+    loop {
+        let page = admin.directory.accounts(name, after.as_deref(), ADMIN_PAGE_ITEMS).await?;
+        for account in &page.items {
+            check_not_held(admin, account).await?;
+        }
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// Deletes all accounts of the domain and reports progress. Returns the number of deleted accounts.
+async fn delete_accounts(admin: &ApiState, name: &DomainName, teller: &Progress) -> ApiResult<u64> {
+    let mut deleted = 0;
+    loop {
+        let page = admin.directory.accounts(name, None, ADMIN_PAGE_ITEMS).await?;
+        if page.items.is_empty() {
+            return Ok(deleted);
+        }
+        for account in page.items {
+            check_not_held(admin, &account).await?;
+            admin.directory.delete_account(account.id).await?;
+            deleted += 1;
+        }
+        teller.done(deleted).await;
+    }
+}
+
+pub(in crate::http) async fn create_dkim(
+    admin: Context,
+    name: ApiPath<DomainName>,
+    if_match: IfMatch,
+    given: ApiJson<NewDkimView>,
+) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
+    let key = generate(given.0.selector, given.0.algorithm.into()).await?;
+    let add = |domain: &mut Domain| {
+        domain.dkim.push(key.clone());
+        Ok(())
+    };
+    let domain = admin.directory.only_if(if_match.0).update_domain(&name.0, add).await?;
+    tracing::info!(domain = %domain.name, selector = key.selector, "DKIM key created");
+    Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
+}
+
+pub(in crate::http) async fn delete_dkim(
+    admin: Context,
+    path: ApiPath<(DomainName, String)>,
+    if_match: IfMatch,
+) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
+    let (name, selector) = path.0;
+    let remove = |domain: &mut Domain| {
+        let before = domain.dkim.len();
+        domain.dkim.retain(|key| key.selector != selector);
+        match domain.dkim.len() == before {
+            true => Err(Error::NotFound(format!("DKIM key {selector}").into())),
+            false => Ok(()),
+        }
+    };
+    let domain = admin.directory.only_if(if_match.0).update_domain(&name, remove).await?;
+    tracing::info!(domain = %name, selector, "DKIM key deleted");
+    Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
+}

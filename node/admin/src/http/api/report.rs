@@ -1,0 +1,50 @@
+//! Handlers for the reports received from other mail systems.
+
+use std::time::Duration;
+
+use axum::Json;
+use sterna_gateway_delivery::reports;
+use sterna_node_api::{DmarcSourceView, Page, ReportQuery, TlsResultView};
+use sterna_storage_types::DomainId;
+
+use super::domain::load_or_404;
+use crate::http::caller::Caller;
+use crate::http::error::ApiResult;
+use crate::http::extract::ApiQuery;
+use crate::http::state::{ApiState, Context};
+
+const DEFAULT_DAYS: u32 = 7;
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+pub(in crate::http) async fn dmarc(
+    admin: Context,
+    caller: Caller,
+    query: ApiQuery<ReportQuery>,
+) -> ApiResult<Json<Page<DmarcSourceView>>> {
+    let domain = selected(&admin, &caller, &query.0).await?;
+    let selects = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
+    let sources = reports::dmarc_sources(&admin.reports, selects, age(&query.0)).await?;
+    Ok(Json(Page { items: sources.into_iter().map(Into::into).collect(), next: None }))
+}
+
+pub(in crate::http) async fn tls(
+    admin: Context,
+    caller: Caller,
+    query: ApiQuery<ReportQuery>,
+) -> ApiResult<Json<Page<TlsResultView>>> {
+    let domain = selected(&admin, &caller, &query.0).await?;
+    let selects = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
+    let results = reports::tls_results(&admin.reports, selects, age(&query.0)).await?;
+    Ok(Json(Page { items: results.into_iter().map(Into::into).collect(), next: None }))
+}
+
+/// Returns the domain in the query, if the caller administers it.
+async fn selected(admin: &ApiState, caller: &Caller, query: &ReportQuery) -> ApiResult<Option<DomainId>> {
+    let Some(name) = &query.domain else { return Ok(None) };
+    caller.check_domain(admin, name).await?;
+    Ok(Some(load_or_404(admin, name).await?.id))
+}
+
+fn age(query: &ReportQuery) -> Duration {
+    DAY * query.days.unwrap_or(DEFAULT_DAYS)
+}

@@ -1,0 +1,54 @@
+//! Handlers for the full-text search index.
+
+use axum::Json;
+use sterna_node_api::{Empty, IndexingView, MailboxIndexView, Page};
+use sterna_storage_stores::mailstore::IndexPart;
+use sterna_storage_types::{Address, MailboxKey};
+
+use super::account::load_or_404;
+use crate::http::error::ApiResult;
+use crate::http::extract::ApiPath;
+use crate::http::state::Context;
+
+/// Limit at which `status` stops counting the mailboxes that wait to be indexed.
+const COUNTED: usize = 10_000;
+
+/// Returns how many mailboxes are waiting to be indexed.
+pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<IndexingView>> {
+    let due = admin.mail.due_for_indexing(COUNTED, false).await?;
+    Ok(Json(IndexingView { due_mailboxes: due.len() as u64 }))
+}
+
+/// Returns the state of the index of each mailbox of an account.
+pub(in crate::http) async fn list(
+    admin: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Page<MailboxIndexView>>> {
+    let account = load_or_404(&admin, &address.0).await?.id;
+    let mut items = Vec::new();
+    for mailbox in admin.mail.mailboxes(account).await? {
+        let parts = admin.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
+        items.push(MailboxIndexView {
+            mailbox: mailbox.name,
+            messages: admin.mail.status(account, mailbox.id).await?.messages,
+            indexed: parts.iter().map(|part| u64::from(part.messages())).sum(),
+            indexed_uid: parts.last().map_or(0, |part| part.last().get()),
+            parts: parts.len() as u64,
+            octets: parts.iter().map(IndexPart::octets).sum(),
+        });
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+/// Removes the index of an account, which causes the index to be rebuilt.
+pub(in crate::http) async fn rebuild(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    admin.mail.rebuild_index(Some(account.id)).await?;
+    Ok(Json(Empty {}))
+}
+
+/// Removes the indexes of all accounts, which causes them to be rebuilt.
+pub(in crate::http) async fn rebuild_all(admin: Context) -> ApiResult<Json<Empty>> {
+    admin.mail.rebuild_index(None).await?;
+    Ok(Json(Empty {}))
+}

@@ -1,0 +1,145 @@
+//! Handlers for logins of accounts.
+
+use std::net::IpAddr;
+
+use axum::Json;
+use axum::extract::Extension;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use sterna_gateway_login::sasl::{Accepted, logged_login};
+use sterna_gateway_login::{LoginError, metrics};
+use sterna_gateway_net::http_client::Client;
+use sterna_node_api::{Empty, LoginView, RoleView, SessionView};
+use sterna_storage_stores::directory::{Account, CodeResult};
+use sterna_storage_types::Secret;
+
+use crate::http::audit::client_name;
+use crate::http::audit_log::{RecordedChange, store};
+use crate::http::caller::{Caller, Proof, SignedIn};
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::ApiJson;
+use crate::http::reply::Created;
+use crate::http::second_factor;
+use crate::http::session::{self, removed_cookie};
+use crate::http::state::{ApiState, Context, Entrance};
+
+/// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
+pub(in crate::http) async fn login(
+    admin: Context,
+    Extension(entrance): Extension<Entrance>,
+    Extension(client): Extension<Client>,
+    headers: HeaderMap,
+    given: ApiJson<LoginView>,
+) -> ApiResult<([(HeaderName, HeaderValue); 1], Created<SessionView>)> {
+    let LoginView { login, password, code } = given.0;
+    let peer = client.peer.ip();
+    let is_secure = is_secure(entrance, &headers);
+    if !is_secure && !may_log_in_without_tls(&admin, peer) {
+        return Err(ApiError::forbidden("the password would travel without encryption: use HTTPS"));
+    }
+    let verified = admin.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
+    metrics::login_ended(
+        "http",
+        &verified.clone().map(|(account, credential)| Accepted::Account(account, credential)),
+    );
+    let (account, credential) = verified.map_err(|error| {
+        tracing::info!(%peer, login = logged_login(&login), %error, "http login refused");
+        refusal(error)
+    })?;
+    if account.second_factor {
+        check_code(&admin, &account, code).await.inspect_err(|_| {
+            tracing::info!(%peer, account = %account.address, "http login refused, no valid code");
+        })?;
+    }
+    let (secret, signed_in) =
+        session::start(&admin, account, credential, peer, client_name(&headers)).await?;
+    tracing::info!(%peer, account = %signed_in.account.address, "http login");
+    if let Some(audit) = &admin.audit {
+        let actor = signed_in.account.address.to_string();
+        let change = RecordedChange {
+            objects: vec![actor.clone()],
+            actor,
+            client: (peer.to_canonical().to_string(), client_name(&headers)),
+            action: "POST /session".into(),
+            summary: "Logs in".into(),
+            ..RecordedChange::default()
+        };
+        store(audit, change).await;
+    }
+    let cookie = secret.cookie(is_secure);
+    Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(&admin, &signed_in).await?))))
+}
+
+/// Checks the second factor, after the password.
+async fn check_code(admin: &ApiState, account: &Account, code: Option<String>) -> ApiResult<()> {
+    let refused = |text: &str| ApiError::new(StatusCode::UNAUTHORIZED, "code_needed", text);
+    let code = code.filter(|code| !code.trim().is_empty());
+    let code = code.ok_or_else(|| refused("enter the code of your authenticator app"))?;
+    match second_factor::check(admin, account, &code).await? {
+        CodeResult::Accepted => Ok(()),
+        CodeResult::Wrong => Err(refused("the code is wrong, or was used before")),
+        CodeResult::Locked => Err(ApiError::locked("too many wrong codes: try again in 15 minutes")),
+    }
+}
+
+fn refusal(error: LoginError) -> ApiError {
+    match error {
+        LoginError::Invalid => ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", error.to_string()),
+        LoginError::Disabled | LoginError::AppPasswordNeeded => ApiError::forbidden(error.to_string()),
+        LoginError::Locked { retry_after } => {
+            let text = format!("{error}: try again in {} seconds", retry_after.as_secs().max(1));
+            ApiError::locked(text)
+        }
+        LoginError::Unavailable => ApiError::unavailable(error.to_string()),
+    }
+}
+
+/// Returns whether the client is on this machine or in a trusted network, so that it may send a password
+/// without TLS.
+fn may_log_in_without_tls(admin: &ApiState, peer: IpAddr) -> bool {
+    let mut trusted = admin.trusted_networks.iter();
+    peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
+}
+
+/// Returns whether the browser has used HTTPS. If so, the cookie is marked `Secure`.
+fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
+    let protocol = headers.get("x-forwarded-proto").and_then(|value| value.to_str().ok());
+    entrance == Entrance::Public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
+}
+
+/// Returns the account that is logged in.
+pub(in crate::http) async fn show(admin: Context, caller: Caller) -> ApiResult<Json<SessionView>> {
+    let signed_in = caller.signed_in().ok_or_else(|| ApiError::invalid("the admin token has no session"))?;
+    Ok(Json(view(&admin, signed_in).await?))
+}
+
+async fn view(admin: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> {
+    let (expires, csrf_token) = match &signed_in.proof {
+        Proof::Password { session, csrf_token } => (session.expires, csrf_token.clone()),
+        Proof::Token { expires, .. } => (*expires, String::new()),
+    };
+    Ok(SessionView {
+        address: signed_in.account.address.clone(),
+        name: signed_in.account.name.clone(),
+        role: RoleView::new(&admin.directory, &signed_in.role).await?,
+        expires,
+        csrf_token,
+        second_factor_needed: signed_in.needs_second_factor,
+    })
+}
+
+/// Ends the session.
+pub(in crate::http) async fn logout(
+    admin: Context,
+    Extension(entrance): Extension<Entrance>,
+    headers: HeaderMap,
+    caller: Caller,
+) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<Empty>)> {
+    let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
+        return Err(ApiError::invalid(
+            "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} revokes an account's token",
+        ));
+    };
+    admin.directory.delete_web_session(signed_in.account.id, session.id).await?;
+    let cookie = removed_cookie(is_secure(entrance, &headers));
+    Ok(([(header::SET_COOKIE, cookie)], Json(Empty {})))
+}

@@ -1,0 +1,116 @@
+//! Handlers for what an account shares with others.
+
+use std::collections::HashSet;
+
+use axum::Json;
+use sterna_node_api::{Page, ShareChange, ShareView, SharesRepaired};
+use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::mailstore::{AclEntry, Grantee, MailboxAcl, Rights, RightsChange};
+use sterna_storage_types::{AccountId, Address};
+
+use super::account::load_or_404;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::state::{ApiState, Context};
+
+const ANYONE: &str = "anyone";
+const WITHIN_DOMAIN: &str =
+    "mailboxes can be shared only within their domain, unless sharing.across_domains is set";
+
+pub(in crate::http) async fn list(
+    admin: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Page<ShareView>>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    shares_of(&admin, &account).await
+}
+
+async fn shares_of(admin: &ApiState, account: &Account) -> ApiResult<Json<Page<ShareView>>> {
+    let mut items = Vec::new();
+    for MailboxAcl { mailbox, acl } in admin.mail.acls(account.id).await? {
+        for AclEntry { grantee, is_negative: negative, rights } in acl.entries() {
+            let with = match grantee {
+                Grantee::Domain => ANYONE.to_owned(),
+                Grantee::Account(id) => match admin.directory.account(*id).await? {
+                    Some(account) => account.address.to_string(),
+                    None => format!("deleted account {id}"),
+                },
+            };
+            items.push(ShareView { mailbox: mailbox.clone(), with, negative: *negative, rights: *rights });
+        }
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+pub(in crate::http) async fn update(
+    admin: Context,
+    address: ApiPath<Address>,
+    change: ApiJson<ShareChange>,
+) -> ApiResult<Json<Page<ShareView>>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    let ShareChange { mailbox, with, negative, rights } = change.0;
+    let grantee = match with.eq_ignore_ascii_case(ANYONE) {
+        true => Grantee::Domain,
+        false => {
+            let user = with
+                .parse::<Address>()
+                .map_err(|error| ApiError::invalid(format!("with: {error}")).in_field("with"))?;
+            match grantee_account(&admin, &account, &user).await? {
+                Some(id) => Grantee::Account(id),
+                None if rights == Rights::NONE => return shares_of(&admin, &account).await,
+                None => return Err(ApiError::forbidden(WITHIN_DOMAIN).in_field("with")),
+            }
+        }
+    };
+    if grantee == Grantee::Account(account.id) {
+        return Err(ApiError::invalid("the owner always has all rights"));
+    }
+    let (entry, change) = ((grantee, negative), RightsChange::Replace(rights));
+    match &mailbox {
+        Some(mailbox) => admin.mail.change_acl(account.id, mailbox, entry, change).await?,
+        None => admin.mail.change_all_acls(account.id, entry, change).await?,
+    }
+    let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
+    tracing::info!(account = %account.address, mailbox, with, negative, %rights, "sharing changed");
+    shares_of(&admin, &account).await
+}
+
+/// Returns the account at `address`, or `None` if the owner cannot share with that address. The result does not
+/// show whether another domain has such an account, unless one of the owner's lists names it already.
+async fn grantee_account(
+    admin: &ApiState,
+    owner: &Account,
+    address: &Address,
+) -> ApiResult<Option<AccountId>> {
+    let domain = admin.directory.domain(address.domain()).await?;
+    if admin.mail.shares_across_domains() || domain.is_some_and(|domain| domain.id == owner.domain) {
+        return Ok(Some(load_or_404(admin, address).await?.id));
+    }
+    let lists = admin.mail.acls(owner.id).await?;
+    let user = admin.directory.account_by_address(address).await?;
+    let is_known =
+        |user: &Account| user.domain == owner.domain || lists.iter().any(|list| list.acl.names(user.id));
+    Ok(user.filter(|user| is_known(user)).map(|user| user.id))
+}
+
+/// Removes deleted accounts from the access control lists. Also rebuilds the index of what is shared with
+/// each user.
+pub(in crate::http) async fn repair(
+    admin: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<SharesRepaired>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    let lists = admin.mail.acls(account.id).await?;
+    let grantees: HashSet<Grantee> =
+        lists.iter().flat_map(|list| list.acl.entries()).map(|entry| entry.grantee).collect();
+    let mut gone = HashSet::new();
+    for grantee in grantees {
+        if let Grantee::Account(id) = grantee
+            && admin.directory.account(id).await?.is_none()
+        {
+            gone.insert(id);
+        }
+    }
+    let removed = admin.mail.repair_acls(account.id, &gone).await?;
+    Ok(Json(SharesRepaired { removed }))
+}

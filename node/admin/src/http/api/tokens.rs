@@ -1,0 +1,111 @@
+//! Handlers for the tokens of an account.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::Extension;
+use sterna_gateway_net::http_client::Client;
+use sterna_node_api::{ApiTokenView, Empty, NewApiTokenReply, NewApiTokenView, Page, RoleView, shown_id};
+use sterna_storage_stores::directory::{AdminRole, ApiToken};
+use sterna_storage_types::{Address, Timestamp};
+
+use super::account::load_or_404;
+use crate::http::api_token::generate;
+use crate::http::caller::Caller;
+use crate::http::confirmation::Confirmation;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::reply::Created;
+use crate::http::state::{ApiState, Context};
+
+/// Default validity of a token, in days.
+const API_TOKEN_DEFAULT_DAYS: u32 = 90;
+/// Maximum validity of a token, in days.
+const API_TOKEN_MAX_DAYS: u32 = 366;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+pub(in crate::http) async fn list(
+    admin: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Page<ApiTokenView>>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    let mut items = Vec::new();
+    for token in admin.directory.api_tokens(account.id).await? {
+        items.push(view(&admin, token).await?);
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+/// Creates a token. This response is the only place where the token is ever shown.
+pub(in crate::http) async fn create(
+    admin: Context,
+    caller: Caller,
+    Extension(client): Extension<Client>,
+    address: ApiPath<Address>,
+    given: ApiJson<NewApiTokenView>,
+) -> ApiResult<Created<NewApiTokenReply>> {
+    let account = load_or_404(&admin, &address.0).await?;
+    let NewApiTokenView { name, days, read_only: is_read_only, domains: names, mail_access, password, code } =
+        given.0;
+    let days = days.unwrap_or(API_TOKEN_DEFAULT_DAYS);
+    if !(1..=API_TOKEN_MAX_DAYS).contains(&days) {
+        return Err(ApiError::invalid(format!("days must be 1 to {}", API_TOKEN_MAX_DAYS)).in_field("days"));
+    }
+    let mut domains = names.as_ref().map(|_| BTreeSet::new());
+    for name in names.iter().flatten() {
+        caller.check_domain(&admin, name).await?;
+        domains.get_or_insert_default().insert(super::domain::load_or_404(&admin, name).await?.id);
+    }
+    let ((token, id), created) = (generate(account.id), Timestamp::now());
+    let new = ApiToken {
+        id,
+        name,
+        created,
+        expires: created.plus(DAY * days),
+        is_read_only,
+        domains,
+        lacks_mail_access: !mail_access,
+    };
+    let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
+    confirmation.check(&admin, &caller, &account).await?;
+    if !new.restrict(admin.directory.admin_role(account.id).await?).is_any() {
+        return Err(ApiError::invalid("the token would have no rights: give the account a role first"));
+    }
+    admin.directory.put_api_token(account.id, &new).await?;
+    if caller.was_logged_out(&admin).await? {
+        admin.directory.delete_api_token(account.id, id).await?;
+        return Err(ApiError::unauthorized());
+    }
+    tracing::info!(account = %account.address, name = new.name, "API token created");
+    Ok(Created(Json(NewApiTokenReply { token, view: view(&admin, new).await? })))
+}
+
+pub(in crate::http) async fn delete(
+    admin: Context,
+    path: ApiPath<(Address, String)>,
+) -> ApiResult<Json<Empty>> {
+    let (address, id) = path.0;
+    let account = load_or_404(&admin, &address).await?;
+    let tokens = admin.directory.api_tokens(account.id).await?;
+    let token = tokens
+        .iter()
+        .find(|token| Some(token.id) == shown_id::parse(&id))
+        .ok_or_else(|| ApiError::not_found("this token"))?;
+    admin.directory.delete_api_token(account.id, token.id).await?;
+    tracing::info!(account = %account.address, name = token.name, "API token deleted");
+    Ok(Json(Empty {}))
+}
+
+async fn view(admin: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
+    let id = shown_id::format(token.id);
+    let ApiToken { name, created, expires, is_read_only: read_only, domains, lacks_mail_access, .. } = token;
+    let domains = match domains {
+        Some(domains) => Some(
+            RoleView::new(&admin.directory, &AdminRole { domains, ..AdminRole::default() }).await?.domains,
+        ),
+        None => None,
+    };
+    Ok(ApiTokenView { id, name, created, expires, read_only, domains, mail_access: !lacks_mail_access })
+}

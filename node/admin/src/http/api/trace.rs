@@ -1,0 +1,129 @@
+//! Handlers for the message trace.
+
+use std::collections::HashMap;
+
+use axum::Json;
+use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, MAILBOX_ID};
+use sterna_node_api::{Page, TraceQuery, TraceStepView, TraceView};
+use sterna_storage_stores::auxiliary::trace::{Search, Step, Term};
+use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_types::{AccountId, Error, MailboxId, QueueId};
+
+use super::log_page::LogPage;
+use super::trace_scope;
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::scope::CallerScope;
+use crate::http::state::Context;
+
+pub(in crate::http) async fn search(
+    admin: Context,
+    caller: Caller,
+    query: ApiQuery<TraceQuery>,
+) -> ApiResult<Json<Page<TraceView>>> {
+    let TraceQuery { sender, recipient, message_id, since, until, after, limit } = query.0;
+    let bare = |id: String| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
+    let address = |text: String| text.trim().trim_start_matches('@').to_owned();
+    // An account without a role sees only its own mail. If it searches without any term, the search returns
+    // the mail that the account has received.
+    let has_term = sender.is_some() || recipient.is_some() || message_id.is_some();
+    let own = caller.signed_in().filter(|_| !caller.is_admin() && !has_term);
+    let recipient =
+        recipient.or_else(|| own.map(|signed_in| signed_in.account.address.to_string())).map(address);
+    // The rarest term comes first.
+    let terms = [
+        message_id.map(|id| Term::MessageId(bare(id))),
+        recipient.clone().map(Term::Recipient),
+        sender.map(|text| Term::Sender(address(text))),
+    ];
+    let terms: Vec<Term> = terms.into_iter().flatten().collect();
+    let mut scope = CallerScope::of(&admin.directory, &caller);
+    let (mut start, mut to_show) = (None, None);
+    if let Some(scope) = &mut scope {
+        start = Some(trace_scope::start(scope, &terms).await?);
+        if let Some(recipient) = recipient
+            && !scope.includes(&recipient).await?
+        {
+            to_show = Some(recipient);
+        }
+    }
+    let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
+    let mut page = LogPage::start(&admin.trace, start, Search { terms, since, until, before }, limit).await?;
+    let mut names = FolderNames::new(&admin.mail);
+    while let Some((id, steps)) = page.next_entry().await? {
+        let Some(steps) = visible(&mut scope, id, steps).await? else { continue };
+        let is_shown = to_show.as_ref().is_none_or(|wanted| trace_scope::shows_recipient(&steps, wanted));
+        if page.select(id, &steps, is_shown).await? {
+            page.push(view(id, steps, &mut names).await?);
+        }
+    }
+    Ok(Json(page.finish()))
+}
+
+pub(in crate::http) async fn show(
+    admin: Context,
+    caller: Caller,
+    id: ApiPath<String>,
+) -> ApiResult<Json<TraceView>> {
+    let id: QueueId = id.0.parse()?;
+    let steps = match admin.trace.steps(id).await {
+        Err(Error::NotFound(_)) => None,
+        steps => visible(&mut CallerScope::of(&admin.directory, &caller), id, steps?).await?,
+    };
+    let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
+    Ok(Json(view(id, steps, &mut FolderNames::new(&admin.mail)).await?))
+}
+
+async fn visible(
+    scope: &mut Option<CallerScope<'_>>,
+    id: QueueId,
+    steps: Vec<Step>,
+) -> ApiResult<Option<Vec<Step>>> {
+    match scope {
+        Some(scope) => Ok(trace_scope::visible(scope, id, steps).await?),
+        None => Ok(Some(steps)),
+    }
+}
+
+async fn view(id: QueueId, steps: Vec<Step>, names: &mut FolderNames<'_>) -> Result<TraceView, ApiError> {
+    let mut shown = Vec::with_capacity(steps.len());
+    for Step { at, name, details } in steps {
+        let mut details: std::collections::BTreeMap<_, _> = details.into_iter().collect();
+        let number = |text: Option<String>| text.and_then(|text| text.parse::<u64>().ok());
+        let account = number(details.remove(ACCOUNT_ID)).map(AccountId);
+        let mailbox = number(details.remove(MAILBOX_ID)).map(MailboxId);
+        if let (Some(account), Some(mailbox)) = (account, mailbox) {
+            details.insert("folder".into(), names.name(account, mailbox).await?);
+        }
+        shown.push(TraceStepView { at, step: name, details });
+    }
+    Ok(TraceView { id: id.to_string(), created: id.time(), steps: shown })
+}
+
+/// Names of mailboxes, read once for each account.
+struct FolderNames<'m> {
+    mail: &'m MailStore,
+    known: HashMap<AccountId, HashMap<MailboxId, String>>,
+}
+
+impl<'m> FolderNames<'m> {
+    fn new(mail: &'m MailStore) -> Self {
+        Self { mail, known: HashMap::new() }
+    }
+
+    /// Returns the current name of a mailbox.
+    async fn name(&mut self, account: AccountId, mailbox: MailboxId) -> Result<String, Error> {
+        if !self.known.contains_key(&account) {
+            let mailboxes = match self.mail.mailboxes(account).await {
+                Ok(mailboxes) => mailboxes,
+                Err(Error::NotFound(_)) => Vec::new(),
+                Err(error) => return Err(error),
+            };
+            let names = mailboxes.into_iter().map(|one| (one.id, one.name.as_str().to_owned())).collect();
+            self.known.insert(account, names);
+        }
+        let name = self.known.get(&account).and_then(|names| names.get(&mailbox));
+        Ok(name.cloned().unwrap_or_else(|| "(deleted)".to_owned()))
+    }
+}

@@ -1,0 +1,42 @@
+//! Text format of an account's API token: `sterna_<account id>.<secret>`.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sterna_gateway_login::LoginError;
+use sterna_storage_types::{AccountId, Timestamp};
+
+use super::caller::{Proof, SignedIn};
+use super::error::{ApiError, ApiResult};
+use super::session::{enabled_account, short_hash, sign_in};
+use super::state::ApiState;
+
+/// A fixed prefix, so that secret scanners can recognize a leaked token.
+const PREFIX: &str = "sterna_";
+
+/// Returns the text of a new token, and its id.
+pub(in crate::http) fn generate(account: AccountId) -> (String, [u8; 16]) {
+    let secret: [u8; 32] = rand::random();
+    (format!("{PREFIX}{}.{}", account.0, URL_SAFE_NO_PAD.encode(secret)), short_hash(&secret))
+}
+
+fn parse(text: &str) -> Option<(AccountId, [u8; 16])> {
+    let (account, secret) = text.strip_prefix(PREFIX)?.split_once('.')?;
+    Some((AccountId(account.parse().ok()?), short_hash(&URL_SAFE_NO_PAD.decode(secret).ok()?)))
+}
+
+/// Returns the account to which a token belongs, with the token's rights. Returns `None` if the token is not
+/// valid.
+pub(super) async fn find(admin: &ApiState, text: &str) -> ApiResult<Option<SignedIn>> {
+    let Some((account, id)) = parse(text) else { return Ok(None) };
+    let token = admin.directory.api_token(account, id).await?;
+    let Some(token) = token.filter(|token| token.expires > Timestamp::now()) else { return Ok(None) };
+    let Some(account) = enabled_account(admin, account).await? else { return Ok(None) };
+    match admin.authenticator.check_external_user(&account).await {
+        Ok(()) => {}
+        Err(error @ LoginError::Unavailable) => return Err(ApiError::unavailable(error.to_string())),
+        Err(_) => return Ok(None),
+    }
+    let proof = Proof::Token { is_read_only: token.is_read_only, expires: token.expires };
+    let signed_in = sign_in(admin, account, proof).await?;
+    Ok(Some(SignedIn { role: token.restrict(signed_in.role), ..signed_in }))
+}

@@ -1,0 +1,73 @@
+//! Writes the audit log: which account or token made each change, what the change was, and where the request
+//! came from.
+
+use std::collections::{BTreeMap, HashSet};
+
+use sterna_storage_stores::auxiliary::trace::{Step, Term, TraceStore, TracedSteps};
+
+/// Longest value in the audit log, in octets. Longer values are shortened.
+const AUDIT_VALUE_OCTETS: usize = 1_000;
+/// One entry of the audit log lists at most this many changed fields, and at most this many affected objects.
+/// The limit ensures that the entry fits into one stored value.
+pub(super) const AUDIT_VALUES: usize = 30;
+
+/// Actor of requests with the admin token.
+pub(in crate::http) const TOKEN_ACTOR: &str = "admin token";
+
+/// Longest name of a field, in octets. An entry that does not fit into one stored value would be lost.
+const NAME_OCTETS: usize = 100;
+
+/// An entry of the audit log. It records a change, or that an account has used a privilege.
+#[derive(Debug, Default)]
+pub(in crate::http) struct RecordedChange {
+    /// Address of the account, or [`TOKEN_ACTOR`].
+    pub(in crate::http) actor: String,
+    /// IP address and `User-Agent` of the client.
+    pub(in crate::http) client: (String, String),
+    /// Method and path of the route.
+    pub(in crate::http) action: String,
+    /// What the route does, in a few words.
+    pub(in crate::http) summary: String,
+    /// Addresses and domains that are affected.
+    pub(in crate::http) objects: Vec<String>,
+    /// Old and new value of each field.
+    pub(in crate::http) values: BTreeMap<String, (Option<String>, Option<String>)>,
+    /// Whether the action has given the actor access to the mail of an account.
+    pub(in crate::http) mail_access: bool,
+}
+
+/// Stores the change in the audit log. If that fails, writes the change to the server's log as an error
+/// instead.
+pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
+    let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
+        change;
+    let id = audit.next_id();
+    let text = |name: &str, value: &str| {
+        (name[..name.floor_char_boundary(NAME_OCTETS)].to_owned(), shortened(value))
+    };
+    let mut details = vec![text("actor", &actor), text("client", &client), text("program", &program)];
+    details.push(text("summary", &summary));
+    details.extend(mail_access.then(|| text("mail_access", "yes")));
+    details.extend(objects.iter().take(AUDIT_VALUES).map(|object| text("object", object)));
+    for (field, (old, new)) in values.iter().take(AUDIT_VALUES) {
+        details.extend(old.iter().map(|old| text(&format!("old {field}"), old)));
+        details.extend(new.iter().map(|new| text(&format!("new {field}"), new)));
+    }
+    let domains =
+        objects.iter().filter_map(|object| object.rsplit_once('@')).map(|(_, domain)| domain.to_owned());
+    // Only the first terms are stored.
+    let mut terms = vec![Term::Actor(actor.clone())];
+    terms.extend(domains.chain(objects.clone()).map(Term::Object));
+    let mut seen = HashSet::new();
+    terms.retain(|term| seen.insert(term.clone()));
+    let step = Step { at: id.time(), name: action.clone(), details };
+    let stored = audit.add(&[TracedSteps { id, steps: vec![step], terms }]).await;
+    if let Err(error) = stored {
+        tracing::error!(%error, actor, client, action, ?objects, "cannot store a change in the audit log");
+    }
+}
+
+fn shortened(text: &str) -> String {
+    let end = text.floor_char_boundary(AUDIT_VALUE_OCTETS);
+    if end < text.len() { format!("{} …", &text[..end]) } else { text.to_owned() }
+}

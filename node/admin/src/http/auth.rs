@@ -1,0 +1,167 @@
+//! Authorizes requests by the admin token, by an account's session, or by an account's API token. The admin
+//! token is in a file that only the server's own user may read.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::{fs, io};
+
+use aws_lc_rs::{constant_time, hmac};
+use axum::Json;
+use axum::extract::{Extension, Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sterna_gateway_net::budget::{self, Payer};
+use sterna_gateway_net::http_client::Client;
+use sterna_node_api::ProofView;
+use sterna_node_config::data_folder;
+use sterna_storage_types::Secret;
+
+use super::caller::Caller;
+use super::error::ApiError;
+use super::extract::ApiPath;
+use super::state::{AdminToken, ApiState, Entrance};
+use super::{api_token, audit, session};
+
+/// Reads the token, or creates one of 256 random bits in a file with mode 0600.
+pub fn load_or_create(path: &Path) -> io::Result<Secret<String>> {
+    match load(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            data_folder::create(path, URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>()).as_bytes())?;
+            load(path)
+        }
+        loaded => loaded,
+    }
+}
+
+/// Reads the token.
+pub fn load(path: &Path) -> io::Result<Secret<String>> {
+    let token = fs::read_to_string(path)?.trim().to_owned();
+    match token.len() {
+        0..16 => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the admin token is too short: it needs at least 16 characters",
+        )),
+        _ => Ok(Secret::new(token)),
+    }
+}
+
+/// Compares two tokens in constant time. The timing reveals only whether their lengths are equal.
+pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
+    constant_time::verify_slices_are_equal(a, b).is_ok()
+}
+
+/// Returns the HMAC of a nonce with the token as the key. The HMAC proves that the server knows the token,
+/// but does not reveal the token.
+///
+/// The command line checks this proof before it sends the token. Otherwise any local user could obtain the
+/// token by listening on the server's port while the server is stopped.
+pub fn proof(token: &Secret<String>, nonce: &str) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, token.expose().as_bytes());
+    URL_SAFE_NO_PAD.encode(hmac::sign(&key, format!("sterna admin API {nonce}").as_bytes()))
+}
+
+/// Proves to the client that this server knows the token.
+pub(super) async fn prove(
+    State(token): State<AdminToken>,
+    ApiPath(nonce): ApiPath<String>,
+) -> Json<ProofView> {
+    Json(ProofView { proof: proof(&token.0, &nonce) })
+}
+
+/// Checks `Authorization: Bearer TOKEN` (RFC 6750 §2.1) against the admin token. This check protects the
+/// routes that a backup region serves while the primary region does not answer. Those routes accept only the
+/// admin token, not the login of an account.
+pub(super) async fn authorize(State(token): State<AdminToken>, request: Request, next: Next) -> Response {
+    match bearer_token(request.headers()).is_some_and(|given| is_admin_token(given, &token.0)) {
+        true => admit(Caller::Token, request, next).await,
+        false => refuse(&request, "the admin token is missing or wrong"),
+    }
+}
+
+/// Identifies the caller: a program with a token, or an account that has logged in.
+pub(super) async fn identify(
+    State(admin): State<Arc<ApiState>>,
+    Extension(entrance): Extension<Entrance>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if let Some(given) = bearer_token(request.headers()) {
+        if entrance == Entrance::Private && is_admin_token(given, &admin.token) {
+            return admit(Caller::Token, request, next).await;
+        }
+        return match api_token::find(&admin, given).await {
+            Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
+            Ok(None) => refuse(
+                &request,
+                "the token is wrong, expired or revoked, its account is disabled, or this port does not \
+                 accept the admin token",
+            ),
+            Err(error) => error.into_response(),
+        };
+    }
+    match session::find(&admin, request.method(), request.headers()).await {
+        Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
+        Ok(None) => refuse(&request, "log in, or send the admin token"),
+        Err(error) => error.into_response(),
+    }
+}
+
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let value = headers.get(header::AUTHORIZATION)?;
+    let (scheme, token) = value.to_str().unwrap_or_default().split_once(' ').unwrap_or_default();
+    Some(if scheme.eq_ignore_ascii_case("bearer") { token.trim() } else { "" })
+}
+
+fn is_admin_token(given: &str, token: &Secret<String>) -> bool {
+    constant_time_eq(given.as_bytes(), token.expose().as_bytes())
+}
+
+async fn admit(caller: Caller, mut request: Request, next: Next) -> Response {
+    if let Some(client) = request.extensions().get::<Client>() {
+        client.eviction.set_protected(true);
+    }
+    if let Some(signed_in) = caller.signed_in() {
+        budget::charge_to(Payer::Account(signed_in.account.id));
+    }
+    request.extensions_mut().insert(caller.clone());
+    audit::log_change(&caller, request, next).await
+}
+
+fn refuse(request: &Request, reason: &str) -> Response {
+    audit::log_refusal(request);
+    let failure = ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", reason);
+    ([(header::WWW_AUTHENTICATE, "Bearer")], failure).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn admin_token_is_created_once_and_private() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("admin.token");
+        let token = load_or_create(&path).expect("made");
+        assert_eq!(token.expose().len(), 43);
+        assert_eq!(load_or_create(&path).expect("read").expose(), token.expose());
+        let mode = fs::metadata(&path).expect("there").permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
+        fs::write(&path, "short\n").expect("written");
+        assert!(load_or_create(&path).is_err(), "a short token must not be replaced");
+    }
+
+    #[test]
+    fn token_comparison_rejects_prefixes() {
+        assert!(constant_time_eq(b"abc", b"abc") && constant_time_eq(b"", b""));
+        assert!(
+            !constant_time_eq(b"abc", b"abd")
+                && !constant_time_eq(b"abc", b"ab")
+                && !constant_time_eq(b"", b"a")
+        );
+    }
+}

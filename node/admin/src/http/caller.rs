@@ -1,0 +1,155 @@
+//! The caller of a request, and what that caller may see and change.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use sterna_gateway_net::budget::Payer;
+use sterna_storage_stores::directory::{Account, AdminRole, WebSession};
+use sterna_storage_types::{Address, DomainId, DomainName, Timestamp};
+
+use super::error::{ApiError, ApiResult};
+use super::state::ApiState;
+
+/// The sender of a request.
+#[derive(Debug, Clone)]
+pub(in crate::http) enum Caller {
+    /// A program with the admin token, which allows everything.
+    Token,
+    /// An account that has logged in.
+    Account(Arc<SignedIn>),
+}
+
+/// An account that has logged in.
+#[derive(Debug)]
+pub(in crate::http) struct SignedIn {
+    pub(in crate::http) account: Arc<Account>,
+    pub(in crate::http) role: AdminRole,
+    /// Whether the account must set up a second factor before it can do anything else.
+    pub(in crate::http) needs_second_factor: bool,
+    pub(in crate::http) proof: Proof,
+}
+
+/// How an account has identified itself.
+#[derive(Debug)]
+pub(in crate::http) enum Proof {
+    /// The account has logged in with its password, and has a session.
+    Password {
+        session: WebSession,
+        /// Every request that changes something must carry this token.
+        csrf_token: String,
+    },
+    /// The account has sent one of its API tokens. A token has only administrative rights, and none of the
+    /// personal rights of the account's owner.
+    Token { is_read_only: bool, expires: Timestamp },
+}
+
+impl Caller {
+    /// Returns whether the caller may administer everything.
+    pub(in crate::http) fn is_server_admin(&self) -> bool {
+        match self {
+            Self::Token => true,
+            Self::Account(signed_in) => signed_in.role.server,
+        }
+    }
+
+    /// Returns whether the caller may administer anything besides its own account.
+    pub(in crate::http) fn is_admin(&self) -> bool {
+        match self {
+            Self::Token => true,
+            Self::Account(signed_in) => signed_in.role.is_any(),
+        }
+    }
+
+    /// Returns whether the caller may administer the domain.
+    pub(in crate::http) fn administers(&self, domain: DomainId) -> bool {
+        match self {
+            Self::Token => true,
+            Self::Account(signed_in) => signed_in.role.server || signed_in.role.domains.contains(&domain),
+        }
+    }
+
+    /// Returns whether the caller may make changes that give it access to the mail of other accounts.
+    pub(in crate::http) fn has_mail_access(&self) -> bool {
+        self.signed_in().is_none_or(|signed_in| signed_in.role.mail_access)
+    }
+
+    /// Returns the party that the caller's requests are charged to.
+    pub(in crate::http) fn payer(&self) -> Payer {
+        self.signed_in().map_or(Payer::Node, |signed_in| Payer::Account(signed_in.account.id))
+    }
+
+    /// Returns the domains that the caller administers, or `None` if it administers the whole server.
+    pub(in crate::http) fn domains(&self) -> Option<&BTreeSet<DomainId>> {
+        self.signed_in()
+            .map(|signed_in| &signed_in.role)
+            .filter(|role| !role.server)
+            .map(|role| &role.domains)
+    }
+
+    /// Returns whether the caller has every right of `role`.
+    pub(in crate::http) fn covers(&self, role: &AdminRole) -> bool {
+        match self {
+            Self::Token => true,
+            Self::Account(signed_in) => signed_in.role.covers(role),
+        }
+    }
+
+    /// Returns the caller's account, or `None` if the caller uses the admin token.
+    pub(in crate::http) fn signed_in(&self) -> Option<&Arc<SignedIn>> {
+        match self {
+            Self::Token => None,
+            Self::Account(signed_in) => Some(signed_in),
+        }
+    }
+
+    /// Returns the session, if the request comes from a browser.
+    pub(in crate::http) fn session(&self) -> Option<&WebSession> {
+        match &self.signed_in()?.proof {
+            Proof::Password { session, .. } => Some(session),
+            Proof::Token { .. } => None,
+        }
+    }
+
+    /// Fails unless the caller may administer the domain `name`, which may be a domain alias. An unknown
+    /// domain gives the same error as a domain that the caller may not administer.
+    pub(in crate::http) async fn check_domain(&self, admin: &ApiState, name: &DomainName) -> ApiResult<()> {
+        if self.is_server_admin() {
+            return Ok(());
+        }
+        match admin.directory.domain(name).await? {
+            Some(domain) if self.administers(domain.id) => Ok(()),
+            _ => Err(ApiError::forbidden(format!("you do not administer the domain {name}"))),
+        }
+    }
+
+    /// Checks the addresses to which mail will be forwarded. Fails if one of them is in a local domain that
+    /// the caller does not administer. Addresses in `before` are exempt, because they were already set.
+    pub(in crate::http) async fn check_targets<'a>(
+        &self,
+        admin: &ApiState,
+        targets: impl IntoIterator<Item = &'a Address>,
+        before: &[Address],
+    ) -> ApiResult<()> {
+        if self.is_server_admin() {
+            return Ok(());
+        }
+        for target in targets.into_iter().filter(|target| !before.contains(target)) {
+            let domain = admin.directory.domain(target.domain()).await?;
+            if domain.is_some_and(|domain| !self.administers(domain.id)) {
+                let text = format!("{target} is in a local domain that you do not administer");
+                return Err(ApiError::forbidden(text));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Caller {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        parts.extensions.get::<Self>().cloned().ok_or_else(ApiError::unauthorized)
+    }
+}

@@ -1,0 +1,119 @@
+//! Keeps short-lived access from becoming lasting. A session, a temporary password and an API token all
+//! expire, so none of them is enough to create a credential that outlasts it.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use sterna_gateway_login::LoginError;
+use sterna_storage_stores::directory::{Account, CodeResult};
+use sterna_storage_types::{Credential, Secret};
+
+use super::caller::Caller;
+use super::error::{ApiError, ApiResult, InField as _};
+use super::second_factor;
+use super::state::ApiState;
+
+/// What a user enters again to create a credential.
+pub(in crate::http) struct Confirmation {
+    pub(in crate::http) password: Option<String>,
+    /// Code of the authenticator app, or a recovery code.
+    pub(in crate::http) code: Option<String>,
+    pub(in crate::http) source: IpAddr,
+    /// Whether the request is a step in the setup of a new account: its first password, or the second factor
+    /// that its domain requires before that.
+    pub(in crate::http) is_setup: bool,
+}
+
+impl Confirmation {
+    /// Fails unless the caller may create a credential of the account. The admin token needs no confirmation.
+    pub(in crate::http) async fn check(
+        self,
+        admin: &ApiState,
+        caller: &Caller,
+        account: &Account,
+    ) -> ApiResult<()> {
+        if caller.signed_in().is_none() {
+            return Ok(());
+        }
+        let account = self.check_password(admin, account).await.in_field("password")?;
+        if !account.second_factor {
+            return Ok(());
+        }
+        let code = self.code.filter(|code| !code.trim().is_empty());
+        let code = code.ok_or_else(|| ApiError::forbidden("enter the code of your authenticator app"));
+        match second_factor::check(admin, &account, &code.in_field("code")?).await? {
+            CodeResult::Accepted => Ok(()),
+            CodeResult::Wrong => {
+                Err(ApiError::forbidden("the code is wrong, or was used before").in_field("code"))
+            }
+            CodeResult::Locked => Err(ApiError::locked("too many wrong codes: try again in 15 minutes")),
+        }
+    }
+
+    /// Checks the password alone, and returns the account as it was at the check. A temporary password counts
+    /// only in the setup of an account that has no other way to log in.
+    pub(in crate::http) async fn check_password(
+        &self,
+        admin: &ApiState,
+        account: &Account,
+    ) -> ApiResult<Arc<Account>> {
+        let password = self.password.clone().filter(|password| !password.is_empty());
+        let password = Secret::new(password.ok_or_else(|| ApiError::forbidden("enter your password again"))?);
+        let confirmed = admin.authenticator.confirm_password(account, &password, self.source).await;
+        let (account, credential) = confirmed.map_err(|error| match error {
+            LoginError::Unavailable => ApiError::unavailable(error.to_string()),
+            LoginError::Locked { .. } => ApiError::locked(error.to_string()),
+            _ => ApiError::forbidden("the current password is wrong"),
+        })?;
+        let is_new = account.password_hash.is_none()
+            && !admin.authenticator.has_external_password(&account)
+            && !admin.authenticator.has_identity_provider(&account);
+        match credential == Credential::Password || (self.is_setup && is_new) {
+            true => Ok(account),
+            false => Err(ApiError::forbidden("this needs your own password, not a temporary one")),
+        }
+    }
+}
+
+impl Caller {
+    /// Returns whether the caller's session was ended while its request ran. A handler asks this after it has
+    /// stored a credential, and then deletes it: the credential may have missed the revocation of all others.
+    pub(in crate::http) async fn was_logged_out(&self, admin: &ApiState) -> ApiResult<bool> {
+        let (Some(signed_in), Some(session)) = (self.signed_in(), self.session()) else { return Ok(false) };
+        Ok(admin.directory.web_session(signed_in.account.id, session.id).await?.is_none())
+    }
+
+    /// Returns whether the caller uses an account's API token.
+    pub(in crate::http) fn is_api_token(&self) -> bool {
+        self.signed_in().is_some() && self.session().is_none()
+    }
+
+    /// Fails if the caller is a token, and the account an administrator. By changing how that account logs
+    /// in, the token would gain its role for good.
+    pub(in crate::http) async fn check_login_change(
+        &self,
+        admin: &ApiState,
+        account: &Account,
+    ) -> ApiResult<()> {
+        match self.is_api_token() && admin.directory.admin_role(account.id).await?.is_any() {
+            true => Err(ApiError::forbidden("a token cannot change how an administrator logs in")),
+            false => Ok(()),
+        }
+    }
+
+    /// Like [`Self::check_login_change`], for a password that is set without the current one. Administrators
+    /// may not do that for their own account.
+    pub(in crate::http) async fn check_password_reset(
+        &self,
+        admin: &ApiState,
+        account: &Account,
+    ) -> ApiResult<()> {
+        self.check_login_change(admin, account).await?;
+        match self.signed_in().is_some_and(|signed_in| signed_in.account.id == account.id) {
+            true => Err(ApiError::forbidden(
+                "your own account needs the current password: use PUT /accounts/{address}/password",
+            )),
+            false => Ok(()),
+        }
+    }
+}

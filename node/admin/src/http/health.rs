@@ -1,0 +1,30 @@
+//! Health checks for load balancers and orchestrators. They need no token.
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::routing::get;
+use axum::{Json, Router};
+use serde_json::{Value, json};
+use sterna_node_cluster::readiness::Readiness;
+
+/// Returns the routes of the health checks.
+pub(super) fn routes<S>(health: Readiness) -> Router<S> {
+    Router::new().route("/health/live", get(live)).route("/health/ready", get(ready)).with_state(health)
+}
+
+/// Returns `200` while the process runs.
+async fn live() -> Json<Value> {
+    Json(json!({ "status": "live" }))
+}
+
+/// Returns `200` if the node accepts clients: ports are bound, commits complete, and the node is not shutting
+/// down. Otherwise returns `503` and the reason.
+async fn ready(State(health): State<Readiness>) -> (StatusCode, Json<Value>) {
+    match health.obstacle() {
+        None => (StatusCode::OK, Json(json!({ "status": "ready" }))),
+        Some(reason) => {
+            let body = json!({ "status": "not ready", "reason": reason });
+            (StatusCode::SERVICE_UNAVAILABLE, Json(body))
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Charges each request to its caller's share of the budget. The router puts this layer around every route: it
+//! reads the body, reserves memory for the handler and its response, and runs the handler as long work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, HttpBody as _};
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use serde_json::Value;
+use sterna_gateway_net::budget::{self, Budget, Exhausted, Reservation};
+
+use super::caller::Caller;
+use super::error::{ApiError, ApiResult};
+use super::openapi::describe::BodyKind;
+
+/// Maximum size of an admin request's body, in octets: enough for the longest alias, with a margin.
+pub const ADMIN_REQUEST_OCTETS: usize = 256 * 1024;
+
+/// Memory that a request may use without a reservation, in octets. The limit of connections bounds its sum,
+/// and an operator can still act when the budget is exhausted.
+const UNRESERVED_OCTETS: usize = 32 * 1024;
+/// Memory for reading one page of a list and building the response, in octets. It is reserved for each request
+/// of an account that may read one, so an account has only a few such requests at work.
+const PAGE_MEMORY_OCTETS: usize = 16 << 20;
+/// How long a request waits for memory.
+const MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
+/// Most objects and arrays in the JSON of a request. An import of accounts has about 500.
+const JSON_CONTAINERS: usize = 4096;
+
+/// The body of a request whose handler reads JSON. It is `null` if there is none, or if it is not valid.
+#[derive(Debug, Clone, Default)]
+pub(super) struct JsonBody(pub(super) Arc<Value>);
+
+/// Runs a request at the cost of its caller, or of its connection before a login.
+pub(super) async fn meter(
+    State((budget, kind)): State<(Budget, BodyKind)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let payer = request.extensions().get::<Caller>().map(Caller::payer);
+    let work = budget::long_work(run(budget, kind, request, next));
+    let result = match payer {
+        Some(payer) => budget::on_behalf_of(payer, work).await,
+        None => work.await,
+    };
+    result.into_response()
+}
+
+async fn run(budget: Budget, kind: BodyKind, request: Request, next: Next) -> ApiResult<Response> {
+    let (mut parts, body) = request.into_parts();
+    let mut memory = budget.empty_reservation();
+    let body = match kind {
+        // A connection that is closed with unread data is reset, and the client may miss the response.
+        BodyKind::None => receive(body, &mut memory).await.map(|_| Body::empty())?,
+        BodyKind::Messages => body,
+        BodyKind::Json => {
+            let octets = receive(body, &mut memory).await?;
+            grow(&mut memory, parsed_octets(&octets)?).await?;
+            parts.extensions.insert(JsonBody(Arc::new(serde_json::from_slice(&octets).unwrap_or_default())));
+            Body::from(octets)
+        }
+    };
+    let is_account = parts.extensions.get::<Caller>().is_some_and(|caller| caller.signed_in().is_some());
+    if is_account && matches!(parts.method, Method::GET | Method::HEAD) {
+        memory = reserve_page(&budget).await?;
+    }
+    hold_until_sent(next.run(Request::from_parts(parts, body)).await, memory).await
+}
+
+/// Reserves the memory for working on one page of a list.
+pub(super) async fn reserve_page(budget: &Budget) -> ApiResult<Reservation> {
+    let octets = PAGE_MEMORY_OCTETS.min(budget.max_reservation_octets() / 8);
+    budget.reserve(octets, MEMORY_TIMEOUT).await.map_err(exhausted)
+}
+
+async fn grow(memory: &mut Reservation, octets: usize) -> ApiResult<()> {
+    memory.grow_to(octets.saturating_sub(UNRESERVED_OCTETS), MEMORY_TIMEOUT).await.map_err(exhausted)
+}
+
+fn exhausted(error: Exhausted) -> ApiError {
+    ApiError::unavailable(error.to_string())
+}
+
+fn too_large(text: String) -> ApiError {
+    ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", text)
+}
+
+/// Reads a body, and reserves memory for each part that has arrived.
+async fn receive(mut body: Body, memory: &mut Reservation) -> ApiResult<Vec<u8>> {
+    let mut octets = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| ApiError::invalid(format!("the request ended early: {error}")))?;
+        let Ok(part) = frame.into_data() else { continue };
+        let (length, most) = (octets.len() + part.len(), ADMIN_REQUEST_OCTETS);
+        if length > most {
+            return Err(too_large(format!("a request may have at most {most} octets")));
+        }
+        // A vector doubles its capacity.
+        grow(memory, 2 * length).await?;
+        octets.extend_from_slice(&part);
+    }
+    Ok(octets)
+}
+
+/// Estimates the memory of a JSON text together with its tree and the handler's copy of its values.
+fn parsed_octets(text: &[u8]) -> ApiResult<usize> {
+    const CONTAINER_OCTETS: usize = 768;
+    const VALUE_OCTETS: usize = 192;
+    /// `serde_json` refuses a text at this depth, and parses no further.
+    const DEPTH: usize = 128;
+    let (mut containers, mut values, mut depth, mut is_in_string) = (0, 0, 0usize, false);
+    let mut octets = text.iter();
+    while let Some(octet) = octets.next().filter(|_| depth <= DEPTH) {
+        match octet {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => _ = octets.next(),
+            b'{' | b'[' if !is_in_string => (containers, depth) = (containers + 1, depth + 1),
+            b'}' | b']' if !is_in_string => depth = depth.saturating_sub(1),
+            b',' if !is_in_string => values += 1,
+            _ => {}
+        }
+    }
+    match containers > JSON_CONTAINERS {
+        true => Err(too_large(format!("a request may have at most {JSON_CONTAINERS} objects and arrays"))),
+        false => Ok(5 * text.len() + containers * CONTAINER_OCTETS + values * VALUE_OCTETS),
+    }
+}
+
+/// The body of a response, with its reservation.
+struct HeldBody {
+    octets: Bytes,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for HeldBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.octets
+    }
+}
+
+/// Keeps the memory of a long response reserved until the client has read it. A streamed response holds only
+/// one of its parts at a time.
+async fn hold_until_sent(response: Response, mut memory: Reservation) -> ApiResult<Response> {
+    if response.body().size_hint().exact().is_none_or(|length| length <= UNRESERVED_OCTETS as u64) {
+        return Ok(response);
+    }
+    let (parts, body) = response.into_parts();
+    let octets = body.collect().await.map_err(ApiError::internal)?.to_bytes();
+    memory.shrink_to(octets.len());
+    // The handler may have made a change, so its response is sent even if the memory is not free.
+    let _ = memory.try_grow_to(octets.len());
+    Ok(Response::from_parts(parts, Body::from(Bytes::from_owner(HeldBody { octets, _memory: memory }))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_count_only_outside_strings() {
+        let brackets = "[],".repeat(JSON_CONTAINERS + 1);
+        assert!(parsed_octets(brackets.as_bytes()).is_err());
+        assert!(parsed_octets(format!(r#"["\"{brackets}"]"#).as_bytes()).is_ok());
+        assert!(parsed_octets(format!(r#"["\\",{brackets}"#).as_bytes()).is_err());
+    }
+}

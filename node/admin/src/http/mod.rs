@@ -1,0 +1,53 @@
+//! The HTTP port serves the health checks and the admin API. The command line sends all its requests to this
+//! API. The monitoring port serves the health checks and the metrics.
+//!
+//! Reading order: `types` (JSON types), `state`, `caller` and `scope` (rights of the caller), `session`
+//! (logins of accounts), `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`,
+//! `entity_tag`, `error`, `problem`, `reply` and `progress` (requests and replies), `api` (handlers, one file
+//! per resource), `routes` (the table of all routes), `access`, `metering`, `views` and `mail_access` (the
+//! layers that enforce the table and the budget), `openapi` (the description of the routes), `health`,
+//! `metrics`, `router`, `audit` and `audit_log` (these two log each change with its author),
+//! `recorded_changes` (values before and after a change), `server` (connections).
+
+mod access;
+mod api;
+mod api_token;
+mod audit;
+mod audit_log;
+pub mod auth;
+mod boxed_handler;
+mod caller;
+mod confirmation;
+mod documented_json;
+mod entity_tag;
+mod error;
+mod extract;
+mod health;
+mod mail_access;
+mod metering;
+mod metrics;
+mod openapi;
+mod problem;
+mod progress;
+mod qr_code;
+mod recorded_changes;
+mod reply;
+mod router;
+mod routes;
+mod scope;
+mod second_factor;
+mod server;
+mod session;
+mod state;
+#[cfg(test)]
+mod tests;
+mod views;
+mod write_timeout;
+
+pub use api::log_page::ADMIN_TRACE_ITEMS;
+pub use api::mail_import::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
+pub use metering::ADMIN_REQUEST_OCTETS;
+pub use router::public_routes;
+pub use server::serve_routes;
+pub use server::{EarlyApi, handler, monitoring_handler};
+pub use state::{ApiServices, ApiState, RegionState};

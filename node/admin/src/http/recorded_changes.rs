@@ -1,0 +1,202 @@
+//! Records each change in the audit log, with the values before and after the change. Also records each time
+//! that the admin token is used to read an account's mail.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::{Query, RawPathParams, Request, State};
+use axum::http::{Method, Uri};
+use axum::middleware::Next;
+use axum::response::Response;
+use serde_json::{Map, Value};
+use sterna_gateway_net::http_client::Client;
+
+use super::audit::client_name;
+use super::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
+use super::caller::Caller;
+use super::mail_access::UsesMailAccess;
+use super::metering::JsonBody;
+use super::reply::AuditObjects;
+use super::state::ApiState;
+use super::views::{ObjectView, SECRETS};
+
+/// Routes on which changes are not recorded: the logout, and the routes that an import of thousands of
+/// messages calls.
+const UNRECORDED: [&str; 4] = [
+    "/session",
+    "/accounts/{address}/mailboxes",
+    "/accounts/{address}/mailboxes/{mailbox}/messages",
+    "/accounts/{address}/import/lookup",
+];
+
+/// Query parameters that are stored with their values. Most routes ignore unknown parameters, so a client may
+/// have put a secret into any other one.
+const QUERY_PARAMETERS: [&str; 20] = [
+    "account",
+    "accounts",
+    "after",
+    "all",
+    "at",
+    "data",
+    "destination",
+    "dry_run",
+    "error",
+    "folder",
+    "id",
+    "into",
+    "message_id",
+    "new_target",
+    "older_than_seconds",
+    "quick",
+    "read",
+    "recipient",
+    "sender",
+    "state",
+];
+
+/// Path parameters that determine what a request does.
+const PATH_PARAMETERS: [&str; 2] = ["action", "to"];
+
+/// Fields that change without a request, and are therefore not compared.
+const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
+
+/// The data needed to record the requests of one route.
+#[derive(Clone)]
+pub(super) struct RecordedRoute {
+    pub(super) admin: Arc<ApiState>,
+    pub(super) view: ObjectView,
+    pub(super) path: &'static str,
+    /// What the route does, in a few words.
+    pub(super) summary: &'static str,
+}
+
+impl RecordedRoute {
+    /// Returns the address or name in the path. For an account, returns its canonical address even if the
+    /// path uses a domain alias, because the account's owner finds entries in the audit log by the canonical
+    /// address.
+    async fn named_object(&self, parameters: &RawPathParams) -> Option<String> {
+        let (_, named) = parameters.iter().find(|(name, _)| ["address", "name"].contains(name))?;
+        if self.path.starts_with("/accounts/")
+            && let Ok(address) = named.parse()
+            && let Ok(Some(account)) = self.admin.directory.account_by_address(&address).await
+        {
+            return Some(account.address.to_string());
+        }
+        Some(named.to_owned())
+    }
+}
+
+/// Records a request that has succeeded. Its objects are the one in its path, for which the caller's rights were
+/// checked, and those that the handler names.
+pub(super) async fn record(
+    State(route): State<RecordedRoute>,
+    caller: Caller,
+    parameters: RawPathParams,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(audit) = route.admin.audit.clone() else { return next.run(request).await };
+    let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+    let mail_access = request.extensions().get::<UsesMailAccess>().is_some();
+    let reads_mail = is_read && mail_access;
+    if !reads_mail && (is_read || UNRECORDED.contains(&route.path)) {
+        return next.run(request).await;
+    }
+    let (action, path) = (format!("{} {}", request.method(), route.path), request.uri().path().to_owned());
+    let client =
+        request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
+    let client = (client.unwrap_or_default(), client_name(request.headers()));
+    let given = parameter_values(&parameters, request.uri());
+    let body = request.extensions().get::<JsonBody>().cloned().unwrap_or_default();
+    let before = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
+    let named = route.named_object(&parameters).await;
+    let mut response = next.run(request).await;
+    if !response.status().is_success() {
+        return response;
+    }
+    let after = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
+    let of_handler = response.extensions_mut().remove::<AuditObjects>();
+    let objects = named.into_iter().chain(of_handler.into_iter().flat_map(|objects| objects.0)).collect();
+    let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
+    let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
+    let mut values = changed_values(&before, &after, &body.0);
+    // Parameters must not displace changed fields from the entry.
+    let free = AUDIT_VALUES.saturating_sub(values.len());
+    values.extend(given.into_iter().take(free).map(|(name, value)| (name, (None, Some(value)))));
+    let summary = route.summary.to_owned();
+    store(&audit, RecordedChange { actor, client, action, summary, objects, values, mail_access }).await;
+    response
+}
+
+/// Returns the parameters to record, named `{name}` for the path and `?name` for the query. The values of
+/// secrets are replaced by `(hidden)`.
+fn parameter_values(path: &RawPathParams, uri: &Uri) -> Vec<(String, String)> {
+    let of_path = path.iter().filter(|(name, _)| PATH_PARAMETERS.contains(name));
+    let mut values: Vec<_> = of_path.map(|(name, value)| (format!("{{{name}}}"), value.to_owned())).collect();
+    let query = Query::<BTreeMap<String, String>>::try_from_uri(uri).map(|query| query.0);
+    for (name, value) in query.unwrap_or_default() {
+        if SECRETS.contains(&name.as_str()) {
+            values.push((format!("?{name}"), "(hidden)".to_owned()));
+        } else if QUERY_PARAMETERS.contains(&name.as_str()) {
+            values.push((format!("?{name}"), value));
+        }
+    }
+    values
+}
+
+/// Returns the old and the new value of each field that has changed. Also returns the fields of the request
+/// body that the object does not have. The values of secrets are replaced by `(hidden)`.
+fn changed_values(
+    before: &Map<String, Value>,
+    after: &Map<String, Value>,
+    body: &Value,
+) -> BTreeMap<String, (Option<String>, Option<String>)> {
+    let mut values = BTreeMap::new();
+    for field in before.keys().chain(after.keys()).filter(|field| !VOLATILE.contains(&field.as_str())) {
+        let (old, new) = (before.get(field), after.get(field));
+        if old != new {
+            values.insert(field.clone(), (old.and_then(shown), new.and_then(shown)));
+        }
+    }
+    for (field, value) in body.as_object().into_iter().flatten() {
+        if SECRETS.contains(&field.as_str()) {
+            values.insert(field.clone(), (None, Some("(hidden)".to_owned())));
+        } else if !before.contains_key(field) && !after.contains_key(field) {
+            values.insert(field.clone(), (None, shown(value)));
+        }
+    }
+    values
+}
+
+/// Returns a value as text, or `None` if the value is absent.
+fn shown(value: &Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text.clone()),
+        other => Some(other.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn secrets_are_hidden_and_equal_values_left_out() {
+        let before = json!({ "name": "Ann", "quota_octets": null, "messages": 1, "forward": [] });
+        let after = json!({ "name": "Ann", "quota_octets": 5, "messages": 2, "forward": ["a@b"] });
+        let body = json!({ "password": "geheim", "quota_octets": 5, "add": ["x"] });
+        let (before, after) = (before.as_object().expect("fields"), after.as_object().expect("fields"));
+        let changed = changed_values(before, after, &body);
+        let text = |text: &str| Some(text.to_owned());
+        let expected = [
+            ("add", (None, text("[\"x\"]"))),
+            ("forward", (text("[]"), text("[\"a@b\"]"))),
+            ("password", (None, text("(hidden)"))),
+            ("quota_octets", (None, text("5"))),
+        ];
+        assert_eq!(changed, expected.map(|(field, values)| (field.to_owned(), values)).into());
+    }
+}

@@ -1,0 +1,138 @@
+//! Assembles the routes of the HTTP port (the admin API and the health checks) and the routes of the
+//! monitoring port.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, Extension, Request};
+use axum::http::{Method, StatusCode, header};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use bytes::Bytes;
+use sterna_node_cluster::readiness::Readiness;
+use sterna_node_jmap as jmap;
+use sterna_storage_types::Secret;
+
+use super::error::ApiError;
+use super::mail_access::{self, GuardedRoute};
+use super::metering::{self, ADMIN_REQUEST_OCTETS};
+use super::recorded_changes::{self, RecordedRoute};
+use super::state::{AdminToken, ApiState, Entrance, RegionState};
+use super::views::{self, ObjectView};
+use super::{access, auth, health, metrics, openapi, problem, routes};
+use crate::console;
+use crate::metrics::MetricsExporter;
+
+/// Time limit for an admin request, from reading its body to the start of the response.
+const ADMIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Returns the routes of a port that serves the whole API.
+pub(super) fn router(admin: Arc<ApiState>) -> Router {
+    Router::new()
+        .merge(api(&admin, Entrance::Private))
+        .merge(console::routes())
+        .merge(health::routes(admin.health.clone()))
+        .fallback(async || ApiError::not_found("this path"))
+        .layer(middleware::from_fn(request_timeout))
+        .layer(middleware::from_fn(problem::negotiate))
+        .merge(jmap(&admin, Entrance::Private))
+}
+
+/// Returns the routes for the public HTTPS port. That port accepts sessions and API tokens of accounts, but
+/// not the admin token.
+pub fn public_routes(admin: &Arc<ApiState>) -> Router {
+    api(admin, Entrance::Public)
+        .merge(console::routes())
+        .layer(middleware::from_fn(request_timeout))
+        .layer(middleware::from_fn(problem::negotiate))
+        .merge(jmap(admin, Entrance::Public))
+}
+
+/// Returns the routes of JMAP, which have time limits of their own.
+fn jmap(admin: &ApiState, entrance: Entrance) -> Router {
+    let context = admin.jmap.clone();
+    context.map_or_else(Router::new, |context| jmap::routes(context, entrance == Entrance::Public))
+}
+
+/// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
+fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
+    let views =
+        routes::table().into_iter().filter(|route| route.method == Method::GET && views::is_view(route.path));
+    let views = views.fold(Router::new(), |router, route| router.route(route.path, route.handler));
+    let views = views.with_state(admin.clone());
+    let meter = |body| middleware::from_fn_with_state((admin.budget.clone(), body), metering::meter);
+    let mut protected = Router::new();
+    for route in routes::table() {
+        let (path, view) = (route.path, ObjectView::new(&views, route.path));
+        let guarded = GuardedRoute { admin: admin.clone(), needs: route.mail_access, view: view.clone() };
+        let recorded = RecordedRoute { admin: admin.clone(), view, path, summary: route.summary };
+        // A request passes these layers in this order.
+        let layers = (
+            middleware::from_fn_with_state((admin.clone(), route.access), access::check),
+            meter(route.body),
+            middleware::from_fn_with_state(guarded, mail_access::check),
+            middleware::from_fn_with_state(recorded, recorded_changes::record),
+        );
+        protected = protected.route(path, route.handler.layer(layers));
+    }
+    let document = Arc::new(OnceLock::new());
+    let document = move || async move {
+        let text = document.get_or_init(|| Bytes::from(openapi::document().to_string()));
+        ([(header::CONTENT_TYPE, "application/json")], text.clone())
+    };
+    let api = protected
+        .fallback(async || ApiError::not_found("this path"))
+        .layer(middleware::from_fn_with_state(admin.clone(), auth::identify))
+        .route("/openapi.json", get(document));
+    let open = routes::open(entrance).into_iter();
+    let api = open.fold(api, |api, route| api.route(route.path, route.handler.layer(meter(route.body))));
+    Router::new()
+        .nest("/v1", api.clone())
+        .nest("/api/v1", api)
+        .layer(Extension(entrance))
+        .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))
+        .with_state(admin.clone())
+}
+
+/// Returns the routes that a node in a backup region serves while the primary region does not answer.
+pub(super) fn region_router(state: RegionState, token: Secret<String>, health: Readiness) -> Router {
+    let token = AdminToken(token);
+    let unavailable = || async {
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the primary region does not answer")
+    };
+    let table = routes::region().into_iter();
+    let api = table
+        .fold(Router::new(), |api, route| api.route(route.path, route.handler))
+        .with_state(state)
+        .fallback(unavailable)
+        .layer(middleware::from_fn_with_state(token.clone(), auth::authorize))
+        .merge(Router::new().route("/proof/{nonce}", get(auth::prove)).with_state(token));
+    Router::new()
+        .nest("/v1", api.clone())
+        .nest("/api/v1", api)
+        .merge(health::routes(health))
+        .layer(middleware::from_fn(request_timeout))
+        .layer(middleware::from_fn(problem::negotiate))
+        .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))
+}
+
+/// Returns the routes of the monitoring port.
+pub(super) fn monitoring(health: Readiness, metrics: MetricsExporter) -> Router {
+    health::routes(health)
+        .route("/metrics", get(metrics::page).with_state(metrics))
+        .fallback(async || ApiError::not_found("this path"))
+        .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))
+}
+
+/// Fails a request if its response has not started within the timeout. A progress response that has started
+/// is not subject to the timeout.
+async fn request_timeout(request: Request, next: Next) -> Response {
+    const TIMEOUT: Duration = ADMIN_REQUEST_TIMEOUT;
+    match tokio::time::timeout(TIMEOUT, next.run(request)).await {
+        Ok(response) => response,
+        Err(_) => ApiError::new(StatusCode::REQUEST_TIMEOUT, "unavailable", "the request took too long")
+            .into_response(),
+    }
+}

@@ -1,0 +1,102 @@
+//! The addresses and domains whose affairs a caller may see: the domains that it administers, and its own
+//! account.
+
+use std::collections::HashMap;
+
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp};
+
+use super::caller::Caller;
+
+/// The scope of a caller that does not administer the whole server.
+pub(super) struct CallerScope<'a> {
+    directory: &'a Directory,
+    caller: &'a Caller,
+    /// Cached results of `since`.
+    known: HashMap<String, Option<Timestamp>>,
+}
+
+impl<'a> CallerScope<'a> {
+    /// Returns the caller's scope, or `None` if the caller may see everything.
+    pub(super) fn of(directory: &'a Directory, caller: &'a Caller) -> Option<Self> {
+        (!caller.is_server_admin()).then(|| Self { directory, caller, known: HashMap::new() })
+    }
+
+    /// Returns all names of the caller's domains, and the caller's address with each name of its domain.
+    pub(super) async fn names(&self) -> Result<Vec<String>> {
+        let mut names = Vec::new();
+        for domain in self.caller.domains().into_iter().flatten() {
+            names.extend(self.names_of(*domain).await?.iter().map(ToString::to_string));
+        }
+        if let Some(account) = self.caller.signed_in().map(|signed_in| &signed_in.account)
+            && !self.caller.administers(account.domain)
+        {
+            let local_part = account.address.local_part();
+            let domains = self.names_of(account.domain).await?.into_iter();
+            let addresses = domains.filter_map(|domain| Address::new(local_part, domain).ok());
+            names.extend(addresses.map(|address| address.to_string()));
+        }
+        Ok(names)
+    }
+
+    async fn names_of(&self, domain: DomainId) -> Result<Vec<DomainName>> {
+        let mut names = self.directory.alias_domains_of(domain).await?;
+        names.extend(self.directory.domain_by_id(domain).await?.map(|domain| domain.name.clone()));
+        Ok(names)
+    }
+
+    /// Returns whether an address or a domain name was in the scope at a time. What happened before its
+    /// account or domain was created concerns a former holder of the name.
+    pub(super) async fn included(&mut self, name: &str, at: Timestamp) -> Result<bool> {
+        Ok(self.since(name).await?.is_some_and(|since| since <= at))
+    }
+
+    /// Returns whether an address or a domain name is in the scope.
+    pub(super) async fn includes(&mut self, name: &str) -> Result<bool> {
+        Ok(self.since(name).await?.is_some())
+    }
+
+    /// Returns whether an account is in the scope, or no longer exists.
+    pub(super) async fn includes_account(&self, id: AccountId) -> Result<bool> {
+        let is_own = self.caller.signed_in().is_some_and(|signed_in| signed_in.account.id == id);
+        Ok(is_own
+            || self.directory.account(id).await?.is_none_or(|other| self.caller.administers(other.domain)))
+    }
+
+    /// Returns whether an address is outside all domains of this server.
+    pub(super) async fn is_remote(&self, address: &str) -> Result<bool> {
+        match address.rsplit_once('@').map(|(_, domain)| domain.parse::<DomainName>()) {
+            Some(Ok(domain)) => Ok(self.directory.domain(&domain).await?.is_none()),
+            // An address literal.
+            Some(Err(_)) => Ok(true),
+            None => Ok(false),
+        }
+    }
+
+    async fn since(&mut self, name: &str) -> Result<Option<Timestamp>> {
+        if let Some(known) = self.known.get(name) {
+            return Ok(*known);
+        }
+        let found = self.look_up(name).await?;
+        self.known.insert(name.to_owned(), found);
+        Ok(found)
+    }
+
+    async fn look_up(&self, name: &str) -> Result<Option<Timestamp>> {
+        let Ok(domain) = name.rsplit_once('@').map_or(name, |(_, domain)| domain).parse::<DomainName>()
+        else {
+            return Ok(None);
+        };
+        let Some(domain) = self.directory.domain(&domain).await? else { return Ok(None) };
+        if self.caller.administers(domain.id) {
+            return Ok(Some(domain.created));
+        }
+        let (Ok(address), Some(signed_in)) = (name.parse::<Address>(), self.caller.signed_in()) else {
+            return Ok(None);
+        };
+        let own = &signed_in.account;
+        let local_part = |address: &Address| address.local_part().to_lowercase();
+        Ok((own.domain == domain.id && local_part(&own.address) == local_part(&address))
+            .then_some(own.created))
+    }
+}

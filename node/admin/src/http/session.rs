@@ -1,0 +1,180 @@
+//! Sessions of accounts: the session cookie and the CSRF token.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use axum::http::{HeaderMap, HeaderValue, Method, header};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sterna_gateway_login::session_validity::SessionKind;
+use sterna_storage_stores::directory::{Account, AdminRole, Domain, WebSession};
+use sterna_storage_types::{AccountId, Credential, Login, Timestamp};
+
+use super::caller::{Proof, SignedIn};
+use super::error::{ApiError, ApiResult};
+use super::state::ApiState;
+
+/// How long an account stays logged in to the admin API.
+const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// Name of the session cookie.
+const COOKIE: &str = "sterna_session";
+/// Header that carries the CSRF token.
+pub(super) const CSRF_HEADER: &str = "x-csrf-token";
+
+/// The secret of a session, which only the browser stores.
+pub(in crate::http) struct SessionSecret {
+    account: AccountId,
+    secret: [u8; 32],
+}
+
+impl SessionSecret {
+    /// Reads the cookie.
+    fn of(headers: &HeaderMap) -> Option<Self> {
+        let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+        let mut cookies =
+            cookies.flat_map(|value| value.split(';')).filter_map(|one| one.trim().split_once('='));
+        let (_, value) = cookies.find(|(name, _)| *name == COOKIE)?;
+        let (account, secret) = value.split_once('.')?;
+        let secret = URL_SAFE_NO_PAD.decode(secret).ok()?.try_into().ok()?;
+        Some(Self { account: AccountId(account.parse().ok()?), secret })
+    }
+
+    fn id(&self) -> [u8; 16] {
+        short_hash(&self.secret)
+    }
+
+    /// Returns the CSRF token, which requests that change something must carry. Other sites cannot read it.
+    fn csrf_token(&self) -> String {
+        URL_SAFE_NO_PAD
+            .encode(blake3::derive_key("sterna admin API, token against forged requests", &self.secret))
+    }
+
+    /// Returns the header that stores the secret in the browser. Scripts cannot read the cookie, and the
+    /// browser sends the cookie only with requests that the console itself makes.
+    pub(in crate::http) fn cookie(&self, is_secure: bool) -> HeaderValue {
+        let value = format!("{}.{}", self.account.0, URL_SAFE_NO_PAD.encode(self.secret));
+        cookie(&value, WEB_SESSION_LIFETIME.as_secs(), is_secure)
+    }
+}
+
+/// Returns the header that removes the cookie.
+pub(in crate::http) fn removed_cookie(is_secure: bool) -> HeaderValue {
+    cookie("", 0, is_secure)
+}
+
+fn cookie(value: &str, seconds: u64, is_secure: bool) -> HeaderValue {
+    let secure = if is_secure { "; Secure" } else { "" };
+    let text = format!("{COOKIE}={value}; Path=/; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}");
+    text.parse().expect("digits, letters and punctuation are a valid header")
+}
+
+/// Creates a session for an account that has proven its password.
+pub(in crate::http) async fn start(
+    admin: &ApiState,
+    account: Arc<Account>,
+    credential: Credential,
+    source: IpAddr,
+    client: String,
+) -> ApiResult<(SessionSecret, SignedIn)> {
+    let secret = SessionSecret { account: account.id, secret: rand::random() };
+    let created = Timestamp::now();
+    let session = WebSession {
+        id: secret.id(),
+        created,
+        expires: created.plus(WEB_SESSION_LIFETIME),
+        password_mark: password_mark(&account),
+        source: Some(source.to_canonical()),
+        client: client.replace(char::is_control, " "),
+        login: Some(login(admin, &account, credential).await?),
+    };
+    admin.directory.put_web_session(account.id, &session).await?;
+    let proof = Proof::Password { session, csrf_token: secret.csrf_token() };
+    Ok((secret, sign_in(admin, account, proof).await?))
+}
+
+/// Returns the account that has sent the request; `None` without a valid session. Fails if a request other
+/// than GET or HEAD lacks the CSRF token.
+pub(super) async fn find(
+    admin: &ApiState,
+    method: &Method,
+    headers: &HeaderMap,
+) -> ApiResult<Option<SignedIn>> {
+    let Some(secret) = SessionSecret::of(headers) else { return Ok(None) };
+    let Some(session) = admin.directory.web_session(secret.account, secret.id()).await? else {
+        return Ok(None);
+    };
+    let found = admin.directory.account_with_domain(secret.account).await?.found;
+    let Some((account, _)) = found.filter(|(account, domain)| is_valid(&session, account, domain)) else {
+        return Ok(None);
+    };
+    let csrf_token = secret.csrf_token();
+    let given = headers.get(CSRF_HEADER).map_or(&b""[..], HeaderValue::as_bytes);
+    let is_read = matches!(*method, Method::GET | Method::HEAD);
+    if !is_read && verify_slices_are_equal(given, csrf_token.as_bytes()).is_err() {
+        return Err(ApiError::forbidden(
+            "the header X-CSRF-Token is missing or wrong: GET /session returns it",
+        ));
+    }
+    sign_in(admin, account, Proof::Password { session, csrf_token }).await.map(Some)
+}
+
+/// Returns whether a stored session is valid: it has not expired, and its login still holds.
+pub(in crate::http) fn is_valid(session: &WebSession, account: &Account, domain: &Domain) -> bool {
+    let login =
+        session.login.unwrap_or_else(|| SessionKind::Browser.login(account, domain, Credential::Password));
+    session.expires > Timestamp::now()
+        && session.password_mark == password_mark(account)
+        && SessionKind::Browser.is_valid(&login, account, domain)
+}
+
+/// Returns whether a temporary password has opened the session.
+pub(in crate::http) fn is_temporary(session: &WebSession) -> bool {
+    session.login.is_some_and(|login| login.credential == Credential::TemporaryPassword)
+}
+
+/// Keeps a session valid after its user has changed the account's password in it.
+pub(in crate::http) async fn renew(
+    admin: &ApiState,
+    account: &Account,
+    session: &WebSession,
+) -> ApiResult<()> {
+    let login = Some(login(admin, account, Credential::Password).await?);
+    let session = WebSession { password_mark: password_mark(account), login, ..session.clone() };
+    Ok(admin.directory.put_web_session(account.id, &session).await?)
+}
+
+async fn login(admin: &ApiState, account: &Account, credential: Credential) -> ApiResult<Login> {
+    let domain = admin.directory.domain_by_id(account.domain).await?.ok_or_else(ApiError::unauthorized)?;
+    Ok(SessionKind::Browser.login(account, &domain, credential))
+}
+
+/// Returns the account of a token, if the account may log in.
+pub(super) async fn enabled_account(admin: &ApiState, id: AccountId) -> ApiResult<Option<Arc<Account>>> {
+    Ok(admin.directory.account_of_enabled_domain(id).await?.found.filter(|account| account.may_log_in()))
+}
+
+/// Looks up the rights of an account that has identified itself. A temporary password opens the account, but
+/// not its role: an administrator can create credentials that outlast that password.
+pub(super) async fn sign_in(admin: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
+    let role = match &proof {
+        Proof::Password { session, .. } if is_temporary(session) => AdminRole::default(),
+        _ => admin.directory.admin_role(account.id).await?,
+    };
+    let domain = admin.directory.domain_by_id(account.domain).await?;
+    let needs_second_factor =
+        !account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor);
+    Ok(SignedIn { account, role, needs_second_factor, proof })
+}
+
+/// Returns a fingerprint of the account's password hash. Earlier releases check a session by this
+/// fingerprint alone.
+fn password_mark(account: &Account) -> [u8; 16] {
+    short_hash(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes())
+}
+
+pub(super) fn short_hash(octets: &[u8]) -> [u8; 16] {
+    *blake3::hash(octets).as_bytes().first_chunk().expect("a hash has at least 16 octets")
+}

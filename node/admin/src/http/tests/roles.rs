@@ -1,0 +1,468 @@
+//! Logins of accounts, and what each role may do on each route.
+
+use std::collections::BTreeSet;
+
+use hyper::header::{COOKIE, SET_COOKIE};
+use sterna_gateway_login::LOGIN_FAILURES;
+use sterna_storage_stores::auxiliary::trace::{Step, Term, TracedSteps};
+use sterna_storage_types::QueueId;
+
+use super::*;
+use crate::http::routes;
+
+pub(super) const PASSWORD: &str = "correct horse battery";
+
+/// A login of an account.
+pub(super) struct Session {
+    pub(super) cookie: String,
+    pub(super) csrf: String,
+}
+
+impl Server {
+    /// Creates two domains, and accounts with each role.
+    pub(super) async fn with_roles() -> Self {
+        let server = Self::start().await;
+        for domain in ["a.example", "b.example"] {
+            server.ok(Method::POST, "/domains", json!({ "name": domain })).await;
+        }
+        for address in ["root@b.example", "admin@a.example", "user@a.example", "other@b.example"] {
+            let new = json!({ "address": address, "password": PASSWORD });
+            server.ok(Method::POST, "/accounts", new).await;
+        }
+        server.ok(Method::PUT, "/accounts/root@b.example/role", json!({ "server": true })).await;
+        let role = json!({ "domains": ["a.example"] });
+        server.ok(Method::PUT, "/accounts/admin@a.example/role", role).await;
+        server
+    }
+
+    pub(super) async fn log_in(&self, login: &str) -> Session {
+        let body = json!({ "login": login, "password": PASSWORD });
+        let request =
+            Request::post(format!("{}/v1/session", self.base)).header("Content-Type", "application/json");
+        let request = request.body(Full::from(body.to_string())).expect("request");
+        let response = self.client.request(request).await.expect("an answer");
+        assert_eq!(response.status(), StatusCode::CREATED);
+        let cookie = response.headers()[SET_COOKIE].to_str().expect("text").to_owned();
+        assert!(cookie.contains("; HttpOnly; SameSite=Strict"), "{cookie}");
+        let body = response.into_body().collect().await.expect("a whole answer").to_bytes();
+        let body: Value = serde_json::from_slice(&body).expect("JSON");
+        let cookie = cookie.split(';').next().expect("a value").to_owned();
+        Session { cookie, csrf: body["csrf_token"].as_str().expect("text").to_owned() }
+    }
+
+    /// Sends a request as a browser does.
+    pub(super) async fn call_as(
+        &self,
+        session: &Session,
+        method: Method,
+        path: &str,
+        body: Value,
+    ) -> (StatusCode, Value) {
+        let request = Request::builder().method(method).uri(format!("{}/v1{path}", self.base));
+        let request = request.header(COOKIE, &session.cookie).header("X-CSRF-Token", &session.csrf);
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let request = request.header("Content-Type", "application/json").body(Full::from(body));
+        let response = self.client.request(request.expect("request")).await.expect("an answer");
+        let status = response.status();
+        let body = response.into_body().collect().await.expect("a whole answer").to_bytes();
+        (status, serde_json::from_slice(&body).unwrap_or_default())
+    }
+}
+
+/// Routes that an account without a role may use. The test calls them for `user@a.example`.
+const OWN: &[&str] = &[
+    "GET /session",
+    "DELETE /session",
+    "GET /accounts/{address}",
+    "GET /accounts/{address}/aliases",
+    "GET /accounts/{address}/personal-aliases",
+    "POST /accounts/{address}/personal-aliases",
+    "DELETE /accounts/{address}/personal-aliases/{alias}",
+    "GET /accounts/{address}/groups",
+    "GET /accounts/{address}/role",
+    "GET /accounts/{address}/app-passwords",
+    "GET /accounts/{address}/tokens",
+    "DELETE /accounts/{address}/tokens/{id}",
+    "GET /accounts/{address}/sessions",
+    "DELETE /accounts/{address}/sessions",
+    "DELETE /accounts/{address}/sessions/{id}",
+    "GET /accounts/{address}/logins",
+    "GET /accounts/{address}/client-setup",
+    "DELETE /accounts/{address}/credentials",
+    "GET /accounts/{address}/identity",
+    "GET /accounts/{address}/second-factor",
+    "DELETE /accounts/{address}/second-factor",
+    "DELETE /accounts/{address}/app-passwords/{id}",
+    "GET /accounts/{address}/scripts",
+    "GET /accounts/{address}/scripts/{name}",
+    "PUT /accounts/{address}/scripts/{name}",
+    "DELETE /accounts/{address}/scripts/{name}",
+    "PUT /accounts/{address}/active-script",
+    "GET /trace",
+    "GET /audit",
+    "GET /trace/{id}",
+];
+
+/// Routes that are for the account itself only, such as those that show its mail.
+const PRIVATE: &[&str] = &[
+    "PUT /accounts/{address}/password",
+    "POST /accounts/{address}/app-passwords",
+    "POST /accounts/{address}/tokens",
+    "POST /accounts/{address}/second-factor",
+    "PUT /accounts/{address}/second-factor",
+    "GET /accounts/{address}/mailboxes",
+    "GET /accounts/{address}/search",
+    "GET /accounts/{address}/shares",
+    "PUT /accounts/{address}/shares",
+    "POST /accounts/{address}/shares/repair",
+    "POST /accounts/{address}/mailboxes",
+    "GET /accounts/{address}/mailboxes/{mailbox}/messages",
+    "POST /accounts/{address}/mailboxes/{mailbox}/messages",
+    "GET /accounts/{address}/import",
+    "DELETE /accounts/{address}/import",
+    "POST /accounts/{address}/import/lookup",
+    "GET /accounts/{address}/deleted",
+    "GET /accounts/{address}/deleted/{mailbox}",
+    "GET /accounts/{address}/deleted/{mailbox}/messages",
+    "POST /accounts/{address}/deleted/{mailbox}/restore",
+];
+
+/// Additional routes that administrators of a domain may use for that domain.
+const DOMAIN: &[&str] = &[
+    "GET /domains",
+    "GET /domains/{name}",
+    "PATCH /domains/{name}",
+    "GET /domains/{name}/dns",
+    "POST /domains/{name}/dkim",
+    "DELETE /domains/{name}/dkim/{selector}",
+    "GET /domains/{name}/accounts",
+    "GET /domains/{name}/aliases",
+    "GET /alias-domains",
+    "GET /domains/{name}/checks",
+    "GET /domains/{name}/scripts",
+    "GET /domains/{name}/scripts/{script}",
+    "PUT /domains/{name}/scripts/{script}",
+    "DELETE /domains/{name}/scripts/{script}",
+    "PATCH /domains/{name}/active-scripts",
+    "GET /domains/{name}/recipients",
+    "PATCH /domains/{name}/recipients",
+    "POST /accounts/{address}/search/rebuild",
+    "GET /accounts",
+    "POST /accounts",
+    "PATCH /accounts/{address}",
+    "DELETE /accounts/{address}/identity",
+    "DELETE /accounts/{address}",
+    "POST /accounts/{address}/rename",
+    "PUT /accounts/{address}/role",
+    "POST /aliases",
+    "GET /aliases/{address}",
+    "PUT /aliases/{address}",
+    "DELETE /aliases/{address}",
+    "GET /resolve/{address}",
+    "GET /domains/{name}/groups",
+    "POST /groups",
+    "GET /groups/{address}",
+    "PATCH /groups/{address}",
+    "DELETE /groups/{address}",
+    "GET /groups/{address}/members",
+    "PATCH /groups/{address}/members",
+    "GET /queue",
+    "POST /queue/actions/{action}",
+    "GET /queue/{id}",
+    "DELETE /queue/{id}",
+    "POST /queue/{id}/hold",
+    "POST /queue/{id}/release",
+    "POST /queue/{id}/retry",
+    "GET /reports/dmarc",
+    "GET /reports/tls",
+];
+
+/// Routes that only administrators of the server may use.
+const SERVER: &[&str] = &[
+    "POST /domains",
+    "DELETE /domains/{name}",
+    "POST /alias-domains",
+    "DELETE /alias-domains/{name}",
+    "POST /accounts/import",
+    "GET /accounts/{address}/hold",
+    "PUT /accounts/{address}/hold",
+    "DELETE /accounts/{address}/hold",
+    "GET /administrators",
+    "GET /queue/counts",
+    "POST /queue/redirect/{to}",
+    "GET /settings",
+    "PATCH /settings",
+    "GET /checks",
+    "GET /checks/last",
+    "GET /checks/last/findings",
+    "POST /checks/runs",
+    "GET /checks/accepted",
+    "POST /checks/accepted",
+    "DELETE /checks/accepted/{id}",
+    "GET /backups",
+    "POST /backups",
+    "POST /backups/verify",
+    "POST /backups/restore",
+    "POST /region/merge",
+    "GET /search",
+    "POST /search/rebuild",
+    "GET /bodies",
+    "POST /bodies/verify",
+    "GET /region",
+    "GET /region/drill",
+    "GET /region/held",
+    "DELETE /region/held/{id}",
+    "POST /region/held/{id}/retry",
+    "GET /cluster",
+    "POST /cluster/tokens",
+    "DELETE /cluster/tokens",
+    "DELETE /cluster/nodes/{id}",
+    "POST /cluster/nodes/{id}/voter",
+    "POST /cluster/nodes/{id}/copy",
+    "POST /cluster/nodes/{id}/lead",
+];
+
+#[tokio::test]
+async fn each_route_requires_its_role() {
+    let listed = [OWN, PRIVATE, DOMAIN, SERVER].concat();
+    let routes: BTreeSet<String> =
+        routes::table().iter().map(|route| format!("{} {}", route.method, route.path)).collect();
+    assert_eq!(listed.len(), routes.len(), "each route is in one list");
+    let listed: BTreeSet<String> = listed.into_iter().map(str::to_owned).collect();
+    let wrong: Vec<&String> = routes.symmetric_difference(&listed).collect();
+    assert!(wrong.is_empty(), "routes in no list, or listed ones that do not exist: {wrong:#?}");
+    let server = Server::with_roles().await;
+    let token = server.raw(Method::GET, "/v1/session", Some(TOKEN), String::new()).await;
+    assert_eq!(token.0, StatusCode::BAD_REQUEST, "the token has no session: {}", token.1);
+    let mut wrong = Vec::new();
+    for (login, domain, address) in [
+        ("root@b.example", "a.example", "user@a.example"),
+        ("admin@a.example", "a.example", "user@a.example"),
+        ("admin@a.example", "b.example", "other@b.example"),
+        ("admin@a.example", "b.example", "root@b.example"),
+        ("user@a.example", "a.example", "user@a.example"),
+        ("user@a.example", "a.example", "admin@a.example"),
+    ] {
+        for route in routes::table() {
+            let name = format!("{} {}", route.method, route.path);
+            let (is_own, is_root, is_admin) =
+                (login == address, login.starts_with("root"), login.starts_with("admin"));
+            let takes_object = route.path.contains("{name}") || route.path.contains("{address}");
+            let is_allowed = match &*name {
+                name if PRIVATE.contains(&name) => is_own,
+                name if OWN.contains(&name) => {
+                    is_root || is_own || !takes_object || (is_admin && domain == "a.example")
+                }
+                name if DOMAIN.contains(&name) => {
+                    is_root || (is_admin && (domain == "a.example" || !takes_object))
+                }
+                _ => is_root,
+            };
+            // The body and the ids are invalid for every route, so the test sees only the result of the role
+            // check.
+            let path = route.path.replace("{address}", address).replace("{selector}", "none");
+            let is_script = path.starts_with("/accounts/") && path.contains("/scripts/");
+            let path = path.replace("{name}", if is_script { "none" } else { domain });
+            let path = path
+                .replace("{script}", "none")
+                .replace("{to}", "none.example")
+                .replace("{alias}", "none@a.example")
+                .replace("{id}", "99")
+                .replace("{mailbox}", "99")
+                .replace("{action}", "none");
+            if ["DELETE /accounts/{address}", "DELETE /domains/{name}"].contains(&&*name) && is_allowed {
+                continue;
+            }
+            let session = server.log_in(login).await;
+            let (status, answer) = server.call_as(&session, route.method, &path, json!("none")).await;
+            assert_ne!(status, StatusCode::UNAUTHORIZED, "{name} {answer}");
+            if (status != StatusCode::FORBIDDEN) != is_allowed {
+                wrong.push(format!("{login} {name} {address}: {status} {answer}"));
+            }
+            let (status, _) = server.raw(Method::GET, &format!("/v1{path}"), None, String::new()).await;
+            assert!([401, 405].contains(&status.as_u16()), "{name} without login: {status}");
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn token_has_only_rights_of_scope_and_account() {
+    let server = Server::with_roles().await;
+    let tokens = "/accounts/root@b.example/tokens";
+    let create = async |scope: Value| {
+        let made = server.ok(Method::POST, tokens, scope).await;
+        (made["token"].as_str().expect("text").to_owned(), made["id"].as_str().expect("text").to_owned())
+    };
+    let status = async |token: &str, method: Method, path: &str| {
+        let body = if method == Method::GET { String::new() } else { json!({ "name": "new" }).to_string() };
+        server.raw(method, &format!("/v1{path}"), Some(token), body).await.0.as_u16()
+    };
+    let (whole, id) = create(json!({ "name": "all" })).await;
+    let (reader, _) = create(json!({ "name": "reader", "read_only": true })).await;
+    let (scoped, _) = create(json!({ "name": "one domain", "domains": ["a.example"] })).await;
+    for (method, path, expected) in [
+        (Method::GET, "/settings", [200, 200, 403]),
+        (Method::GET, "/accounts/user@a.example", [200, 200, 200]),
+        (Method::PATCH, "/accounts/user@a.example", [200, 403, 200]),
+        (Method::PATCH, "/accounts/other@b.example", [200, 403, 403]),
+        (Method::GET, "/accounts/root@b.example/scripts", [200, 200, 403]),
+        (Method::GET, "/accounts/root@b.example/mailboxes", [403; 3]),
+        (Method::POST, "/accounts/root@b.example/app-passwords", [403; 3]),
+        (Method::POST, tokens, [403; 3]),
+    ] {
+        for (token, expected) in [&whole, &reader, &scoped].into_iter().zip(expected) {
+            assert_eq!(status(token, method.clone(), path).await, expected, "{method} {path}");
+        }
+    }
+    let listed = server.ok(Method::GET, tokens, Value::Null).await.to_string();
+    assert!(listed.contains("one domain") && !listed.contains(&whole), "{listed}");
+
+    server.ok(Method::DELETE, &format!("{tokens}/{id}"), Value::Null).await;
+    assert_eq!(status(&whole, Method::GET, "/settings").await, 401);
+    server.ok(Method::PUT, "/accounts/root@b.example/role", json!({ "domains": ["b.example"] })).await;
+    assert_eq!(status(&scoped, Method::GET, "/accounts/user@a.example").await, 403);
+    assert_eq!(status(&reader, Method::GET, "/accounts/other@b.example").await, 200);
+    server.ok(Method::PATCH, "/accounts/root@b.example", json!({ "enabled": false })).await;
+    assert_eq!(status(&reader, Method::GET, "/accounts/other@b.example").await, 401);
+}
+
+#[tokio::test]
+async fn expired_token_is_refused() {
+    let server = Server::with_roles().await;
+    let root = "root@b.example".parse().expect("an address");
+    let root = server.admin.directory.account_by_address(&root).await.expect("read").expect("exists");
+    let now = sterna_storage_types::Timestamp::now();
+    for (expires, expected) in [(now, 401), (now.plus(std::time::Duration::from_secs(3600)), 200)] {
+        let (text, id) = crate::http::api_token::generate(root.id);
+        let token = sterna_storage_stores::directory::ApiToken {
+            id,
+            name: "one".into(),
+            created: now,
+            expires,
+            is_read_only: false,
+            domains: None,
+            lacks_mail_access: false,
+        };
+        server.admin.directory.put_api_token(root.id, &token).await.expect("stored");
+        assert_eq!(server.raw(Method::GET, "/v1/settings", Some(&text), String::new()).await.0, expected);
+    }
+}
+
+#[tokio::test]
+async fn domain_administrator_stays_in_own_domain() {
+    let server = Server::with_roles().await;
+    let admin = server.log_in("admin@a.example").await;
+    let call =
+        async |method: Method, path: &str, body: Value| server.call_as(&admin, method, path, body).await;
+    let refused = |answer: (StatusCode, Value)| assert_eq!(answer.0, StatusCode::FORBIDDEN, "{}", answer.1);
+    let done = |answer: (StatusCode, Value)| {
+        assert!(answer.0.is_success(), "{} {}", answer.0, answer.1);
+        answer.1
+    };
+    let domains = done(call(Method::GET, "/domains", Value::Null).await);
+    assert_eq!(domains["items"].as_array().map(Vec::len), Some(1));
+    done(call(Method::GET, "/reports/dmarc?domain=a.example", Value::Null).await);
+    refused(call(Method::GET, "/reports/dmarc?domain=b.example", Value::Null).await);
+    let alias = |address: &str, target: &str| json!({ "address": address, "targets": [target] });
+    done(call(Method::POST, "/aliases", alias("sales@a.example", "x@elsewhere.example")).await);
+    refused(call(Method::POST, "/aliases", alias("into@a.example", "other@b.example")).await);
+    refused(call(Method::POST, "/aliases", alias("from@b.example", "user@a.example")).await);
+    refused(call(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example"])).await);
+    // A domain administrator may keep an alias target in another domain if a server administrator has set it.
+    server.ok(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example"])).await;
+    done(call(Method::PUT, "/aliases/sales@a.example", json!(["other@b.example", "user@a.example"])).await);
+    let user = "/accounts/user@a.example";
+    refused(call(Method::PATCH, user, json!({ "forward": ["other@b.example"] })).await);
+    refused(call(Method::PATCH, user, json!({ "recipients_per_day": 100_000 })).await);
+    done(call(Method::PATCH, user, json!({ "quota_octets": 5 })).await);
+    let domain = "/domains/a.example";
+    let script = |text: &str| json!({ "text": text });
+    let path = format!("{domain}/scripts/main");
+    done(call(Method::PUT, &path, script("require \"fileinto\"; fileinto \"Junk\";")).await);
+    done(call(Method::PATCH, &format!("{domain}/active-scripts"), json!({ "before": "main" })).await);
+    // A domain administrator may not read the mail of others, and therefore cannot store a domain script that
+    // redirects mail.
+    let redirect = "redirect \"admin@a.example\";";
+    let (status, answer) = call(Method::PUT, &path, script(redirect)).await;
+    assert_eq!(status, StatusCode::BAD_REQUEST, "{answer}");
+    server.ok(Method::PUT, &path, script(redirect)).await;
+    let listed = done(call(Method::GET, &format!("{domain}/scripts"), Value::Null).await);
+    assert_eq!((&listed[0]["active"], &listed[0]["active_after"]), (&json!(true), &json!(false)), "{listed}");
+    refused(call(Method::PATCH, domain, json!({ "catch_all": "other@b.example" })).await);
+    refused(call(Method::PATCH, domain, json!({ "quota_octets": null })).await);
+    refused(call(Method::PATCH, domain, json!({ "relay_to": null })).await);
+    refused(call(Method::POST, "/accounts", json!({ "address": "new@b.example" })).await);
+    refused(call(Method::PUT, &format!("{user}/role"), json!({ "server": true })).await);
+    refused(call(Method::PUT, &format!("{user}/role"), json!({ "domains": ["b.example"] })).await);
+    done(call(Method::PUT, &format!("{user}/role"), json!({ "domains": ["a.example"] })).await);
+    // A domain administrator must not be able to take over an account with more rights, even in their own
+    // domain.
+    server.ok(Method::PUT, &format!("{user}/role"), json!({ "server": true })).await;
+    refused(call(Method::PATCH, user, json!({ "password": "a new password" })).await);
+    refused(call(Method::DELETE, user, Value::Null).await);
+}
+
+#[tokio::test]
+async fn account_finds_only_own_mail_in_trace() {
+    let server = Server::with_roles().await;
+    let mut traced = Vec::new();
+    for (login, recipient, message_id) in [
+        ("user", "x@elsewhere.example", "sent"),
+        ("admin", "user@a.example", "received"),
+        ("admin", "x@b.example", "other"),
+    ] {
+        let details = [("login", format!("{login}@a.example")), ("recipients", recipient.to_owned())];
+        let details = details.map(|(name, value)| (name.to_owned(), value)).to_vec();
+        let step = Step { at: Timestamp::now(), name: "accepted".into(), details };
+        let terms = vec![Term::MessageId(message_id.into()), Term::Recipient(recipient.into())];
+        traced.push(TracedSteps { id: QueueId::new(Timestamp::now()), steps: vec![step], terms });
+    }
+    server.admin.trace.add(&traced).await.expect("stored");
+    let user = server.log_in("user@a.example").await;
+    for (query, expected) in
+        [("?message_id=sent", 1), ("?message_id=received", 1), ("?message_id=other", 0), ("", 1)]
+    {
+        let (status, found) =
+            server.call_as(&user, Method::GET, &format!("/trace{query}"), Value::Null).await;
+        assert_eq!(
+            (status, found["items"].as_array().map(Vec::len)),
+            (StatusCode::OK, Some(expected)),
+            "{query}: {found}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn session_ends_with_logout_and_new_password() {
+    let server = Server::with_roles().await;
+    let (first, second) = (server.log_in("user").await, server.log_in("user@a.example").await);
+    let status =
+        async |session: &Session| server.call_as(session, Method::GET, "/session", Value::Null).await.0;
+    assert_eq!((status(&first).await, status(&second).await), (StatusCode::OK, StatusCode::OK));
+    let forged = Session { csrf: "forged".into(), cookie: first.cookie.clone() };
+    assert_eq!(status(&forged).await, StatusCode::OK, "GET needs no CSRF token");
+    let logout =
+        async |session: &Session| server.call_as(session, Method::DELETE, "/session", Value::Null).await.0;
+    assert_eq!(logout(&forged).await, StatusCode::FORBIDDEN);
+    assert_eq!(logout(&first).await, StatusCode::OK);
+    assert_eq!((status(&first).await, status(&second).await), (StatusCode::UNAUTHORIZED, StatusCode::OK));
+    server.ok(Method::PATCH, "/accounts/user@a.example", json!({ "password": "another password" })).await;
+    assert_eq!(status(&second).await, StatusCode::UNAUTHORIZED);
+    let root = server.log_in("root@b.example").await;
+    server.ok(Method::PATCH, "/accounts/root@b.example", json!({ "enabled": false })).await;
+    assert_eq!(status(&root).await, StatusCode::UNAUTHORIZED);
+}
+
+#[tokio::test]
+async fn wrong_passwords_lock_web_logins() {
+    let server = Server::with_roles().await;
+    let login = async |password: String| {
+        let body = json!({ "login": "user@a.example", "password": password }).to_string();
+        server.raw(Method::POST, "/v1/session", None, body).await.0
+    };
+    for number in 0..LOGIN_FAILURES {
+        assert_eq!(login(number.to_string()).await, StatusCode::UNAUTHORIZED);
+    }
+    assert_eq!(login(PASSWORD.into()).await, StatusCode::TOO_MANY_REQUESTS);
+}

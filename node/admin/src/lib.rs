@@ -1,0 +1,13 @@
+//! Everything that a node serves over HTTP beside JMAP: the admin API, the console, the metrics and the public
+//! pages. Also the services behind them: checks, certificate orders and scheduled backups.
+
+pub mod acme;
+pub mod backups;
+pub mod client_setup;
+pub mod console;
+pub mod doctor;
+pub mod host_records;
+pub mod http;
+pub mod list_pages;
+pub mod metrics;
+pub mod tls_policy;

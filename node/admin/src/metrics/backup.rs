@@ -1,0 +1,92 @@
+//! Metrics of a backup region: the mail that it holds, and whether the primary region is available.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use metrics::{describe_gauge, gauge};
+use sterna_gateway_delivery::backup_mx::BackupMx;
+use sterna_node_cluster::ClusterNode;
+use sterna_storage_stores::directory::Directory;
+use tokio::time::Instant;
+
+/// Age of held mail at which a backup region logs a warning. This is longer than a restart of the primary
+/// region takes.
+const HELD_ALARM_AGE: Duration = Duration::from_secs(60 * 60);
+/// Interval at which a backup region counts the mail that it holds.
+const HELD_COUNT_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Describes the metrics of this module. Also creates the metrics that alert rules use. Outside a backup
+/// region the values stay at zero.
+pub(super) fn describe() {
+    describe_gauge!("sterna_primary_available", "1 if the primary region answers this backup region");
+    describe_gauge!(
+        "sterna_held_messages",
+        "Messages that this backup region holds until the primary one and the standbys have them"
+    );
+    describe_gauge!("sterna_kept_messages", "Messages that were handed over, and are kept for the standbys");
+    describe_gauge!(
+        "sterna_leader_silence_seconds",
+        "How long this node of a backup region has received nothing from the leader of a Raft group"
+    );
+    describe_gauge!("sterna_held_refused_messages", "Held messages that the primary region refuses");
+    describe_gauge!("sterna_held_oldest_age_seconds", "Age of the oldest held message");
+    describe_gauge!("sterna_directory_age_seconds", "How long ago the replica of the directory was current");
+    describe_gauge!(
+        "sterna_standby_copy_age_seconds",
+        "How long ago this standby's copy of all metadata was complete"
+    );
+    describe_gauge!(
+        "sterna_standby_bodies_age_seconds",
+        "How long ago this standby's copy of all message bodies was complete"
+    );
+    for name in [
+        "sterna_held_messages",
+        "sterna_kept_messages",
+        "sterna_leader_silence_seconds",
+        "sterna_held_refused_messages",
+        "sterna_held_oldest_age_seconds",
+        "sterna_standby_copy_age_seconds",
+        "sterna_standby_bodies_age_seconds",
+    ] {
+        gauge!(name).set(0);
+    }
+}
+
+/// Updates the metrics periodically and never returns. Logs a daily warning if mail has been held for a long
+/// time.
+pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>) {
+    let (began, mut warned) = (Instant::now(), None);
+    loop {
+        let is_available = mx.primary().is_available();
+        gauge!("sterna_primary_available").set(f64::from(u8::from(is_available)));
+        gauge!("sterna_directory_age_seconds").set(directory.age().min(began.elapsed()).as_secs_f64());
+        gauge!("sterna_leader_silence_seconds").set(cluster.leader_silence().as_secs_f64());
+        if let Ok(kept) = mx.store().count_kept().await {
+            gauge!("sterna_kept_messages").set(kept as f64);
+        }
+        if let Some(standby) = cluster.standby() {
+            let age = standby.copy_age().unwrap_or_else(|| began.elapsed());
+            gauge!("sterna_standby_copy_age_seconds").set(age.as_secs_f64());
+            if let Some(copy) = standby.bodies() {
+                let age = copy.status().age.unwrap_or_else(|| began.elapsed());
+                gauge!("sterna_standby_bodies_age_seconds").set(age.as_secs_f64());
+            }
+        }
+        match mx.store().counts().await {
+            Ok(held) => {
+                gauge!("sterna_held_messages").set(held.messages as f64);
+                gauge!("sterna_held_refused_messages").set(held.refused as f64);
+                gauge!("sterna_held_oldest_age_seconds").set(held.oldest.as_secs_f64());
+                let is_due =
+                    warned.is_none_or(|at: Instant| at.elapsed() >= Duration::from_secs(24 * 60 * 60));
+                if held.oldest >= HELD_ALARM_AGE && is_due {
+                    warned = Some(Instant::now());
+                    let (messages, hours) = (held.messages, held.oldest.as_secs() / 3600);
+                    tracing::warn!(messages, hours, "mail is held for the primary region");
+                }
+            }
+            Err(error) => tracing::debug!(%error, "cannot count the held mail, retrying"),
+        }
+        tokio::time::sleep(HELD_COUNT_INTERVAL).await;
+    }
+}

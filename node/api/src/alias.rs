@@ -1,0 +1,111 @@
+//! Aliases, and the result of resolving an address.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_stores::directory::{Alias, PersonalAlias};
+use sterna_storage_types::{Address, Timestamp};
+
+use super::text_schemas::AddressText;
+use super::typed_address::{TypedAddress, into_addresses};
+
+/// An alias.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AliasView {
+    /// The address.
+    #[schemars(with = "AddressText")]
+    pub address: TypedAddress,
+    /// Addresses that receive its mail.
+    #[schemars(with = "Vec<AddressText>", length(min = 1))]
+    pub targets: Vec<TypedAddress>,
+}
+
+impl From<Alias> for AliasView {
+    fn from(alias: Alias) -> Self {
+        Self { address: alias.address.into(), targets: alias.targets.into_iter().map(Into::into).collect() }
+    }
+}
+
+impl From<AliasView> for Alias {
+    fn from(view: AliasView) -> Self {
+        Self { address: view.address.into_inner(), targets: into_addresses(view.targets) }
+    }
+}
+
+/// An entry in the list of a domain's aliases.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AliasDetails {
+    /// The address.
+    #[schemars(with = "AddressText")]
+    pub address: TypedAddress,
+    /// Addresses that receive its mail.
+    #[schemars(with = "Vec<AddressText>")]
+    pub targets: Vec<TypedAddress>,
+    /// Whether this is a personal alias, that is, one that the target account has created for itself; absent
+    /// if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub personal: bool,
+    /// When the alias expires and is deleted, in milliseconds since 1970; absent if it does not expire.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i64>")]
+    pub expires: Option<Timestamp>,
+}
+
+impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
+    fn from((alias, personal): (Alias, Option<PersonalAlias>)) -> Self {
+        let AliasView { address, targets } = alias.into();
+        Self { address, targets, personal: personal.is_some(), expires: personal.and_then(|own| own.expires) }
+    }
+}
+
+/// An alias that an account has created for itself.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct PersonalAliasView {
+    /// The address.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// When the alias expires and is deleted, in milliseconds since 1970; `null` if it does not expire.
+    #[schemars(with = "Option<i64>")]
+    pub expires: Option<Timestamp>,
+}
+
+impl From<PersonalAlias> for PersonalAliasView {
+    fn from(alias: PersonalAlias) -> Self {
+        Self { address: alias.address, expires: alias.expires }
+    }
+}
+
+/// The personal aliases of an account.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct PersonalAliasesView {
+    /// The aliases, sorted by address.
+    pub items: Vec<PersonalAliasView>,
+    /// Number of personal aliases that the domain allows for each account.
+    pub allowed: u32,
+}
+
+/// A personal alias to create.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewPersonalAliasView {
+    /// Start of the address: up to 32 ASCII letters and digits. The server appends a random part.
+    pub name: Option<String>,
+    /// Days until the alias is deleted, from 1 to 3650. By default it does not expire.
+    pub days: Option<u32>,
+}
+
+/// Result of resolving an address.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ResolutionView {
+    /// Whether the domain is local.
+    pub local: bool,
+    /// Accounts that receive mail for the address.
+    #[schemars(with = "Vec<String>")]
+    pub accounts: Vec<Address>,
+    /// Other addresses to which that mail is forwarded.
+    #[schemars(with = "Vec<String>")]
+    pub forwards: Vec<Address>,
+    /// Whether the mail also goes to local domains that the caller does not administer; absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_domains: bool,
+}

@@ -1,0 +1,63 @@
+//! Entries of the audit log.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::Timestamp;
+
+/// An entry of the audit log: a change, or an access to the mail of another account.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AuditView {
+    /// Id of the entry.
+    pub id: String,
+    /// When it happened, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub at: Timestamp,
+    /// Address of the account, or `admin token`.
+    pub actor: String,
+    /// IP address of the client.
+    pub client: String,
+    /// Name by which the client program identified itself.
+    pub program: String,
+    /// Route that was used, such as `PATCH /accounts/{address}`.
+    pub action: String,
+    /// Description of the action in words.
+    pub summary: String,
+    /// Addresses and domains that are affected.
+    pub objects: Vec<String>,
+    /// What has changed.
+    pub changes: Vec<AuditValueView>,
+    /// Whether the actor read the mail of another account, or made a change that gives access to that mail.
+    #[serde(default)]
+    pub mail_access: bool,
+}
+
+/// A changed field.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AuditValueView {
+    /// Name of the field.
+    pub field: String,
+    /// Value before the change; `null` if there was none.
+    pub old: Option<String>,
+    /// Value after the change; `null` if there is none. Secrets appear as `(hidden)`.
+    pub new: Option<String>,
+}
+
+/// Query of the audit log. An entry must match all given filters.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct AuditQuery {
+    /// Address of the account that has made the change, or `admin token`.
+    pub actor: Option<String>,
+    /// Address or domain that is affected. A domain also matches all its addresses.
+    pub object: Option<String>,
+    /// Earliest time, in milliseconds since 1970.
+    #[schemars(with = "Option<i64>")]
+    pub since: Option<Timestamp>,
+    /// Latest time.
+    #[schemars(with = "Option<i64>")]
+    pub until: Option<Timestamp>,
+    /// Cursor: the `next` value returned with the previous page.
+    pub after: Option<String>,
+    /// Maximum number of items, up to 1,000.
+    pub limit: Option<usize>,
+}

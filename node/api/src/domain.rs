@@ -1,0 +1,325 @@
+//! Domains, their DKIM keys, aliases and DNS records.
+
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_stores::directory::{
+    DkimAlgorithm, DkimKey, Domain, FailureAction, ListedAction, MailRule, StsMode,
+};
+use sterna_storage_types::{Address, DomainName, Timestamp};
+
+use super::nullable;
+use super::relay::RelayTarget;
+use super::text_schemas::{
+    AddressText, DomainText, FailureActionText, ListedActionText, RelayText, RuleText, StsModeText,
+};
+use super::typed_address::TypedAddress;
+
+/// A domain.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DomainView {
+    /// Its name.
+    #[schemars(with = "DomainText")]
+    pub name: DomainName,
+    /// Whether it accepts mail and logins.
+    pub enabled: bool,
+    /// Address that receives mail for unknown addresses of the domain.
+    #[schemars(with = "Option<String>")]
+    pub catch_all: Option<Address>,
+    /// Address that receives mail for `postmaster@` and `abuse@`.
+    #[schemars(with = "Option<String>")]
+    pub contact: Option<Address>,
+    /// Quota of all its accounts together.
+    pub quota_octets: Option<u64>,
+    /// DKIM keys, without their private parts.
+    pub dkim: Vec<DkimView>,
+    /// When it was created, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub created: Timestamp,
+    /// Action for mail that fails DMARC: `accept`, `junk` or `refuse`. `null` if the server's setting
+    /// applies.
+    #[serde(default)]
+    #[schemars(with = "Option<FailureActionText>")]
+    pub dmarc_fail: Option<FailureAction>,
+    /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+    /// confirms. `null` if the server's setting applies.
+    #[serde(default)]
+    #[schemars(with = "Option<FailureActionText>")]
+    pub own_domain_unauthenticated: Option<FailureAction>,
+    /// Spam score at or above which mail is junk. `null` if the server's setting applies.
+    #[serde(default)]
+    pub junk_score: Option<f64>,
+    /// Action for mail from clients on a block list: `ignore`, `score` or `refuse`. `null` if the server's
+    /// setting applies.
+    #[serde(default)]
+    #[schemars(with = "Option<ListedActionText>")]
+    pub listed_clients: Option<ListedAction>,
+    /// Mode of its MTA-STS policy: `testing` or `enforce`; `null` without a policy.
+    #[serde(default)]
+    #[schemars(with = "Option<StsModeText>")]
+    pub mta_sts: Option<StsMode>,
+    /// The server that hosts the domain's mailboxes, as `HOST:PORT`; `null` if Sterna hosts them.
+    #[serde(default)]
+    #[schemars(with = "Option<RelayText>")]
+    pub relay_to: Option<RelayTarget>,
+    /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
+    #[serde(default)]
+    pub any_recipient: bool,
+    /// Whether all its accounts must have a second factor.
+    #[serde(default)]
+    pub needs_second_factor: bool,
+    /// Days after which messages in Junk and Trash are deleted; `null`: never.
+    #[serde(default)]
+    pub trash_days: Option<u32>,
+    /// Address that receives a copy of all mail from and to the domain's accounts.
+    #[serde(default)]
+    #[schemars(with = "Option<String>")]
+    pub journal: Option<Address>,
+    /// Rules for incoming mail. The first one that matches decides.
+    #[serde(default)]
+    #[schemars(with = "Vec<RuleText>")]
+    pub rules: Vec<MailRule>,
+    /// Number of personal aliases that each account of the domain may create.
+    #[serde(default)]
+    pub personal_aliases: u32,
+}
+
+/// A DKIM key, without its private part.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DkimView {
+    /// The label below `_domainkey`.
+    pub selector: String,
+    /// `rsa-sha256` or `ed25519-sha256`.
+    pub algorithm: String,
+    /// When it was created.
+    #[schemars(with = "i64")]
+    pub created: Timestamp,
+}
+
+impl From<&DkimKey> for DkimView {
+    fn from(key: &DkimKey) -> Self {
+        let algorithm = key.algorithm.as_str().to_owned();
+        Self { selector: key.selector.clone(), algorithm, created: key.created }
+    }
+}
+
+impl From<&Arc<Domain>> for DomainView {
+    fn from(domain: &Arc<Domain>) -> Self {
+        Self {
+            name: domain.name.clone(),
+            enabled: domain.enabled,
+            catch_all: domain.catch_all.clone(),
+            contact: domain.contact.clone(),
+            quota_octets: domain.quota_octets,
+            dkim: domain.dkim.iter().map(Into::into).collect(),
+            created: domain.created,
+            dmarc_fail: domain.policy.dmarc_fail,
+            own_domain_unauthenticated: domain.policy.own_domain_unauthenticated,
+            junk_score: domain.policy.junk_score_tenths.map(|tenths| f64::from(tenths) / 10.0),
+            listed_clients: domain.policy.listed_clients,
+            mta_sts: domain.mta_sts,
+            relay_to: domain.relay.as_ref().map(Into::into),
+            any_recipient: domain.relay.as_ref().is_some_and(|relay| relay.any_recipient),
+            needs_second_factor: domain.needs_second_factor,
+            trash_days: domain.trash_days,
+            journal: domain.journal.clone(),
+            rules: domain.rules.clone(),
+            personal_aliases: domain.personal_aliases,
+        }
+    }
+}
+
+/// A domain to create. Its DKIM keys are generated.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewDomainView {
+    /// Its name.
+    #[schemars(with = "DomainText")]
+    pub name: DomainName,
+    /// Address that receives mail for unknown addresses of the domain.
+    #[serde(default)]
+    #[schemars(with = "Option<AddressText>")]
+    pub catch_all: Option<TypedAddress>,
+    /// Address that receives mail for `postmaster@` and `abuse@`.
+    #[serde(default)]
+    #[schemars(with = "Option<AddressText>")]
+    pub contact: Option<TypedAddress>,
+    /// Quota of all its accounts together.
+    #[serde(default)]
+    pub quota_octets: Option<u64>,
+    /// The server that hosts the domain's mailboxes, as `HOST:PORT`.
+    #[serde(default)]
+    #[schemars(with = "Option<RelayText>")]
+    pub relay_to: Option<RelayTarget>,
+    /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
+    #[serde(default)]
+    pub any_recipient: bool,
+}
+
+/// Changes to a domain. An absent field keeps its value, and `null` removes the value.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct DomainChange {
+    /// Whether it accepts mail and logins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub enabled: Option<bool>,
+    /// Address that receives mail for unknown addresses of the domain.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<AddressText>")]
+    pub catch_all: Option<Option<TypedAddress>>,
+    /// Address that receives mail for `postmaster@` and `abuse@`.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<AddressText>")]
+    pub contact: Option<Option<TypedAddress>>,
+    /// Quota of all its accounts together.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<u64>")]
+    pub quota_octets: Option<Option<u64>>,
+    /// Action for mail that fails DMARC.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<FailureActionText>")]
+    pub dmarc_fail: Option<Option<FailureAction>>,
+    /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+    /// confirms.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<FailureActionText>")]
+    pub own_domain_unauthenticated: Option<Option<FailureAction>>,
+    /// Spam score at or above which mail is junk, from 1 to 100.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<f64>")]
+    pub junk_score: Option<Option<f64>>,
+    /// Action for mail from clients on a block list.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<ListedActionText>")]
+    pub listed_clients: Option<Option<ListedAction>>,
+    /// Replaces all its rules for incoming mail.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<RuleText>>")]
+    pub rules: Option<Option<Vec<MailRule>>>,
+    /// Mode of its MTA-STS policy.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<StsModeText>")]
+    pub mta_sts: Option<Option<StsMode>>,
+    /// Whether all its accounts must have a second factor.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needs_second_factor: Option<bool>,
+    /// Days after which messages in Junk and Trash are deleted, from 1 to 3650.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<u32>")]
+    pub trash_days: Option<Option<u32>>,
+    /// Address that receives a copy of all mail from and to the domain's accounts, for an archive.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<AddressText>")]
+    pub journal: Option<Option<TypedAddress>>,
+    /// Number of personal aliases that each account of the domain may create, up to 200.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub personal_aliases: Option<u32>,
+    /// The server that hosts the domain's mailboxes; `null` to host them in Sterna from now on.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<RelayText>")]
+    pub relay_to: Option<Option<RelayTarget>>,
+    /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub any_recipient: Option<bool>,
+}
+
+/// A DKIM key to create.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewDkimView {
+    /// The label below `_domainkey`.
+    pub selector: String,
+    /// Signature algorithm.
+    pub algorithm: AlgorithmView,
+}
+
+/// Signature algorithm of a DKIM key.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, clap::ValueEnum, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum AlgorithmView {
+    /// RSA of 2048 bits.
+    Rsa,
+    /// Ed25519.
+    Ed25519,
+}
+
+impl From<AlgorithmView> for DkimAlgorithm {
+    fn from(algorithm: AlgorithmView) -> Self {
+        match algorithm {
+            AlgorithmView::Rsa => Self::RsaSha256,
+            AlgorithmView::Ed25519 => Self::Ed25519Sha256,
+        }
+    }
+}
+
+/// A DNS record to publish.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DnsRecord {
+    /// Name, without a trailing dot.
+    pub name: String,
+    /// Record type, such as `MX`, `TXT`, `SRV` or `CNAME`.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// Time to live.
+    pub ttl_seconds: u32,
+    /// Value of the record as in a zone file, but without quotes around text.
+    pub value: String,
+    /// Whether the record is required. A record is optional if mail arrives and is trusted without it.
+    #[serde(default)]
+    pub required: bool,
+    /// Priority of an MX or SRV record. `priority`, `weight`, `port` and `target` repeat parts of `value`.
+    #[serde(default)]
+    pub priority: Option<u16>,
+    /// Weight of an SRV record.
+    #[serde(default)]
+    pub weight: Option<u16>,
+    /// Port of an SRV record.
+    #[serde(default)]
+    pub port: Option<u16>,
+    /// Host to which an MX, SRV, CNAME or PTR record leads, without a trailing dot.
+    #[serde(default)]
+    pub target: Option<String>,
+    /// Where or on what condition to publish the record; read it before you publish. Only the extra records
+    /// that the query parameter `all` adds have a note.
+    #[serde(default)]
+    pub note: Option<String>,
+}
+
+impl DnsRecord {
+    /// Creates a record without a note, and splits its value into fields.
+    pub fn new(name: String, kind: &str, value: String, required: bool) -> Self {
+        let has_target = ["MX", "SRV", "CNAME", "PTR"].contains(&kind);
+        let mut parts: Vec<&str> = value.split(' ').filter(|_| has_target).collect();
+        let target = parts.pop().map(|host| host.trim_end_matches('.').to_owned());
+        let [priority, weight, port] = [0, 1, 2].map(|index: usize| parts.get(index)?.parse::<u16>().ok());
+        let kind = kind.to_owned();
+        Self { name, kind, ttl_seconds: 3600, value, required, priority, weight, port, target, note: None }
+    }
+}
+
+/// Query of the DNS records.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+pub struct DnsQuery {
+    /// Whether to add the server's addresses and its PTR, CAA and TLSA records, each with a `note`.
+    pub all: Option<bool>,
+}
+
+/// A domain alias.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AliasDomainView {
+    /// The alias.
+    #[schemars(with = "DomainText")]
+    pub name: DomainName,
+    /// The domain that it refers to.
+    #[schemars(with = "DomainText")]
+    pub target: DomainName,
+}
+
+/// Result of deleting a domain.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DeletedView {
+    /// Accounts deleted with it.
+    pub deleted_accounts: u64,
+}

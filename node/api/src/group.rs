@@ -1,0 +1,139 @@
+//! Groups and mailing lists.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_stores::directory::{AddressGroup, GroupMember, GroupSenders, SendAs};
+use sterna_storage_types::{Address, Timestamp};
+
+use super::text_schemas::{AddressText, GroupSendersText, SendAsText};
+use super::typed_address::TypedAddress;
+
+/// A group: an address with members.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AddressGroupView {
+    /// Its address.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// Its name; may be empty.
+    pub name: String,
+    /// Whether it is a mailing list.
+    pub list: bool,
+    /// Owners of the group. They may change the group, and they receive the bounces when mail cannot be
+    /// delivered to a member.
+    #[schemars(with = "Vec<String>")]
+    pub owners: Vec<Address>,
+    /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
+    #[schemars(with = "GroupSendersText")]
+    pub senders: GroupSenders,
+    /// Additional addresses that may write to the group.
+    #[schemars(with = "Vec<String>")]
+    pub named_senders: Vec<Address>,
+    /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
+    #[schemars(with = "SendAsText")]
+    pub send_as: SendAs,
+    /// Number of members.
+    pub members: u32,
+    /// When it was created, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub created: Timestamp,
+}
+
+impl From<AddressGroup> for AddressGroupView {
+    fn from(group: AddressGroup) -> Self {
+        Self {
+            address: group.address,
+            name: group.name,
+            list: group.is_list,
+            owners: group.owners,
+            senders: group.senders,
+            named_senders: group.named_senders,
+            send_as: group.send_as,
+            members: group.members,
+            created: group.created,
+        }
+    }
+}
+
+/// A group to create.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewGroupView {
+    /// Its address; the domain must exist.
+    #[schemars(with = "AddressText")]
+    pub address: TypedAddress,
+    /// Whether to create a mailing list. This cannot be changed later.
+    #[serde(default)]
+    pub list: bool,
+    /// Its owners, at least one.
+    #[schemars(with = "Vec<AddressText>", length(min = 1))]
+    pub owners: Vec<TypedAddress>,
+}
+
+/// Changes to a group: absent fields keep their value.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct GroupChange {
+    /// Its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Its owners, at least one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<AddressText>>")]
+    pub owners: Option<Vec<TypedAddress>>,
+    /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<GroupSendersText>")]
+    pub senders: Option<GroupSenders>,
+    /// Additional addresses that may write to the group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<AddressText>>")]
+    pub named_senders: Option<Vec<TypedAddress>>,
+    /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<SendAsText>")]
+    pub send_as: Option<SendAs>,
+}
+
+/// A member of a group.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct GroupMemberView {
+    /// Its address.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// When it was added, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub added: Timestamp,
+    /// Number of days on which list mail to this member had a hard bounce.
+    pub bounces: u32,
+    /// Whether delivery to this member is suspended after too many bounces. Adding the member again resumes
+    /// delivery.
+    pub suspended: bool,
+}
+
+impl From<GroupMember> for GroupMemberView {
+    fn from(member: GroupMember) -> Self {
+        let GroupMember { address, added, bounces, is_suspended, .. } = member;
+        Self { address, added, bounces, suspended: is_suspended }
+    }
+}
+
+/// Changes to the members of a group.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct MembersChange {
+    /// Addresses to add. Adding a suspended member resumes delivery to that member.
+    #[schemars(with = "Vec<AddressText>")]
+    pub add: Vec<TypedAddress>,
+    /// Addresses to remove.
+    #[schemars(with = "Vec<AddressText>")]
+    pub remove: Vec<TypedAddress>,
+}
+
+/// Result of a [`MembersChange`].
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct MembersChanged {
+    /// Number of members added. Addresses that were already members do not count.
+    pub added: usize,
+    /// Number of members removed. Addresses that were not members do not count.
+    pub removed: usize,
+}

@@ -1,0 +1,95 @@
+//! JSON types of the API. No response contains a secret, unless the request has just created that secret.
+//! Sizes in octets and times in milliseconds are JSON numbers.
+
+mod account;
+mod alias;
+mod api_token;
+mod app_password;
+mod audit;
+mod backups;
+mod bodies;
+mod checks;
+mod cluster;
+mod deleted;
+mod device;
+mod domain;
+mod group;
+mod import;
+mod mailbox;
+mod message;
+mod nullable;
+mod page;
+mod propagation;
+mod queue;
+mod reference;
+mod region;
+mod relay;
+mod reply;
+mod report;
+mod scripts;
+mod search;
+mod second_factor;
+mod session;
+mod settings;
+mod share;
+pub mod shown_id;
+pub mod text_schemas;
+mod trace;
+mod typed_address;
+
+pub use account::{
+    AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, NewAccountView, PasswordChange,
+};
+pub use alias::{
+    AliasDetails, AliasView, NewPersonalAliasView, PersonalAliasView, PersonalAliasesView, ResolutionView,
+};
+pub use api_token::{ApiTokenView, NewApiTokenReply, NewApiTokenView};
+pub use app_password::APP_PASSWORD_MAX_DAYS;
+pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
+pub use audit::{AuditQuery, AuditValueView, AuditView};
+pub use backups::{
+    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoredMailboxView,
+    RestoredView, StoredBackupView,
+};
+pub use bodies::{BodiesView, RequestsView, VerifyView};
+pub use checks::{AcceptanceView, ChecksQuery, FindingsQuery, LastRunView};
+pub use cluster::{ClusterView, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
+pub use deleted::{
+    DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,
+};
+pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
+pub use domain::{
+    AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord, DomainChange, DomainView,
+    NewDkimView, NewDomainView,
+};
+pub use group::{
+    AddressGroupView, GroupChange, GroupMemberView, MembersChange, MembersChanged, NewGroupView,
+};
+pub use import::{ImportView, ImportedAccountView, RefusedView};
+pub use mailbox::{MailboxView, NewMailboxView};
+pub use message::{
+    ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,
+    ImportedMessageView, ImportedView, flag_names, parse_flags,
+};
+pub use page::{Page, PageQuery, SearchQuery};
+pub use propagation::{PendingNodeView, PropagationView, WithPropagation};
+pub use queue::{CountsView, FailureView, QueueActionResult, QueueQuery, QueueView, RecipientView};
+pub use reference::{ReferenceView, WithReferences};
+pub use region::{
+    BackupView, BodyCopyView, DrillView, MergeView, MergedCountsView, MergedMailboxView, MissingAccountView,
+    RegionView,
+};
+pub use relay::{RecipientsChange, RecipientsChanged, RelayTarget};
+pub use reply::{Empty, ErrorReply, ErrorView, ProblemView, ProgressLine, ProofView};
+pub use report::{DmarcSourceView, ReportQuery, TlsResultView};
+pub use scripts::{ActiveScriptChange, DomainScriptsChange, ScriptEntryView, ScriptView};
+pub use search::{IndexingView, MailboxIndexView};
+pub use second_factor::{
+    CodeQuery, CodeView, NewSecondFactorReply, NewSecondFactorView, RecoveryCodesReply, SecondFactorView,
+};
+pub use session::{AdministratorView, IdentityView, LoginView, RoleView, SessionView};
+pub use settings::{SettingsChange, SettingsView};
+pub use share::{ShareChange, ShareView, SharesRepaired};
+pub use trace::{TraceQuery, TraceStepView, TraceView};
+pub use typed_address::TypedAddress;
+pub use typed_address::into_addresses;

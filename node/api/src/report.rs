@@ -1,0 +1,79 @@
+//! DMARC and TLS reports that other mail systems send about the domains of this installation.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_gateway_delivery::reports::{DmarcSource, TlsResult};
+use sterna_storage_types::DomainName;
+
+use super::text_schemas::DomainText;
+
+/// Selects reports.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ReportQuery {
+    /// Only reports about this domain.
+    #[schemars(with = "Option<DomainText>")]
+    pub domain: Option<DomainName>,
+    /// Only reports that arrived within this number of days; 7 by default.
+    pub days: Option<u32>,
+}
+
+/// DMARC report totals for one IP address that sent mail in the name of a domain.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DmarcSourceView {
+    /// The IP address that sent the mail.
+    #[schemars(with = "String")]
+    pub source: IpAddr,
+    /// Number of messages.
+    pub messages: u64,
+    /// Messages that passed DMARC.
+    pub passed: u64,
+    /// Messages with a valid DKIM signature of the domain.
+    pub dkim_passed: u64,
+    /// Messages for which the domain's SPF record allows the IP address.
+    pub spf_passed: u64,
+    /// Messages that were delivered as junk.
+    pub quarantined: u64,
+    /// Messages that were refused.
+    pub rejected: u64,
+    /// The organizations that reported them.
+    pub reporters: BTreeSet<String>,
+}
+
+impl From<DmarcSource> for DmarcSourceView {
+    fn from(source: DmarcSource) -> Self {
+        Self {
+            source: source.source,
+            messages: source.messages,
+            passed: source.passed,
+            dkim_passed: source.dkim,
+            spf_passed: source.spf,
+            quarantined: source.quarantined,
+            rejected: source.rejected,
+            reporters: source.reporters,
+        }
+    }
+}
+
+/// TLS report totals for one mail host and one result.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct TlsResultView {
+    /// `success`, or a result type of RFC 8460 §4.3, such as `certificate-expired`.
+    pub result: String,
+    /// The mail host; empty if the report does not name it.
+    pub host: String,
+    /// Number of connections.
+    pub sessions: u64,
+    /// The organizations that reported them.
+    pub reporters: BTreeSet<String>,
+}
+
+impl From<TlsResult> for TlsResultView {
+    fn from(result: TlsResult) -> Self {
+        let TlsResult { result, host, sessions, reporters } = result;
+        Self { result, host, sessions, reporters }
+    }
+}

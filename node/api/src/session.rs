@@ -1,0 +1,87 @@
+//! Logins of accounts, and their roles.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_stores::directory::{AdminRole, Directory};
+use sterna_storage_types::{Address, DomainName, Result, Timestamp};
+
+use super::text_schemas::DomainText;
+
+/// A login.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LoginView {
+    /// Address of the account, or its local part in the default domain.
+    pub login: String,
+    /// Its password.
+    pub password: String,
+    /// Code of the authenticator app, or a recovery code, for accounts with a second factor.
+    #[serde(default)]
+    pub code: Option<String>,
+}
+
+/// A session of an account.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SessionView {
+    /// Address of the account.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// The person's name.
+    pub name: String,
+    /// What the account may administer.
+    pub role: RoleView,
+    /// When the session ends, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub expires: Timestamp,
+    /// CSRF token. Every request that changes something must send it in the header `X-CSRF-Token`.
+    pub csrf_token: String,
+    /// Whether the account must set up a second factor before anything else.
+    pub second_factor_needed: bool,
+}
+
+/// The user of an identity provider to which an account is bound. Only that user's tokens log in.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct IdentityView {
+    /// The provider: the claim `iss`. It is `null` until the first login with a token.
+    pub issuer: Option<String>,
+    /// The provider's id of the user: the claim `sub`.
+    pub subject: Option<String>,
+}
+
+/// What an account may administer besides itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct RoleView {
+    /// Whether the account administers the whole server.
+    pub server: bool,
+    /// Domains that the account administers, including their accounts and aliases.
+    #[schemars(with = "Vec<DomainText>")]
+    pub domains: Vec<DomainName>,
+    /// Whether the account may set passwords and forwarding addresses of other accounts, which lets it read
+    /// their mail. If a request omits this field, an existing role keeps its current setting, and a new role
+    /// gets this right only if the caller also has the right.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mail_access: Option<bool>,
+}
+
+impl RoleView {
+    /// Creates the view, with names for the domains that still exist.
+    pub async fn new(directory: &Directory, role: &AdminRole) -> Result<Self> {
+        let mut domains = Vec::with_capacity(role.domains.len());
+        for id in &role.domains {
+            domains.extend(directory.domain_by_id(*id).await?.map(|domain| domain.name.clone()));
+        }
+        domains.sort();
+        Ok(Self { server: role.server, domains, mail_access: Some(role.mail_access && role.is_any()) })
+    }
+}
+
+/// An account with a role.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct AdministratorView {
+    /// Address of the account.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// What the account may administer.
+    pub role: RoleView,
+}

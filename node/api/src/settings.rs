@@ -1,0 +1,42 @@
+//! Global settings.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_stores::directory::Settings;
+use sterna_storage_types::{Address, DomainName};
+
+use super::nullable;
+use super::text_schemas::{AddressText, DomainText};
+use super::typed_address::TypedAddress;
+
+/// Global settings.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SettingsView {
+    /// Domain that is assumed for login names without `@`.
+    #[schemars(with = "Option<DomainText>")]
+    pub default_domain: Option<DomainName>,
+    /// Address that receives mail sent to `<postmaster>` without a domain.
+    #[schemars(with = "Option<String>")]
+    pub postmaster: Option<Address>,
+}
+
+impl SettingsView {
+    /// Creates the view; `default_domain` is the name of the domain in `settings`.
+    pub fn new(settings: &Settings, default_domain: Option<DomainName>) -> Self {
+        Self { default_domain, postmaster: settings.postmaster.clone() }
+    }
+}
+
+/// Changes to the global settings.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct SettingsChange {
+    /// Domain that is assumed for login names without `@`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<DomainText>")]
+    pub default_domain: Option<DomainName>,
+    /// Address that receives mail sent to `<postmaster>` without a domain.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<AddressText>")]
+    pub postmaster: Option<Option<TypedAddress>>,
+}

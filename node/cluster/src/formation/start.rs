@@ -1,0 +1,197 @@
+//! Starts a node that has `cluster.voters` and an empty data folder. The node answers the other nodes and
+//! queries them until it has either created the cluster or joined it.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
+use sterna_node_config::{Config, body_storage};
+use sterna_storage_raft::cluster::NodeAddress;
+
+use super::client::{self, AskError};
+use super::decision::{Facts, Step};
+use super::founding::Founding;
+use super::removed_state::{has_left, leave_behind};
+use super::secret::SecretFile;
+use super::server::FormationServer;
+use crate::files::ClusterFolder;
+use crate::join::admission::NewMember;
+use crate::join::candidate::Candidate;
+use crate::readiness::Readiness;
+
+/// Maximum unauthenticated connections to the cluster port: enough for all channels of forty nodes that
+/// reconnect at once.
+pub(crate) const PENDING_CONNECTIONS: usize = 256;
+/// How often a node without a cluster asks the other nodes again which cluster they belong to. Nodes start at
+/// about the same time, and a node's name may appear in DNS only after it has started.
+const FORMATION_INTERVAL: Duration = Duration::from_secs(1);
+/// A node that has waited this long for a cluster logs a warning with the reason. It repeats the warning at
+/// the same interval.
+const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// While a cluster is forming, a temporary server answers the other nodes. When that server shuts down,
+/// requests in progress get this much time to finish. The node's regular server then takes over the port.
+const FORMATION_GRACE: Duration = Duration::from_millis(500);
+
+/// Waits until this machine is a node of a cluster, and reports in `health` what it is waiting for. If
+/// `cluster.voters` is not set, it does not wait, and only checks that the node was not removed.
+pub async fn ensure_member(config: &Config, health: &Readiness) -> anyhow::Result<()> {
+    let data = &config.server.data;
+    let folder = ClusterFolder::below(data);
+    if has_left(&folder)? {
+        if config.cluster.voters.is_empty() {
+            bail!("this node was removed from the cluster: to join again, use an empty data folder");
+        }
+        leave_behind(data)?;
+    }
+    if config.cluster.voters.is_empty() || folder.credentials()?.is_some() {
+        return Ok(());
+    }
+    // Fails if the data folder contains a single server's mail.
+    Candidate::prepare(data)?;
+    let secret = config.cluster.secret_file.as_deref().context("cluster.secret_file is not set")?;
+    let own = config.cluster.address.as_ref().context("cluster.address is not set")?;
+    let starting =
+        Formation { config, own, secret: SecretFile::load(secret)?, waiting: Waiting { health, last: None } };
+    let drain = Drain::new();
+    listen(config, FormationServer::new(starting.secret.clone(), None)?, &drain)?;
+    let formed = starting.run().await;
+    // Releases the cluster port, because the node's regular server opens it next.
+    drain.shut_down(FORMATION_GRACE).await;
+    formed
+}
+
+fn listen(config: &Config, server: Arc<FormationServer>, drain: &Drain) -> anyhow::Result<()> {
+    let most = PENDING_CONNECTIONS;
+    let permits = ConnectionLimits::new(most, most / 4);
+    for address in &config.cluster.listen {
+        let listener = Listener::bind(*address, TlsMode::Plain, permits.clone(), b"");
+        let listener = listener.with_context(|| format!("listening at {address} for the cluster"))?;
+        let server = server.clone();
+        drain.spawn(listener.serve(drain.clone(), move |connection| server.clone().accept(connection)));
+    }
+    Ok(())
+}
+
+struct Formation<'a> {
+    config: &'a Config,
+    own: &'a NodeAddress,
+    secret: SecretFile,
+    waiting: Waiting<'a>,
+}
+
+impl Formation<'_> {
+    async fn run(mut self) -> anyhow::Result<()> {
+        tracing::info!("this machine has no cluster yet, asking cluster.voters");
+        loop {
+            let facts = self.ask().await;
+            let (reason, errors) = match self.next_step(&facts).await {
+                Step::Join(nodes) => match self.join(&nodes).await? {
+                    None => return Ok(()),
+                    Some(errors) => ("waiting to be admitted to the cluster".to_owned(), errors),
+                },
+                Step::Create => match self.create().await {
+                    Ok(()) => return Ok(()),
+                    Err(error) => (format!("cannot create the cluster: {error:#}"), facts.errors()),
+                },
+                Step::Wait(reason) => (reason, facts.errors()),
+            };
+            self.waiting.note(reason, &errors);
+            tokio::time::sleep(FORMATION_INTERVAL).await;
+        }
+    }
+
+    /// Asks all other voters at the same time.
+    async fn ask(&self) -> Facts<'_> {
+        let (voters, secret) = (&self.config.cluster.voters, &self.secret.current());
+        let asked = voters
+            .iter()
+            .filter(|voter| *voter != self.own)
+            .map(|voter| async { (voter.clone(), client::cluster_of(voter, secret).await) });
+        Facts { own: self.own, voters, answers: futures::future::join_all(asked).await }
+    }
+
+    async fn next_step(&self, facts: &Facts<'_>) -> Step {
+        match facts.next_step() {
+            Step::Wait(reason) => match self.has_begun().await {
+                Ok(true) => Step::Create,
+                Ok(false) => Step::Wait(reason),
+                Err(error) => Step::Wait(format!("cannot create the cluster: {error:#}")),
+            },
+            step => step,
+        }
+    }
+
+    fn data(&self) -> &Path {
+        &self.config.server.data
+    }
+
+    async fn has_begun(&self) -> anyhow::Result<bool> {
+        if ClusterFolder::below(self.data()).new_cluster()?.is_none() {
+            return Ok(false);
+        }
+        let bucket = body_storage::open(self.config, false).await?;
+        Founding { data: self.data(), address: self.own, bucket: &bucket }.has_begun().await
+    }
+
+    async fn create(&self) -> anyhow::Result<()> {
+        let bucket = body_storage::open(self.config, false).await?;
+        Founding { data: self.data(), address: self.own, bucket: &bucket }.create().await
+    }
+
+    fn describe(&self, candidate: &Candidate) -> anyhow::Result<NewMember> {
+        Ok(NewMember { frontend: self.config.cluster.frontend, ..candidate.describe(self.own)? })
+    }
+
+    /// Joins the cluster through one of these nodes. Returns `None` on success, or the nodes' errors if none
+    /// of them admits this node.
+    async fn join(&self, nodes: &[NodeAddress]) -> anyhow::Result<Option<String>> {
+        let (secret, mut errors) = (self.secret.current(), Vec::new());
+        for node in nodes {
+            let candidate = Candidate::prepare(self.data())?;
+            match client::join_at(node, &secret, self.describe(&candidate)?).await {
+                Ok(granted) => {
+                    let joined = candidate.enter(&granted, None)?;
+                    ClusterFolder::below(self.data()).delete_new_cluster()?;
+                    tracing::info!(identity = %joined.facts.identity, by = %node, "joined the cluster");
+                    return Ok(None);
+                }
+                Err(error) => {
+                    // The cluster may have removed the node that had this key, so the next attempt uses a new
+                    // key.
+                    if matches!(error, AskError::Rejected(_)) {
+                        candidate.forget()?;
+                    }
+                    errors.push(format!("{node}: {error}"));
+                }
+            }
+        }
+        Ok(Some(errors.join("; ")))
+    }
+}
+
+/// Reports why this node has no cluster yet. A new reason is logged at once. An unchanged reason is repeated
+/// as a warning at intervals.
+struct Waiting<'a> {
+    health: &'a Readiness,
+    last: Option<(String, Instant)>,
+}
+
+impl Waiting<'_> {
+    fn note(&mut self, reason: String, errors: &str) {
+        match &mut self.last {
+            Some((known, at)) if *known == reason => {
+                if at.elapsed() >= FORMATION_LOG_INTERVAL {
+                    tracing::warn!(reason, errors, "no cluster yet, retrying");
+                    *at = Instant::now();
+                }
+            }
+            _ => {
+                tracing::info!(reason, errors, "no cluster yet, retrying");
+                self.health.set_startup_phase(reason.clone());
+                self.last = Some((reason, Instant::now()));
+            }
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The two Raft groups of a cluster: names, folders, creation, availability.
+
+use std::sync::Arc;
+
+use anyhow::Context;
+use sterna_node_config::Config;
+use sterna_storage_kv::Database;
+use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId};
+
+use super::rpc::client::RpcClient;
+use crate::readiness;
+
+/// Raft group of domains, accounts and the node list.
+pub const CONFIG_GROUP: &str = "config";
+/// Raft group of mailboxes, body records and the queue.
+pub const MAIL_GROUP: &str = "mail";
+
+/// Folder of the Raft groups in the data folder.
+pub(super) const GROUPS: &str = "groups";
+
+/// Returns the configuration of a Raft group on this node.
+pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupConfig {
+    GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node)
+}
+
+/// Opens a Raft group and registers it to receive calls from other nodes.
+pub(super) async fn open_group(
+    config: &Config,
+    name: &str,
+    node: NodeId,
+    transport: &Arc<RpcClient>,
+    answers: &GroupRegistry,
+) -> anyhow::Result<Arc<Group>> {
+    let group = Group::open(group_config(config, name, node), transport.clone()).await;
+    let group = group.with_context(|| format!("opening the Raft group {name}"))?;
+    answers.add(group.clone());
+    Ok(group)
+}
+
+/// Creates the group with this node as its only voter. Does nothing if the group already exists.
+pub(super) async fn bootstrap_group(group: &Group, first_node: NodeId) -> anyhow::Result<()> {
+    match group.bootstrap(&[first_node]).await {
+        Ok(()) | Err(sterna_storage_types::Error::Exists(_)) => Ok(()),
+        Err(error) => Err(error).with_context(|| format!("creating the Raft group {}", group.name())),
+    }
+}
+
+/// Returns whether the group can be read.
+pub(super) async fn is_available(group: &Arc<Group>) -> bool {
+    readiness::is_available(&Database::new(group.clone())).await
+}

@@ -1,0 +1,63 @@
+//! A node as a member of a cluster: formation, authentication and calls between nodes, the standby region,
+//! recovery, and opening the stores. Nodes use certificates of the cluster's own CA, and HTTP/2 over mutual
+//! TLS. The storage layer defines the content of the calls.
+//!
+//! Reading order:
+//! - [`Identity`], [`Authority`], [`ClusterFolder`] and [`NodeCertificate`]: identities, certificates, and
+//!   their files.
+//! - [`NodeTable`]: the known nodes and their addresses.
+//! - [`RpcClient`] and [`RpcServer`]: the two sides of a call, with call queues, handshake and limits.
+//! - [`Registrar`]: admits new nodes. Its module `join` also contains the client side of joining, and the
+//!   code that creates a cluster.
+//! - `formation`: nodes that know a common secret create a cluster, or join it, by themselves.
+//! - `pki::renewal` and `node_sync`: background tasks that renew the certificate and sync the node list.
+//!   `propagation` waits until all nodes have applied a change.
+//! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
+//!   their state to this node again.
+//! - `frontends`: nodes that have no disk of their own. Such a node leaves the cluster when it stops.
+//! - [`Standby`]: a copy of all metadata in another region.
+//! - `FormerNode`: the data folder of a node of a former primary region.
+//! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
+//!   [`OfflineGroups`] opens a node's groups while its server is stopped.
+
+pub mod files;
+pub mod formation;
+mod former_node;
+mod frontends;
+mod generation;
+pub mod groups;
+pub mod join;
+pub mod node;
+pub mod node_sync;
+pub mod node_table;
+mod offline;
+pub mod old_copies;
+pub mod pki;
+pub mod propagation;
+pub mod recovery;
+pub mod rpc;
+mod standby;
+mod stated_data;
+#[cfg(test)]
+mod tests;
+mod workers;
+
+pub mod mail_hosts;
+pub mod readiness;
+pub mod region_merge;
+pub mod stores;
+
+pub use files::ClusterFolder;
+pub(crate) use former_node::FormerNode;
+pub use join::admission::Registrar;
+pub use node::ClusterNode;
+pub use node_table::{NodeList, NodeTable};
+pub use offline::OfflineGroups;
+pub use old_copies::GROUP_RETRY_INTERVAL;
+pub use pki::certificate::Authority;
+pub use pki::credentials::{CurrentCertificate, NodeCertificate};
+pub use pki::identity::{Identity, Incarnation};
+pub use rpc::client::RpcClient;
+pub use rpc::server::{ExchangeParts, RpcServer};
+pub use standby::Standby;
+pub(crate) use standby::own_bucket_owner;

@@ -1,0 +1,494 @@
+//! This process as a cluster node: its Raft groups, the cluster port, and background tasks. The cluster node
+//! is started before the stores are opened, and stopped after they are closed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use sterna_gateway_net::Drain;
+use sterna_node_config::{Config, cluster_key};
+use sterna_storage_kv::{CommonFormat, Database, read_replica};
+use sterna_storage_raft::cluster::{NodeAddress, Roster, Site};
+use sterna_storage_raft::{Group, GroupRegistry, NodeId, Role};
+use sterna_storage_transfer::standby::Standbys;
+use sterna_storage_types::{DomainName, Error, Timestamp};
+use tokio::sync::watch;
+
+use super::files::ClusterFolder;
+use super::formation::secret::SecretFile;
+use super::formation::server::FormationServer;
+use super::generation::Generation;
+use super::groups::{CONFIG_GROUP, MAIL_GROUP, bootstrap_group, is_available, open_group};
+use super::join::admission::Registrar;
+use super::join::bootstrap;
+use super::node_sync::NodeSync;
+use super::node_table::NodeTable;
+use super::old_copies;
+use super::pki::credentials::CurrentCertificate;
+use super::pki::identity::{Identity, Incarnation};
+use super::propagation::{AppliedVersion, OwnVersion, Propagation, RpcHandler};
+use super::rpc::client::RpcClient;
+use super::rpc::server::{ExchangeParts, RpcServer};
+use super::standby::Standby;
+use crate::node_sync::ROSTER_RETRY_INTERVAL;
+use crate::old_copies::{GROUP_RETRY_INTERVAL, WAITING_LOG_INTERVAL};
+use crate::pki::renewal::RENEWAL_CHECK_INTERVAL;
+use crate::readiness::{ClusterHealth, Readiness, STORES_CHECK_INTERVAL, no_quorum};
+use crate::rpc::server::LAST_CALLS_TIMEOUT;
+
+/// How long two processes with the same node identity must both keep connecting before they count as
+/// duplicates. The connection of a stopped node stays open for up to `PING_INTERVAL` plus
+/// `PING_TIMEOUT`, so this grace period must be longer than that sum.
+const DUPLICATE_GRACE: Duration = Duration::from_secs(10);
+/// How long a stopping frontend waits for the cluster to remove it.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for each read with which a stopping node checks whether the Raft group `mail` still has a quorum.
+const LOST_QUORUM_INTERVAL: Duration = Duration::from_secs(1);
+/// Number of failed reads after which the quorum counts as lost. Together these reads take longer than a
+/// leader election.
+const LOST_QUORUM_CHECKS: usize = 3;
+
+/// This process as a cluster node.
+pub struct ClusterNode {
+    pub(super) identity: Identity,
+    address: NodeAddress,
+    pub(super) site: Site,
+    /// The addresses in `cluster.voters`.
+    pub(super) voters: Vec<NodeAddress>,
+    pub(super) live: CurrentCertificate,
+    pub(super) peers: NodeTable,
+    pub(super) folder: ClusterFolder,
+    caller: Arc<RpcClient>,
+    pub(super) registrar: Registrar,
+    answers: Arc<GroupRegistry>,
+    /// Directory version that this node has applied.
+    progress: AppliedVersion,
+    pub(super) config: Arc<Group>,
+    mail: Arc<Group>,
+    /// Present if `cluster.standby` is set.
+    pub(super) standby: Option<Arc<Standby>>,
+    /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
+    pub(super) generation: Option<Arc<Generation>>,
+    pub(super) health: Readiness,
+    /// Tracks which data formats all nodes can read.
+    formats: CommonFormat,
+    drain: Drain,
+}
+
+impl ClusterNode {
+    /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. Reports in
+    /// `health` what the node is waiting for.
+    pub async fn start(config: &Config, health: Readiness) -> anyhow::Result<Arc<Self>> {
+        let data = &config.server.data;
+        let folder = ClusterFolder::below(data);
+        let Some(credentials) = folder.credentials_at(Timestamp::now())? else {
+            bail!(
+                "this machine is not a node of a cluster yet: run `sterna cluster init` or `sterna cluster join` first"
+            );
+        };
+        let key = cluster_key::load(&data.join("cluster.key")).context("reading the cluster key")?;
+        let identity = credentials.facts.identity;
+        let (live, peers) = (CurrentCertificate::new(credentials), NodeTable::new(folder.members()?));
+        let incarnation = Incarnation::random();
+        let address = config.cluster.address.clone().context("cluster.address is not set")?;
+        let caller = RpcClient::new(live.clone(), peers.clone(), incarnation).called_at(address.clone());
+        let caller = Arc::new(caller);
+        let answers = Arc::new(GroupRegistry::default());
+        let is_frontend = config.cluster.frontend;
+        let generation = if is_frontend {
+            None
+        } else {
+            let generation = Generation::open(config, identity, peers.stated().clone()).await?;
+            let compared = generation.begin(caller.introduce(identity.node)).await;
+            compared.context("comparing the data folder with the bucket")?;
+            Some(Arc::new(generation))
+        };
+        let opening = std::time::Instant::now();
+        let mail = open_group(config, MAIL_GROUP, identity.node, &caller, &answers).await?;
+        let config_group = open_group(config, CONFIG_GROUP, identity.node, &caller, &answers).await?;
+        for group in [&mail, &config_group] {
+            peers.stated().set_incarnation(group.name(), group.incarnation());
+        }
+        let formats = CommonFormat::of_cluster();
+        let standby = if config.cluster.standby {
+            let database = Database::shared(mail.clone(), formats.clone());
+            let opened = (database, opening.elapsed());
+            Some(Arc::new(Standby::start(config, identity, mail.clone(), opened).await?))
+        } else {
+            None
+        };
+        let roster = Roster::new(Database::shared(config_group.clone(), formats.clone()), key.clone());
+        let region = config.cluster.region.clone();
+        let mail_hosts = if region.is_some() { config.public_names() } else { Vec::new() };
+        let membership = Self {
+            identity,
+            address,
+            site: Site { region, mail_hosts, is_frontend },
+            voters: config.cluster.voters.clone(),
+            live,
+            peers,
+            folder,
+            caller,
+            registrar: Registrar::new(roster, key),
+            answers,
+            progress: AppliedVersion::default(),
+            config: config_group,
+            mail,
+            standby,
+            generation,
+            health,
+            formats,
+            drain: Drain::new(),
+        };
+        membership.exchange(config, incarnation)?.listen(&config.cluster.listen, &membership.drain)?;
+        tracing::info!(cluster = %identity.cluster, node = %identity.node, "running as a node of a cluster");
+        Ok(Arc::new(membership))
+    }
+
+    /// Creates the server for the cluster port.
+    fn exchange(&self, config: &Config, incarnation: Incarnation) -> anyhow::Result<Arc<RpcServer>> {
+        let formation = config.cluster.secret_file.as_deref().map(|file| {
+            let cluster = (self.identity.cluster, self.registrar.clone());
+            anyhow::Ok(FormationServer::new(SecretFile::load(file)?, Some(cluster))?)
+        });
+        let parts = ExchangeParts {
+            live: self.live.clone(),
+            peers: self.peers.clone(),
+            incarnation,
+            answers: Arc::new(RpcHandler::new(self.answers.clone(), self.progress.clone())),
+            registrar: self.registrar.clone(),
+            formation: formation.transpose()?,
+            duplicate_grace: DUPLICATE_GRACE,
+        };
+        Ok(RpcServer::new(parts, self.drain.clone())?)
+    }
+
+    /// Waits until both Raft groups are available. On the first node of a new cluster, it creates the groups
+    /// first. There is no timeout, so the call does not return while a group lacks a quorum.
+    pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
+        // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
+        // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may
+        // never reach a quorum.
+        self.caller.introduce(self.identity.node).await;
+        if self.peers.has_left(self.identity.node) {
+            return Err(self.restart_required().await);
+        }
+        let has_old_copy = self.groups().iter().any(|group| old_copies::is_replaced(group));
+        if !has_old_copy && bootstrap::bootstrap_secrets(&self.folder)?.is_some() {
+            for group in self.groups() {
+                bootstrap_group(&group, self.identity.node).await?;
+            }
+        }
+        self.point_groups_at_peers();
+        self.await_answer(&self.config).await;
+        bootstrap::bootstrap(self.registrar.roster(), &self.folder, &self.address).await?;
+        if let Some(region) = self.site.region.as_ref().filter(|_| self.is_voter()) {
+            self.registrar.roster().set_primary_region(region).await?;
+        }
+        let kept = self.config.status().members.iter().map(|member| member.node).collect::<Vec<_>>();
+        if !has_old_copy && kept.contains(&self.identity.node) {
+            self.registrar.roster().remove_lost_nodes(&kept, Timestamp::now()).await?;
+        }
+        // Read the current node list, so that this node rejects the nodes that were removed while it was
+        // down.
+        while let Err(error) = self.follower().sync_once().await {
+            tracing::warn!(%error, "cannot read the node list, retrying");
+            tokio::time::sleep(ROSTER_RETRY_INTERVAL).await;
+        }
+        self.point_groups_at_peers();
+        self.await_answer(&self.mail).await;
+        // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
+        // old copy would count as ready until the first check of `watch_groups`.
+        let health = ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() };
+        self.health.set_cluster_health(health);
+        Ok(())
+    }
+
+    /// Waits until the group can be read, and logs at intervals that it is still waiting.
+    async fn await_answer(&self, group: &Arc<Group>) {
+        let reason = old_copies::obstacle(group).unwrap_or_else(|| no_quorum(group.name()));
+        self.health.set_startup_phase(reason);
+        let mut told = tokio::time::Instant::now();
+        while !is_available(group).await {
+            if told.elapsed() >= WAITING_LOG_INTERVAL {
+                told = tokio::time::Instant::now();
+                tracing::warn!(group = group.name(), "no quorum for the Raft group, waiting");
+            }
+            tokio::time::sleep(GROUP_RETRY_INTERVAL).await;
+        }
+    }
+
+    pub(super) fn follower(&self) -> NodeSync {
+        NodeSync {
+            roster: self.registrar.roster().clone(),
+            peers: self.peers.clone(),
+            folder: self.folder.clone(),
+            node: self.identity.node,
+            address: self.address.clone(),
+            site: self.site.clone(),
+            formats: self.formats.clone(),
+        }
+    }
+
+    pub(super) fn point_groups_at_peers(&self) {
+        let members = self.peers.current();
+        let others = members.addresses.keys().copied().filter(|node| *node != self.identity.node);
+        let others: Vec<NodeId> = others.collect();
+        self.groups().iter().for_each(|group| group.set_seed_nodes(others.clone()));
+    }
+
+    pub(super) fn old_copy(&self) -> Option<String> {
+        self.groups().iter().find_map(|group| old_copies::obstacle(group))
+    }
+
+    /// Resolves when the node needs a restart, which happens in four cases:
+    /// - A group has stopped because its disk was full, and there is free space again.
+    /// - While the node runs, its data folder turns out to be an old copy.
+    /// - This node is a frontend and its certificate has expired.
+    /// - This node was removed from the cluster. The removal is recorded in its folder for the next start.
+    pub async fn restart_required(&self) -> anyhow::Error {
+        tokio::select! {
+            reason = self.reopening_required() => reason,
+            () = self.data_outdated() => {
+                anyhow::anyhow!("the data folder is an old copy of this node's data: restart this node")
+            }
+            () = self.identity_expired() => {
+                anyhow::anyhow!(
+                    "the certificate of this frontend has expired: restart the frontend to join as a new node"
+                )
+            }
+            () = self.peers.wait_for_removal(self.identity.node) => {
+                let noted = self.folder.mark_removed().context("saving that this node was removed");
+                noted.err().unwrap_or_else(|| {
+                    anyhow::anyhow!("node {} was removed from the cluster", self.identity.node)
+                })
+            }
+        }
+    }
+
+    async fn data_outdated(&self) {
+        match &self.generation {
+            Some(generation) => generation.wait_outdated().await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Resolves when this node is a frontend and its certificate has expired. Never resolves on a node that
+    /// is not a frontend, because such nodes have long-lived certificates.
+    async fn identity_expired(&self) {
+        while !self.site.is_frontend || self.live.current().facts.until > Timestamp::now() {
+            tokio::time::sleep(RENEWAL_CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn reopening_required(&self) -> anyhow::Error {
+        loop {
+            if let Some(group) = self.groups().iter().find(|group| group.can_reopen()) {
+                return anyhow::anyhow!(
+                    "the Raft group {} stopped on a full disk, and there is free space again: restart this node",
+                    group.name()
+                );
+            }
+            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Resolves when the Raft group `mail` has lost its quorum. At that point a graceful shutdown stops
+    /// waiting for sessions and workers, because without a quorum no work can be handed over to other nodes.
+    pub async fn quorum_lost(&self) {
+        let mut failures = 0;
+        while failures < LOST_QUORUM_CHECKS {
+            let checked = tokio::time::timeout(LOST_QUORUM_INTERVAL, is_available(&self.mail)).await;
+            failures = if checked == Ok(true) { 0 } else { failures + 1 };
+            tokio::time::sleep(GROUP_RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Removes this frontend from the cluster. At its next start it joins as a new node, whether or not the
+    /// removal succeeds.
+    async fn leave(&self) {
+        if let Err(error) = self.folder.mark_removed() {
+            tracing::warn!(%error, "cannot mark this frontend's data folder as removed from the cluster");
+        }
+        let removal = self.registrar.roster().remove(self.identity.node, Timestamp::now());
+        match tokio::time::timeout(LEAVE_TIMEOUT, removal).await {
+            Ok(Ok(())) => tracing::info!("left the cluster"),
+            _ => tracing::info!("request to leave failed: the cluster removes this frontend later"),
+        }
+    }
+
+    /// Transfers leadership, closes the groups, and then closes the cluster port. A frontend also leaves the
+    /// cluster.
+    pub async fn shutdown(&self) {
+        if self.site.is_frontend {
+            self.leave().await;
+        }
+        if let Some(standby) = &self.standby {
+            standby.close().await;
+        }
+        let closed = [&self.mail, &self.config].map(|group| async {
+            group.close().await;
+            self.answers.remove(group.name());
+        });
+        futures::future::join_all(closed).await;
+        if let Some(generation) = &self.generation {
+            generation.end().await;
+        }
+        if !self.drain.shut_down(LAST_CALLS_TIMEOUT).await {
+            tracing::debug!("shutdown timed out, calls from other nodes were dropped");
+        }
+    }
+
+    /// Returns both groups.
+    pub fn groups(&self) -> [Arc<Group>; 2] {
+        [self.config.clone(), self.mail.clone()]
+    }
+
+    /// Returns the Raft group `config`, which stores the directory of domains and accounts.
+    pub fn config_group(&self) -> &Group {
+        &self.config
+    }
+
+    /// Returns the database that contains the directory of domains and accounts.
+    pub fn config_database(&self) -> Database {
+        Database::shared(self.config.clone(), self.formats.clone())
+    }
+
+    /// Returns the database of mailboxes, bodies and the queue.
+    pub fn mail_database(&self) -> Database {
+        Database::shared(self.mail.clone(), self.formats.clone())
+    }
+
+    /// Returns the cluster id and node number.
+    pub fn identity(&self) -> Identity {
+        self.identity
+    }
+
+    /// Returns this node's site: its region, its mail host names, and whether it is a frontend.
+    pub fn site(&self) -> &Site {
+        &self.site
+    }
+
+    /// Returns whether this node is in a backup region: it has a configured region that differs from the
+    /// region of the voters.
+    pub fn is_backup(&self) -> bool {
+        let votes = self.is_voter() || self.voters.contains(&self.address);
+        self.site.region.is_some()
+            && !self.site.is_frontend
+            && !votes
+            && self.peers.current().primary_region != self.site.region
+    }
+
+    fn is_voter(&self) -> bool {
+        let members = self.config.status().members;
+        members.iter().any(|member| member.node == self.identity.node && member.is_voter)
+    }
+
+    /// Makes this node a learner of the Raft group `config`, unless the node is already in that group.
+    pub async fn replicate_directory(&self) -> sterna_storage_types::Result<()> {
+        match self.config.status().role {
+            Role::New => self.config.add_learner(self.identity.node).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns this node's standby state, or `None` if the node is not a standby.
+    pub fn standby(&self) -> Option<Arc<Standby>> {
+        self.standby.clone()
+    }
+
+    /// Returns the standbys for which this node keeps the mail that it has handed over.
+    pub fn standbys(&self) -> Standbys {
+        let peers = self.peers.clone();
+        let own = self.is_standby().then_some(self.identity.node.0);
+        Standbys::new(own, move |node| peers.current().addresses.contains_key(&NodeId(node)))
+    }
+
+    /// Returns whether this node is a standby now. A promoted node may still have `cluster.standby` set.
+    pub(super) fn is_standby(&self) -> bool {
+        self.standby.is_some() && self.is_backup()
+    }
+
+    /// Returns the groups that a node of a backup region replicates.
+    fn replicated_groups(&self) -> impl Iterator<Item = &Arc<Group>> {
+        [&self.config].into_iter().chain(self.standby.as_ref().map(|_| &self.mail))
+    }
+
+    /// Returns the longest time for which this node of a backup region has received nothing from a leader.
+    pub fn leader_silence(&self) -> Duration {
+        self.replicated_groups().map(|group| group.leader_silence()).max().unwrap_or_default()
+    }
+
+    /// Returns whether the leaders reach this node of a backup region. Waits for five seconds at most.
+    pub async fn is_reached_by_leaders(&self) -> bool {
+        let checks: Vec<_> = self.replicated_groups().map(|group| group.is_reached_by_leader()).collect();
+        !futures::future::join_all(checks).await.contains(&false)
+    }
+
+    /// Returns the names of the mail servers of all regions, from this node's replica of the directory.
+    pub async fn replicated_mail_hosts(&self) -> sterna_storage_types::Result<Vec<DomainName>> {
+        let replica = self.config_database().local_replica();
+        let replica = replica.ok_or_else(|| Error::Unavailable("the replica of the directory".into()))?;
+        let roster = Roster::new(read_replica(replica), self.registrar.cluster_key().clone());
+        let nodes = roster.nodes().await?;
+        let hosts = nodes.into_iter().filter(|node| node.removed.is_none());
+        let hosts: BTreeSet<_> = hosts.flat_map(|node| node.site.mail_hosts).collect();
+        Ok(hosts.into_iter().collect())
+    }
+
+    /// Returns the address at which other nodes reach this one.
+    pub fn address(&self) -> &NodeAddress {
+        &self.address
+    }
+
+    /// Returns the node's current certificate.
+    pub fn credentials(&self) -> &CurrentCertificate {
+        &self.live
+    }
+
+    /// Returns the known nodes.
+    pub fn peers(&self) -> &NodeTable {
+        &self.peers
+    }
+
+    /// Returns the registrar, which admits new nodes.
+    pub fn registrar(&self) -> &Registrar {
+        &self.registrar
+    }
+
+    /// Sets the channel that reports which directory version this node has applied. Other nodes ask for that
+    /// version. Must be called only once.
+    pub fn tell_progress(&self, versions: watch::Receiver<u64>) {
+        self.progress.set(versions);
+    }
+
+    /// Waits until all nodes have applied this version of the directory, or until the timeout expires.
+    /// Returns the nodes that have not confirmed the version.
+    pub async fn wait_applied(&self, version: u64, timeout: Duration) -> Propagation {
+        let members = self.peers.current();
+        let own = OwnVersion { node: self.identity.node, applied: &self.progress };
+        Propagation::asked(self.caller.as_ref(), &members, own, version, timeout).await
+    }
+
+    /// Returns the nodes that do not answer within the timeout.
+    pub async fn unreachable_nodes(&self, timeout: Duration) -> Vec<NodeId> {
+        // Every node with an open directory has applied version 0, so this wait acts as a ping.
+        self.wait_applied(0, timeout).await.pending.into_iter().map(|(node, _)| node).collect()
+    }
+
+    /// Returns whether `node` has found an old copy of its data and is still waiting to be added to a group
+    /// again.
+    pub fn has_old_copy(&self, node: NodeId) -> bool {
+        let stated = self.peers.stated();
+        self.groups().iter().any(|group| match stated.incarnation(node, group.name()) {
+            Some(incarnation) => group.awaits(node, incarnation),
+            None => node == self.identity.node && old_copies::is_replaced(group),
+        })
+    }
+
+    /// Returns a warning for the operator if another node uses this node's identity.
+    pub fn warning(&self) -> Option<String> {
+        self.caller.rival()
+    }
+}

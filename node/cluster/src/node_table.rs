@@ -1,0 +1,286 @@
+//! Table of the cluster's nodes and their addresses, in memory. It changes at runtime and notifies
+//! subscribers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use sterna_storage_kv::DataFormat;
+use sterna_storage_raft::NodeId;
+use sterna_storage_raft::cluster::{Fingerprint, Node, NodeAddress, RegionName};
+use tokio::sync::watch;
+
+use super::stated_data::StatedData;
+
+/// A snapshot of the cluster's nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct NodeList {
+    /// Addresses of all nodes, including this one.
+    pub addresses: BTreeMap<NodeId, NodeAddress>,
+    /// Fingerprint of each node's public key. A node's key never changes. The map is empty if it was loaded
+    /// from a file that an older release wrote.
+    pub keys: BTreeMap<NodeId, Fingerprint>,
+    /// Removed nodes. This node neither calls them nor accepts their calls.
+    pub removed: BTreeSet<NodeId>,
+    /// Region of the voters; `None` if the voters have no region.
+    pub primary_region: Option<RegionName>,
+    /// Whether this list was read from the database, and the database is still available. If so, the cluster
+    /// has no nodes besides the listed ones.
+    pub is_complete: bool,
+}
+
+/// Reason to reject a node although the cluster's CA signed its certificate. A signature alone is not enough,
+/// because an attacker can get the CA key from a node's stolen disk and issue certificates with it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Exclusion {
+    /// The node was removed from the cluster.
+    #[error("node {0} was removed from the cluster")]
+    Removed(NodeId),
+    /// The node is not in the node list.
+    #[error("node {0} is not in the node list")]
+    Unknown(NodeId),
+    /// The node list has a different key for this node number.
+    #[error("node {0} has another key")]
+    OtherKey(NodeId),
+}
+
+impl NodeList {
+    /// Converts the stored node list.
+    pub fn of(nodes: &[Node], primary_region: Option<RegionName>) -> Self {
+        let mut members = Self { primary_region, is_complete: true, ..Self::default() };
+        for node in nodes {
+            if node.removed.is_some() {
+                members.removed.insert(node.id);
+            } else {
+                members.addresses.insert(node.id, node.address.clone());
+                members.keys.insert(node.id, node.key);
+            }
+        }
+        members
+    }
+
+    /// Checks that the node with this number and key belongs to the cluster. While the list is incomplete,
+    /// unknown nodes are accepted, because they may have joined while this node was down.
+    pub fn check(&self, node: NodeId, key: &Fingerprint) -> Result<(), Exclusion> {
+        match self.keys.get(&node) {
+            _ if self.removed.contains(&node) => Err(Exclusion::Removed(node)),
+            Some(known) if known != key => Err(Exclusion::OtherKey(node)),
+            None if self.is_complete => Err(Exclusion::Unknown(node)),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The known nodes. Clones share one table.
+#[derive(Debug, Clone, Default)]
+pub struct NodeTable(Arc<Inner>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    members: watch::Sender<Arc<NodeList>>,
+    moves: Mutex<BTreeMap<NodeId, AddressChange>>,
+    /// Addresses reported by nodes that are missing from this node's copy of the node list. Such nodes may
+    /// have joined while this node was down. Their addresses are needed because one of them may be the
+    /// leader, and the current list can only be read through the leader. The map is cleared once the current
+    /// list has been read.
+    unlisted: Mutex<BTreeMap<NodeId, NodeAddress>>,
+    /// The peer, if any, that has refused a connection on the grounds that this node was removed from the
+    /// cluster.
+    removed_by: watch::Sender<Option<NodeId>>,
+    /// Data formats that nodes have reported. Each is kept until it has been compared with the stored format.
+    data_formats: Mutex<BTreeMap<NodeId, DataFormat>>,
+    stated: StatedData,
+}
+
+/// A new address that a node has reported for itself, but that is not in the stored node list yet.
+#[derive(Debug)]
+struct AddressChange {
+    /// The address that was stored when the node reported a new one. As long as the node list still contains
+    /// `from`, the address `to` is used instead.
+    from: NodeAddress,
+    to: NodeAddress,
+}
+
+impl NodeTable {
+    /// Creates the table.
+    pub fn new(members: NodeList) -> Self {
+        let members = watch::Sender::new(Arc::new(members));
+        Self(Arc::new(Inner { members, ..Inner::default() }))
+    }
+
+    /// Returns the current nodes.
+    pub fn current(&self) -> Arc<NodeList> {
+        self.0.members.borrow().clone()
+    }
+
+    /// Replaces the table's content with the stored node list. Returns whether the addresses or the set of
+    /// removed nodes changed. If a node has reported a new address for itself, that address stays in use
+    /// until the node's stored address changes.
+    pub fn replace(&self, mut members: NodeList) -> bool {
+        self.0.moves.lock().retain(|node, moved| match members.addresses.get_mut(node) {
+            Some(address) if *address == moved.from => {
+                *address = moved.to.clone();
+                true
+            }
+            _ => false,
+        });
+        self.0.unlisted.lock().clear();
+        let mut is_news = false;
+        self.0.members.send_if_modified(|current| {
+            let differs = **current != members;
+            if differs {
+                // The first list that is read after a start often differs from the list saved on disk only in
+                // `is_complete`. That difference is not returned as a change.
+                is_news = (&current.addresses, &current.removed) != (&members.addresses, &members.removed);
+                *current = Arc::new(members);
+            }
+            differs
+        });
+        is_news
+    }
+
+    /// Marks the list as incomplete while the database is unavailable. Nodes may have joined after the list
+    /// was read. This node must accept them, because they may be needed for a quorum.
+    pub fn mark_incomplete(&self) {
+        self.0.members.send_if_modified(|current| {
+            let were_all = current.is_complete;
+            if were_all {
+                Arc::make_mut(current).is_complete = false;
+            }
+            were_all
+        });
+    }
+
+    /// Records the address that a node reports for itself. Returns whether a known node has a new address.
+    /// Addresses of unknown nodes are kept only while the list is incomplete.
+    pub fn report_address(&self, node: NodeId, address: NodeAddress) -> bool {
+        let members = self.current();
+        if !members.is_complete && !members.addresses.contains_key(&node) {
+            self.0.unlisted.lock().insert(node, address);
+            return false;
+        }
+        let mut moves = self.0.moves.lock();
+        self.0.members.send_if_modified(|current| {
+            let Some(known) = current.addresses.get(&node).filter(|known| **known != address) else {
+                return false;
+            };
+            let from = moves.remove(&node).map_or_else(|| known.clone(), |before| before.from);
+            if from != address {
+                moves.insert(node, AddressChange { from, to: address.clone() });
+            }
+            Arc::make_mut(current).addresses.insert(node, address);
+            true
+        })
+    }
+
+    /// Records the data format that a node reports for itself when it connects.
+    pub fn report_data_format(&self, node: NodeId, format: DataFormat) {
+        self.0.data_formats.lock().insert(node, format);
+    }
+
+    /// Returns the data format that a node has reported since this method was last called for that node, and
+    /// clears the report.
+    pub fn take_data_format(&self, node: NodeId) -> Option<DataFormat> {
+        self.0.data_formats.lock().remove(&node)
+    }
+
+    /// Returns what nodes have reported about the state of their data folders, such as the generation.
+    pub(crate) fn stated(&self) -> &StatedData {
+        &self.0.stated
+    }
+
+    /// Subscribes to changes.
+    pub fn subscribe(&self) -> watch::Receiver<Arc<NodeList>> {
+        self.0.members.subscribe()
+    }
+
+    /// Returns the address of a node. If the node is not in the list, returns the address that it has
+    /// reported, if any. Such a node may have joined recently.
+    pub fn address(&self, node: NodeId) -> Option<NodeAddress> {
+        let known = self.0.members.borrow().addresses.get(&node).cloned();
+        known.or_else(|| self.0.unlisted.lock().get(&node).cloned())
+    }
+
+    /// Returns whether the node was removed.
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        self.0.members.borrow().removed.contains(&node)
+    }
+
+    /// Records that the node `by` has refused a connection because this node was removed from the cluster.
+    /// This node's own list may be too old to show the removal.
+    pub fn report_removal(&self, by: NodeId) {
+        self.0.removed_by.send_if_modified(|known| known.replace(by).is_none());
+    }
+
+    /// Returns whether this node is known to have been removed. `own` is this node's number.
+    pub fn has_left(&self, own: NodeId) -> bool {
+        self.0.removed_by.borrow().is_some() || self.0.members.borrow().removed.contains(&own)
+    }
+
+    /// Waits until this node is known to have been removed. `own` is this node's number.
+    pub async fn wait_for_removal(&self, own: NodeId) {
+        let (mut reports, mut members) = (self.0.removed_by.subscribe(), self.0.members.subscribe());
+        // Neither branch can fail, because `self` owns the senders.
+        tokio::select! {
+            _ = reports.wait_for(Option::is_some) => {}
+            _ = members.wait_for(|members| members.removed.contains(&own)) => {}
+        }
+    }
+
+    /// Returns whether the node is in the list.
+    pub fn knows(&self, node: NodeId) -> bool {
+        self.0.members.borrow().addresses.contains_key(&node)
+    }
+
+    /// Like [`NodeList::check`], on the current list.
+    pub fn check(&self, node: NodeId, key: &Fingerprint) -> Result<(), Exclusion> {
+        self.0.members.borrow().check(node, key)
+    }
+
+    /// Waits until the node with this number and key is excluded, and returns the reason.
+    pub async fn wait_for_exclusion(&self, node: NodeId, key: &Fingerprint) -> Exclusion {
+        let mut receiver = self.0.members.subscribe();
+        loop {
+            if let Err(exclusion) = receiver.borrow_and_update().check(node, key) {
+                return exclusion;
+            }
+            // Cannot fail: `self` owns the sender.
+            let _ = receiver.changed().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reported_address_holds_until_node_list_changes() {
+        let node = NodeId(2);
+        let address = |text: &str| text.parse::<NodeAddress>().expect("an address");
+        let roster = |at: &str| NodeList { addresses: [(node, address(at))].into(), ..NodeList::default() };
+        let peers = NodeTable::new(roster("old:1"));
+        assert!(
+            !peers.report_address(node, address("old:1"))
+                && !peers.report_address(NodeId(9), address("any:1"))
+        );
+        assert!(peers.report_address(node, address("new:1")));
+        assert!(!peers.replace(roster("old:1")), "the stored address is still the old one");
+        assert!(peers.report_address(node, address("newer:1")));
+        assert_eq!(peers.address(node), Some(address("newer:1")));
+        assert!(!peers.replace(roster("old:1")) && !peers.replace(roster("newer:1")));
+        assert!(peers.replace(roster("old:1")), "the stored address has changed since");
+        assert!(peers.report_address(node, address("new:1")) && peers.replace(roster("third:1")));
+        assert_eq!(peers.address(node), Some(address("third:1")));
+    }
+
+    #[test]
+    fn unlisted_node_is_called_until_list_is_complete() {
+        let (node, address) = (NodeId(4), "new:1".parse::<NodeAddress>().expect("an address"));
+        let peers = NodeTable::default();
+        assert!(!peers.report_address(node, address.clone()));
+        assert!(peers.address(node) == Some(address.clone()) && !peers.knows(node));
+        peers.replace(NodeList { is_complete: true, ..NodeList::default() });
+        assert!(!peers.report_address(node, address) && peers.address(node).is_none());
+    }
+}

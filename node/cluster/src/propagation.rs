@@ -1,0 +1,214 @@
+//! Finds out which nodes have applied a change to the directory of domains and accounts. This node sends each
+//! other node a query with the directory version of the change. The other node answers as soon as it has
+//! applied that version. If a timeout expires first, it answers with the version that it has applied so far.
+//! Each query and each answer starts with a format octet and has only fixed-length fields.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use sterna_storage_raft::{Channel, GroupRegistry, NodeId, RequestHandler, Transport};
+use tokio::sync::{Semaphore, watch};
+
+use super::node_table::NodeList;
+
+/// How long a command that changed the directory waits until all nodes have applied the change.
+pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// When a node is asked whether it has applied a directory change, it waits up to this long for the change.
+/// If the change does not arrive, the node answers that it has not applied the change yet. The wait is
+/// shorter than [`PROPAGATION_TIMEOUT`], so that the answer arrives before the asking node times out.
+pub(super) const PROPAGATION_POLL_TIMEOUT: Duration = Duration::from_millis(1500);
+/// At most this many requests from other nodes can wait for a directory change at the same time. Each request
+/// takes a few hundred octets. Beyond this limit a node answers at once, without waiting for the change.
+const PROPAGATION_POLLS: usize = 4096;
+
+/// First octet of each message.
+const FORMAT: u8 = 1;
+
+/// Asks a node to wait for this directory version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Question(u64);
+
+/// Directory version that the node has applied; `None` while its directory is not open yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Answer(Option<u64>);
+
+impl Question {
+    fn write(self) -> Bytes {
+        [[FORMAT].as_slice(), &self.0.to_be_bytes()].concat().into()
+    }
+
+    fn read(octets: &[u8]) -> Option<Self> {
+        match octets {
+            [FORMAT, version @ ..] => Some(Self(number(version)?)),
+            _ => None,
+        }
+    }
+}
+
+impl Answer {
+    fn write(self) -> Bytes {
+        match self.0 {
+            None => vec![FORMAT, 0].into(),
+            Some(version) => [[FORMAT, 1].as_slice(), &version.to_be_bytes()].concat().into(),
+        }
+    }
+
+    fn read(octets: &[u8]) -> Option<Self> {
+        match octets {
+            [FORMAT, 0] => Some(Self(None)),
+            [FORMAT, 1, version @ ..] => Some(Self(Some(number(version)?))),
+            _ => None,
+        }
+    }
+}
+
+fn number(octets: &[u8]) -> Option<u64> {
+    octets.try_into().ok().map(u64::from_be_bytes)
+}
+
+/// Directory version that this node has applied. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub struct AppliedVersion(Arc<OnceLock<watch::Receiver<u64>>>);
+
+impl AppliedVersion {
+    /// Sets the source of versions, once the directory is open. Later calls have no effect.
+    pub fn set(&self, versions: watch::Receiver<u64>) {
+        let _ = self.0.set(versions);
+    }
+
+    /// Waits until the version is applied or the timeout expires, and returns the applied version. Returns
+    /// `None` while the directory is not open.
+    async fn reaches(&self, version: u64, timeout: Duration) -> Option<u64> {
+        let mut versions = self.0.get()?.clone();
+        // The result of the wait is ignored: the caller can see from the returned version whether the timeout
+        // expired.
+        let _ = tokio::time::timeout(timeout, versions.wait_for(|at| *at >= version)).await;
+        let at = *versions.borrow();
+        Some(at)
+    }
+}
+
+/// Handles calls from other nodes. Answers calls about directory versions itself, and passes all other calls
+/// to the Raft groups.
+pub struct RpcHandler {
+    groups: Arc<GroupRegistry>,
+    progress: AppliedVersion,
+    held: Semaphore,
+}
+
+impl RpcHandler {
+    /// Creates a handler that passes Raft calls to `groups` and answers version queries from `progress`.
+    pub fn new(groups: Arc<GroupRegistry>, progress: AppliedVersion) -> Self {
+        Self { groups, progress, held: Semaphore::new(PROPAGATION_POLLS) }
+    }
+
+    async fn reply(&self, request: &[u8]) -> Bytes {
+        // A malformed query gets an empty response, which every caller treats as invalid.
+        let Some(Question(version)) = Question::read(request) else { return Bytes::new() };
+        let permit = self.held.try_acquire();
+        let timeout = if permit.is_ok() { PROPAGATION_POLL_TIMEOUT } else { Duration::ZERO };
+        Answer(self.progress.reaches(version, timeout).await).write()
+    }
+}
+
+#[async_trait]
+impl RequestHandler for RpcHandler {
+    async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes {
+        match lane {
+            Channel::Changes => self.reply(&request).await,
+            _ => self.groups.handle(from, lane, request).await,
+        }
+    }
+
+    async fn peer_lost(&self, node: NodeId) {
+        self.groups.peer_lost(node).await;
+    }
+}
+
+/// The asking node and the version that it has applied itself.
+#[derive(Debug, Clone, Copy)]
+pub struct OwnVersion<'a> {
+    /// The asking node's number.
+    pub node: NodeId,
+    /// The directory version that the asking node has applied.
+    pub applied: &'a AppliedVersion,
+}
+
+/// Result of waiting for a change on all nodes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Propagation {
+    /// Number of nodes in the cluster.
+    pub nodes: usize,
+    /// Nodes that have not confirmed the change, in ascending order, with the reason.
+    pub pending: Vec<(NodeId, String)>,
+}
+
+impl Propagation {
+    /// Asks all nodes, this one included, and waits for their answers within the timeout.
+    pub async fn asked(
+        transport: &dyn Transport,
+        members: &NodeList,
+        own: OwnVersion<'_>,
+        version: u64,
+        timeout: Duration,
+    ) -> Self {
+        let asked = members.addresses.keys().copied().map(|node| async move {
+            let told = match node == own.node {
+                true => Ok(own.applied.reaches(version, timeout).await),
+                false => ask(transport, node, version, timeout).await,
+            };
+            let reason = match told {
+                Ok(Some(at)) if at >= version => return None,
+                Ok(Some(_)) => format!("node {node} has not applied the change yet"),
+                Ok(None) => format!("node {node} is starting"),
+                Err(reason) => reason,
+            };
+            Some((node, reason))
+        });
+        let behind = futures::future::join_all(asked).await.into_iter().flatten().collect();
+        Self { nodes: members.addresses.len(), pending: behind }
+    }
+
+    /// Returns all nodes as pending, with the same reason.
+    pub fn unknown(members: &NodeList, reason: &str) -> Self {
+        let pending = members.addresses.keys().map(|node| (*node, reason.to_owned())).collect();
+        Self { nodes: members.addresses.len(), pending }
+    }
+}
+
+async fn ask(
+    transport: &dyn Transport,
+    node: NodeId,
+    version: u64,
+    timeout: Duration,
+) -> Result<Option<u64>, String> {
+    let asked = transport.call(node, Channel::Changes, Question(version).write(), timeout.into()).await;
+    let octets = asked.map_err(|error| error.to_string())?;
+    let answer = Answer::read(&octets).ok_or_else(|| format!("unexpected response from node {node}"))?;
+    Ok(answer.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn propagation_messages_round_trip(version: u64, known: bool) {
+            let (question, answer) = (Question(version), Answer(known.then_some(version)));
+            prop_assert_eq!(Question::read(&question.write()), Some(question));
+            prop_assert_eq!(Answer::read(&answer.write()), Some(answer));
+        }
+
+        #[test]
+        fn propagation_messages_have_one_encoding(octets in proptest::collection::vec(0..3_u8, 0..12)) {
+            // Each message has exactly one encoding. Any other sequence of octets is rejected.
+            prop_assert!(Question::read(&octets).is_none_or(|question| question.write() == octets));
+            prop_assert!(Answer::read(&octets).is_none_or(|answer| answer.write() == octets));
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Readiness: whether the node accepts clients, and if not, why. Readiness depends on the phase of the
+//! process, the node's state in its cluster, and the time since the database last answered a commit. A commit
+//! counts as answered if it succeeds or fails with `DiskFull`. Commits are checked because reads can succeed
+//! even when nothing can be written.
+
+use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sterna_storage_kv::{CommitActivity, Database};
+use tokio::sync::watch;
+
+/// How often a node checks whether commits complete, and whether its Raft groups can be read.
+pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The node is not ready if no commit has completed for this long. The time is longer than a leader election
+/// takes, and longer than [`COMMIT_PROBE_DELAY`].
+const COMMIT_ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+/// The node makes a probe commit if no commit has completed for this long. The time is longer than the
+/// interval of the queue's heartbeats, so that a healthy node needs no probes.
+const COMMIT_PROBE_DELAY: Duration = Duration::from_secs(6);
+/// Timeout for a probe commit, after which the next probe is tried. It is longer than `COMMIT_TIMEOUT` of
+/// the storage layer, so that the next probe goes to another voter.
+const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
+/// Port 25 closes after this much time without a successful commit. While the port is still open, senders get
+/// `451`, and most of them retry later at the same server instead of trying the next MX.
+const MX_SILENCE: Duration = Duration::from_secs(30);
+/// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
+pub const STORES_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Readiness of the node. Clones share one state.
+#[derive(Debug, Clone, Default)]
+pub struct Readiness {
+    inner: Arc<Inner>,
+}
+
+#[derive(Debug)]
+struct Inner {
+    phase: Mutex<Phase>,
+    cluster: Mutex<ClusterHealth>,
+    /// Set once the stores are open.
+    commits: OnceLock<Arc<CommitActivity>>,
+    is_mx_open: watch::Sender<bool>,
+}
+
+impl Default for Inner {
+    fn default() -> Self {
+        let (phase, cluster, commits) = (Mutex::default(), Mutex::default(), OnceLock::new());
+        Self { phase, cluster, commits, is_mx_open: watch::Sender::new(true) }
+    }
+}
+
+/// Phase of the process.
+#[derive(Debug)]
+enum Phase {
+    /// The node is starting. The text says what it is doing or waiting for.
+    Starting(Cow<'static, str>),
+    Serving,
+    ShuttingDown,
+}
+
+impl Default for Phase {
+    fn default() -> Self {
+        Self::Starting("starting".into())
+    }
+}
+
+/// The state of this process as a cluster node. The default value describes a single server.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterHealth {
+    /// Whether the node was removed from its cluster.
+    pub is_removed: bool,
+    /// Set if this node's data was found to be an outdated copy. The text says why the data is incomplete.
+    pub old_copy: Option<String>,
+    /// A Raft group that cannot be read, because it has no quorum.
+    pub group_without_quorum: Option<String>,
+    /// How long the node has been waiting for its disk to confirm new log entries.
+    pub disk_silence: Duration,
+}
+
+impl Readiness {
+    /// Records what the starting node is doing or waiting for. `/health/ready` gives this text as its reason
+    /// until the node serves.
+    pub fn set_startup_phase(&self, text: impl Into<Cow<'static, str>>) {
+        let mut phase = self.inner.phase.lock();
+        if let Phase::Starting(current) = &mut *phase {
+            *current = text.into();
+        }
+    }
+
+    /// Records that all ports are bound and the stores are open.
+    pub fn serving(&self) {
+        *self.inner.phase.lock() = Phase::Serving;
+    }
+
+    /// Marks the node as not ready, permanently. Call this before the listeners close.
+    pub fn shutting_down(&self) {
+        *self.inner.phase.lock() = Phase::ShuttingDown;
+    }
+
+    /// Records the state of the node in its cluster.
+    pub fn set_cluster_health(&self, health: ClusterHealth) {
+        *self.inner.cluster.lock() = health;
+    }
+
+    /// Returns whether the node accepts new clients.
+    pub fn is_ready(&self) -> bool {
+        self.obstacle().is_none()
+    }
+
+    /// Returns why the node does not accept new clients, or `None` if the node is ready.
+    pub fn obstacle(&self) -> Option<Cow<'static, str>> {
+        match &*self.inner.phase.lock() {
+            Phase::Starting(text) => return Some(text.clone()),
+            Phase::ShuttingDown => return Some("shutting down".into()),
+            Phase::Serving => {}
+        }
+        let commits = self.inner.commits.get();
+        let silence = commits.map_or(Duration::ZERO, |commits| commits.since_answer());
+        self.inner.cluster.lock().obstacle().or_else(|| commit_obstacle(silence))
+    }
+
+    /// Returns a receiver that says whether port 25 is open. The port is closed while the node cannot store
+    /// mail, so that senders use the next MX.
+    pub fn is_mx_open(&self) -> watch::Receiver<bool> {
+        self.inner.is_mx_open.subscribe()
+    }
+
+    /// Keeps the readiness up to date, and never returns. `database` is the mail database. If it has answered
+    /// no commit for a while, this task makes a probe commit. The task also logs changes of the readiness,
+    /// and decides whether port 25 is open.
+    pub async fn watch(self, database: Database) {
+        let commits = self.inner.commits.get_or_init(|| database.commit_activity()).clone();
+        let mut was_ready = true;
+        loop {
+            if commits.since_answer() >= COMMIT_PROBE_DELAY {
+                // The result is ignored here, because the database records the outcome of every commit,
+                // including this probe, in `commits`.
+                let _ = tokio::time::timeout(COMMIT_PROBE_TIMEOUT, database.probe_commit()).await;
+            }
+            let silence = commits.since_success().max(self.inner.cluster.lock().disk_silence);
+            self.set_mx_open(silence < MX_SILENCE);
+            was_ready = self.log_change(was_ready);
+            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+        }
+    }
+
+    fn set_mx_open(&self, is_open: bool) {
+        self.inner.is_mx_open.send_if_modified(|was_open| std::mem::replace(was_open, is_open) != is_open);
+    }
+
+    fn log_change(&self, was_ready: bool) -> bool {
+        // Startup and shutdown write their own log lines. In those phases the node is not ready even if the
+        // storage works.
+        if !matches!(*self.inner.phase.lock(), Phase::Serving) {
+            return was_ready;
+        }
+        let obstacle = self.obstacle();
+        match &obstacle {
+            Some(reason) if was_ready => tracing::warn!(%reason, "storage unavailable, node not ready"),
+            None if !was_ready => tracing::info!("storage available again"),
+            _ => {}
+        }
+        obstacle.is_none()
+    }
+}
+
+impl ClusterHealth {
+    fn obstacle(&self) -> Option<Cow<'static, str>> {
+        if self.is_removed {
+            return Some("removed from the cluster".into());
+        }
+        if self.disk_silence >= COMMIT_ANSWER_TIMEOUT {
+            let seconds = self.disk_silence.as_secs();
+            return Some(format!("the disk has confirmed no write for {seconds} seconds").into());
+        }
+        let old_copy = self.old_copy.clone().map(Cow::from);
+        old_copy.or_else(|| self.group_without_quorum.as_deref().map(|group| no_quorum(group).into()))
+    }
+}
+
+fn commit_obstacle(silence: Duration) -> Option<Cow<'static, str>> {
+    let text = || format!("the metadata has accepted no commit for {} seconds", silence.as_secs()).into();
+    (silence >= COMMIT_ANSWER_TIMEOUT).then(text)
+}
+
+/// Returns the reason that a node gives while it waits for the quorum of a Raft group.
+pub fn no_quorum(group: &str) -> String {
+    format!("waiting for a quorum of the Raft group {group}")
+}
+
+/// Returns whether the database can be read within `STORES_ANSWER_TIMEOUT`.
+pub async fn is_available(database: &Database) -> bool {
+    let mut transaction = database.begin();
+    let asked = tokio::time::timeout(STORES_ANSWER_TIMEOUT, transaction.read_version()).await;
+    matches!(asked, Ok(Ok(_)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn obstacle_names_phase_then_cluster() {
+        let health = Readiness::default();
+        assert_eq!(health.obstacle().as_deref(), Some("starting"));
+        health.set_startup_phase(no_quorum("mail"));
+        assert_eq!(health.obstacle().as_deref(), Some("waiting for a quorum of the Raft group mail"));
+        assert!(health.log_change(true), "startup must not be logged as a storage outage");
+        health.serving();
+        health.set_startup_phase("too late");
+        assert!(health.is_ready());
+        let silent = ClusterHealth { disk_silence: Duration::from_secs(31), ..ClusterHealth::default() };
+        health.set_cluster_health(silent.clone());
+        assert_eq!(health.obstacle().as_deref(), Some("the disk has confirmed no write for 31 seconds"));
+        health.set_cluster_health(ClusterHealth { is_removed: true, ..silent });
+        assert_eq!(health.obstacle().as_deref(), Some("removed from the cluster"));
+        assert!(!health.log_change(true));
+        health.set_cluster_health(ClusterHealth::default());
+        assert!(health.is_ready());
+        health.shutting_down();
+        assert_eq!(health.obstacle().as_deref(), Some("shutting down"));
+    }
+
+    #[test]
+    fn missing_commits_end_readiness() {
+        let limit = COMMIT_ANSWER_TIMEOUT;
+        assert_eq!(commit_obstacle(limit - Duration::from_millis(1)), None);
+        let reason = format!("the metadata has accepted no commit for {} seconds", limit.as_secs());
+        assert_eq!(commit_obstacle(limit).as_deref(), Some(&*reason));
+    }
+}

@@ -1,0 +1,185 @@
+//! Continues a cluster with this node as its only voter, after a majority of voters is permanently lost.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+
+use anyhow::Context;
+use rustls::ClientConfig;
+use sterna_node_config::{Config, body_storage};
+use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_raft::membership::quorum_loss;
+use sterna_storage_raft::membership::survivor_data::SurvivorData;
+use sterna_storage_raft::{GroupConfig, ReplicaFolder};
+use sterna_storage_transfer::standby::{self, MissingBodies};
+use sterna_storage_types::Result;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+use super::files::ClusterFolder;
+use super::generation;
+use super::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
+use super::pki::certificate::public_key_fingerprint;
+use super::pki::credentials::NodeCertificate;
+use super::pki::identity::Identity;
+use super::pki::tls;
+use super::rpc::reach::connect_any;
+use super::standby::{open_records, records_folder};
+use crate::rpc::reach::CONNECT_TIMEOUT;
+
+/// Returns this node's state for each Raft group. Used for recovery after the other voters are lost.
+pub async fn recovery_state(
+    config: &Config,
+) -> anyhow::Result<Vec<(GroupConfig, quorum_loss::SurvivorState)>> {
+    let node = folder_of_node(config)?.1.facts.identity.node;
+    let mut found = Vec::new();
+    for name in [CONFIG_GROUP, MAIL_GROUP] {
+        let remains = latest_state(group_config(config, name, node)).await;
+        found.push(remains.with_context(|| format!("inspecting the Raft group {name}"))?);
+    }
+    Ok(found)
+}
+
+/// Returns the state of the group's folder. A folder that is found to be outdated is moved aside as the "old
+/// copy", and the other nodes fill a new folder. If those nodes were lost before the new folder was filled,
+/// the old copy can have a newer log than the new folder. In that case, returns the state of the old copy.
+async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::SurvivorState)> {
+    let folder = ReplicaFolder::of(&group);
+    folder.resume()?;
+    let remains = quorum_loss::inspect(&group).await?;
+    if !folder.old_copy().exists() {
+        return Ok((group, remains));
+    }
+    let old = GroupConfig { path: folder.old_copy(), ..group.clone() };
+    let old_remains = quorum_loss::inspect(&old).await?;
+    let progress = |state: &quorum_loss::SurvivorState| (state.last_term, state.log_entries);
+    Ok(if progress(&old_remains) > progress(&remains) { (old, old_remains) } else { (group, remains) })
+}
+
+/// Makes this node the only voter of its cluster. The node's state must still equal `accepted`, an earlier
+/// result of [`recovery_state`]. At its next start, the node skips the ids that the lost nodes may have
+/// assigned.
+pub async fn force_single_voter(
+    config: &Config,
+    accepted: &[(GroupConfig, quorum_loss::SurvivorState)],
+) -> anyhow::Result<()> {
+    let (folder, credentials) = folder_of_node(config)?;
+    let node = credentials.facts.identity.node;
+    for (group, remains) in accepted {
+        let kept = keep_alone(group_config(config, &group.name, node), group, remains).await;
+        kept.with_context(|| format!("making this node the only voter of the Raft group {}", group.name))?;
+    }
+    // The other nodes may have newer data than this node, so this node must reject them from its next start
+    // on.
+    let mut members = folder.members()?;
+    members.removed.extend(members.addresses.keys().filter(|other| **other != node));
+    members.addresses.retain(|other, _| *other == node);
+    members.keys.retain(|other, _| *other == node);
+    folder.save_members(&members)?;
+    Ok(())
+}
+
+/// Makes this node the only voter of the group, and keeps the state that is in the folder `accepted.path`.
+async fn keep_alone(
+    group: GroupConfig,
+    accepted: &GroupConfig,
+    remains: &quorum_loss::SurvivorState,
+) -> Result<()> {
+    let folder = ReplicaFolder::of(&group);
+    if accepted.path != group.path {
+        folder.restore_old_copy()?;
+    }
+    quorum_loss::force_single_voter(&group, remains).await?;
+    // From now on this folder counts as the cluster's current data, even if it was an old copy.
+    folder.set_generation(ReplicaFolder::CURRENT)?;
+    folder.delete_old_copy()
+}
+
+/// Raises the generation that the bucket records for each other known node. If such a node starts again, its
+/// data has a lower generation, so the data counts as an old copy and is not served. Must be called before
+/// [`force_single_voter`], which deletes these nodes from the saved node list.
+pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
+    let (folder, credentials) = folder_of_node(config)?;
+    let Identity { cluster, node } = credentials.facts.identity;
+    let members = folder.members()?;
+    let others = members.addresses.keys().filter(|other| **other != node);
+    let others = others.map(|other| Identity { cluster, node: *other }).collect::<Vec<_>>();
+    let bucket = body_storage::open(config, false).await?;
+    Ok(generation::give_up(&bucket, &others).await?)
+}
+
+/// Returns the messages whose bodies are missing from this standby's own copy of the body store. Returns
+/// `None` if the standby has no such copy, or already uses the copy as its body store. `remains` is the
+/// result of [`recovery_state`].
+pub async fn missing_bodies(
+    config: &Config,
+    remains: &[(GroupConfig, quorum_loss::SurvivorState)],
+) -> anyhow::Result<Option<MissingBodies>> {
+    let mail = remains.iter().find(|(group, _)| group.name == MAIL_GROUP);
+    let Some((mail, _)) = mail.filter(|_| has_own_bodies(config)) else { return Ok(None) };
+    let data = SurvivorData::open(mail).await.context("opening the copy of the metadata")?;
+    let compare = async {
+        let records = open_records(&config.server.data).await?;
+        let found = async { standby::missing_bodies(&mut data.begin()?, &records).await }.await;
+        records.close().await;
+        found
+    };
+    let found = compare.await;
+    data.close().await;
+    found.map(Some).context("comparing the copy of the bodies with the metadata")
+}
+
+fn has_own_bodies(config: &Config) -> bool {
+    config.standby.bodies.is_some() && !config.standby.is_promoted
+}
+
+/// Switches the body store to this standby's own copy of the bodies, from the next start on. Returns `false`
+/// if the standby has no such copy.
+pub fn use_own_bodies(config: &Config) -> anyhow::Result<bool> {
+    if !has_own_bodies(config) {
+        return Ok(config.standby.is_promoted);
+    }
+    folder_of_node(config)?.0.mark_promoted().context("saving where the bodies are")?;
+    // Only a standby needs the records of copied bodies.
+    if let Err(error) = std::fs::remove_dir_all(records_folder(&config.server.data)) {
+        tracing::debug!(%error, "cannot delete the records of copied bodies");
+    }
+    Ok(true)
+}
+
+/// Tries the last known address of each other node, and returns the addresses at which a server is still
+/// running.
+pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
+    let (folder, credentials) = folder_of_node(config)?;
+    let client = tls::join_client_config(public_key_fingerprint(&credentials.authority)?)?;
+    let (members, own) = (folder.members()?, credentials.facts.identity.node);
+    let others = members.addresses.iter().filter(|(other, _)| **other != own);
+    let asked = others
+        .map(|(_, address)| async { is_running(address, client.clone()).await.then(|| address.to_string()) });
+    Ok(futures::future::join_all(asked).await.into_iter().flatten().collect())
+}
+
+/// Returns whether a server is running at `address`. A server counts as running even if the TLS handshake
+/// fails (for example, because a certificate has expired), or if the server is paused and does not answer. If
+/// the other side just closes the connection, the server counts as not running, because a proxy closes
+/// connections when no server is behind it.
+async fn is_running(address: &NodeAddress, client: ClientConfig) -> bool {
+    let connected = timeout(CONNECT_TIMEOUT, connect_any(address)).await;
+    let Ok(Ok(socket)) = connected else { return false };
+    let handshake = TlsConnector::from(Arc::new(client)).connect(tls::any_name(), socket);
+    match timeout(CONNECT_TIMEOUT, handshake).await {
+        Ok(Err(error)) => !matches!(
+            error.kind(),
+            ErrorKind::UnexpectedEof
+                | ErrorKind::ConnectionReset
+                | ErrorKind::ConnectionAborted
+                | ErrorKind::BrokenPipe
+        ),
+        Ok(Ok(_)) | Err(_) => true,
+    }
+}
+
+fn folder_of_node(config: &Config) -> anyhow::Result<(ClusterFolder, NodeCertificate)> {
+    let folder = ClusterFolder::below(&config.server.data);
+    let credentials = folder.credentials()?.context("this machine is not a node of a cluster")?;
+    Ok((folder, credentials))
+}

@@ -1,0 +1,90 @@
+//! RPC client: sends calls to other nodes, over one persistent connection per node and channel.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId, Transport};
+
+use super::call_queue::CallQueue;
+use super::connect::Dialer;
+use crate::node_table::NodeTable;
+use crate::pki::credentials::CurrentCertificate;
+use crate::pki::identity::Incarnation;
+
+/// How long a starting node tries to connect to the other nodes, to learn whether it was removed from the
+/// cluster.
+const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Sends calls to other nodes. Dropping it closes its connections.
+#[derive(Debug)]
+pub struct RpcClient {
+    dialer: Dialer,
+    queues: Mutex<HashMap<(NodeId, Channel), Arc<CallQueue>>>,
+}
+
+impl RpcClient {
+    /// Creates a client that authenticates with `live` and finds addresses in `peers`.
+    pub fn new(live: CurrentCertificate, peers: NodeTable, incarnation: Incarnation) -> Self {
+        let dialer = Dialer { live, peers, incarnation, address: None, rival: Arc::default() };
+        Self { dialer, queues: Mutex::default() }
+    }
+
+    /// Sets the address that this node reports to the nodes it connects to.
+    pub fn called_at(mut self, address: NodeAddress) -> Self {
+        self.dialer.address = Some(address);
+        self
+    }
+
+    /// Returns the warning that another node uses this node's identity, if that was reported recently.
+    pub fn rival(&self) -> Option<String> {
+        self.dialer.rival.warning(Instant::now())
+    }
+
+    /// Connects to all other nodes once, for at most `INTRODUCTION_TIMEOUT`. If this node was
+    /// removed from the cluster, their answers reveal the removal.
+    pub(crate) async fn introduce(&self, own: NodeId) {
+        let members = self.dialer.peers.current();
+        let others = members.addresses.iter().filter(|(node, _)| **node != own);
+        let dialed = others.map(|(node, address)| self.dialer.dial(*node, address));
+        let _ = tokio::time::timeout(INTRODUCTION_TIMEOUT, futures::future::join_all(dialed)).await;
+    }
+
+    fn queue(&self, to: NodeId, lane: Channel) -> Result<Arc<CallQueue>, String> {
+        let is_known = self.dialer.peers.address(to).is_some();
+        match self.queues.lock().entry((to, lane)) {
+            Entry::Occupied(queue) if is_known => Ok(queue.get().clone()),
+            Entry::Vacant(vacant) if is_known => {
+                Ok(vacant.insert(Arc::new(CallQueue::start(self.dialer.clone(), to, lane))).clone())
+            }
+            Entry::Occupied(queue) => {
+                queue.remove();
+                Err("it is not a node of this cluster any more".into())
+            }
+            Entry::Vacant(_) => Err("it is not a node of this cluster".into()),
+        }
+    }
+}
+
+#[async_trait]
+impl Transport for RpcClient {
+    async fn call(
+        &self,
+        to: NodeId,
+        lane: Channel,
+        request: Bytes,
+        timeouts: CallTimeouts,
+    ) -> Result<Bytes, CallError> {
+        if request.len() > CALL_OCTETS {
+            let reason = format!("the call has {} octets, at most {CALL_OCTETS} are allowed", request.len());
+            return Err(CallError::NotSent(to, reason));
+        }
+        let pending = self.queue(to, lane).and_then(|queue| queue.push(request));
+        pending.map_err(|reason| CallError::NotSent(to, reason))?.within(to, timeouts).await
+    }
+}

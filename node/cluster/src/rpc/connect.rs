@@ -1,0 +1,199 @@
+//! Connects to another node: TCP, TLS, HTTP/2, and then the cluster's own handshake ([`Hello`]).
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::client::conn::http2::{Builder, SendRequest};
+use hyper::{Request, Response, StatusCode, Uri, body::Incoming};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
+use rustls::ClientConfig;
+use sterna_gateway_net::log_rate_limit::LogRateLimit;
+use sterna_storage_raft::NodeId;
+use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_types::Timestamp;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use super::connected_nodes::DUPLICATE_WARNING_TTL;
+use super::connection::{CALLS_IN_FLIGHT, HELLO_OCTETS};
+use super::handshake::{self, Hello, error_chain};
+use super::reach::{CONNECT_TIMEOUT, connect_any};
+use crate::node_table::NodeTable;
+use crate::pki::credentials::CurrentCertificate;
+use crate::pki::identity::Incarnation;
+use crate::pki::tls;
+
+/// HTTP/2 stream window in octets: enough for a fast link across a continent.
+pub(super) const CALL_WINDOW_OCTETS: u32 = 4 << 20;
+/// HTTP/2 connection window in octets.
+pub(super) const CONNECTION_WINDOW_OCTETS: u32 = 16 << 20;
+/// Interval of HTTP/2 pings between nodes.
+pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(2);
+/// Timeout for the response to a ping. It is longer than a full socket buffer takes to drain on a slow link.
+pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// HTTP/2 client of one connection.
+pub(crate) type Sender = SendRequest<Full<Bytes>>;
+
+/// Opens connections to other nodes.
+#[derive(Debug, Clone)]
+pub(crate) struct Dialer {
+    pub(crate) live: CurrentCertificate,
+    pub(crate) peers: NodeTable,
+    pub(crate) incarnation: Incarnation,
+    /// Address of this node, reported in the handshake.
+    pub(crate) address: Option<NodeAddress>,
+    /// Warning about another node with this node's identity.
+    pub(crate) rival: Arc<DuplicateWarning>,
+}
+
+/// Warning about another node with this node's identity. It expires after `DUPLICATE_WARNING_TTL`.
+#[derive(Debug)]
+pub(crate) struct DuplicateWarning {
+    last: Mutex<Option<(String, Instant)>>,
+    said: LogRateLimit,
+}
+
+impl Default for DuplicateWarning {
+    fn default() -> Self {
+        Self { last: Mutex::default(), said: LogRateLimit::new(DUPLICATE_WARNING_TTL) }
+    }
+}
+
+impl DuplicateWarning {
+    /// Stores the warning, and logs it at intervals.
+    pub(crate) fn is_told(&self, told: &str, now: Instant) {
+        *self.last.lock() = Some((told.to_owned(), now));
+        if self.said.allow(now).is_some() {
+            tracing::error!("{told}");
+        }
+    }
+
+    /// Returns the warning unless it has expired.
+    pub(crate) fn warning(&self, now: Instant) -> Option<String> {
+        let last = self.last.lock();
+        let fresh = |at: Instant| now.saturating_duration_since(at) < DUPLICATE_WARNING_TTL;
+        last.as_ref().filter(|(_, at)| fresh(*at)).map(|(told, _)| told.clone())
+    }
+}
+
+impl Dialer {
+    /// Connects to the node at `address` and completes the handshake, or returns why that failed.
+    pub(crate) async fn dial(&self, to: NodeId, address: &NodeAddress) -> Result<Sender, String> {
+        let (facts, now) = (self.live.current().facts, Timestamp::now());
+        if facts.until < now {
+            return Err("this node's own certificate has expired: remove this node and join again with an empty data folder".into());
+        }
+        if facts.from > now {
+            return Err("this node's own certificate is not valid yet: is its clock behind?".into());
+        }
+        let dialing = async {
+            let config =
+                tls::client_config(&self.live, &self.peers, to).map_err(|error| error_chain(&error))?;
+            let stream = connect_tls(address, config).await?;
+            let greeted = self.greet(to, stream).await;
+            // A TLS alert about this node's removal is trusted only here, after the TLS handshake has
+            // authenticated the peer. Before the handshake is complete, anyone could send such an alert.
+            if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
+                self.peers.report_removal(to);
+            }
+            greeted
+        };
+        let nobody = |_| Err(format!("no answer within {} s", CONNECT_TIMEOUT.as_secs()));
+        tokio::time::timeout(CONNECT_TIMEOUT, dialing).await.unwrap_or_else(nobody)
+    }
+
+    /// Starts HTTP/2 on a TLS connection to the node `to`, and completes the [`Hello`] handshake.
+    async fn greet(&self, to: NodeId, stream: TlsStream<TcpStream>) -> Result<Sender, String> {
+        let mut sender = start_http(stream).await?;
+        let data = self.peers.stated().statement_to(to);
+        let greeting = Hello::new(self.incarnation).at(self.address.clone()).with_data(data).write();
+        let response = send_request(&mut sender, handshake::HELLO, greeting.into()).await?;
+        let (status, octets) = read_response(response, HELLO_OCTETS).await?;
+        if status != StatusCode::OK {
+            let told = handshake::sanitize(&octets);
+            if status == StatusCode::CONFLICT {
+                self.rival.is_told(&told, Instant::now());
+            }
+            return Err(told);
+        }
+        let theirs = Hello::read(&octets)?;
+        theirs.check_version()?;
+        self.peers.report_data_format(to, theirs.data_format);
+        self.peers.stated().heard(to, theirs.data);
+        Ok(sender)
+    }
+}
+
+/// Opens an HTTP/2 connection over TLS, without the [`Hello`] handshake.
+pub(crate) async fn connect(address: &NodeAddress, config: ClientConfig) -> Result<Sender, String> {
+    start_http(connect_tls(address, config).await?).await
+}
+
+/// Opens a TLS connection.
+pub(crate) async fn connect_tls(
+    address: &NodeAddress,
+    config: ClientConfig,
+) -> Result<TlsStream<TcpStream>, String> {
+    let socket = connect_any(address).await?;
+    socket.set_nodelay(true).map_err(|error| error.to_string())?;
+    let connector = TlsConnector::from(Arc::new(config));
+    connector.connect(tls::any_name(), socket).await.map_err(|error| error_chain(&error))
+}
+
+/// Starts HTTP/2 on a TLS connection.
+pub(crate) async fn start_http(stream: TlsStream<TcpStream>) -> Result<Sender, String> {
+    let mut builder = Builder::new(TokioExecutor::new());
+    builder
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
+        .keep_alive_while_idle(true)
+        // Many calls may be cancelled at once, and their responses arrive afterwards. These late responses
+        // must not close the connection.
+        .max_concurrent_reset_streams(CALLS_IN_FLIGHT)
+        .max_local_error_reset_streams(None)
+        .initial_stream_window_size(CALL_WINDOW_OCTETS)
+        .initial_connection_window_size(CONNECTION_WINDOW_OCTETS)
+        .max_send_buf_size(CALL_WINDOW_OCTETS as usize);
+    let (sender, connection) =
+        builder.handshake(TokioIo::new(stream)).await.map_err(|error| error_chain(&error))?;
+    tokio::spawn(async move {
+        if let Err(error) = connection.await {
+            tracing::debug!(error = error_chain(&error), "connection to another node closed");
+        }
+    });
+    Ok(sender)
+}
+
+/// Sends one request outside the call queues: a handshake or a join request.
+pub(crate) async fn send_request(
+    sender: &mut Sender,
+    path: &str,
+    octets: Bytes,
+) -> Result<Response<Incoming>, String> {
+    let answer = sender.send_request(request(path, octets));
+    answer.await.map_err(|error| error_chain(&error))
+}
+
+pub(crate) fn request(path: &str, octets: Bytes) -> Request<Full<Bytes>> {
+    let uri = Uri::builder().scheme("https").authority("node").path_and_query(path);
+    let uri = uri.build().expect("internal paths are valid");
+    let mut request = Request::new(Full::new(octets));
+    (*request.method_mut(), *request.uri_mut()) = (hyper::Method::POST, uri);
+    request
+}
+
+/// Reads a response of at most `most` octets, and returns its status and body.
+pub(crate) async fn read_response(
+    response: Response<Incoming>,
+    most: usize,
+) -> Result<(StatusCode, Bytes), String> {
+    let status = response.status();
+    let body = Limited::new(response.into_body(), most).collect().await;
+    Ok((status, body.map_err(|error| error_chain(error.as_ref()))?.to_bytes()))
+}

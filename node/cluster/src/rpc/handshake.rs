@@ -1,0 +1,243 @@
+//! The protocol between nodes, apart from the content of calls: HTTP paths, protocol versions, and the
+//! handshake that both sides exchange before the first call.
+
+use std::error::Error;
+use std::ops::RangeInclusive;
+
+use hyper::StatusCode;
+use serde::{Deserialize, Deserializer, Serialize};
+use sterna_storage_kv::DataFormat;
+use sterna_storage_raft::Channel;
+use sterna_storage_raft::cluster::NodeAddress;
+
+use crate::pki::identity::{Identity, Incarnation};
+use crate::stated_data::DataStatement;
+
+/// An error message from another node is truncated to this many characters.
+const REFUSAL_CHARACTERS: usize = 500;
+
+/// Protocol versions of this release. Each release also supports the protocol versions of the previous
+/// release.
+pub(crate) const PROTOCOL_VERSIONS: RangeInclusive<u32> = 1..=1;
+
+/// Path of the handshake.
+pub(crate) const HELLO: &str = "/hello";
+/// Path of join requests.
+pub(crate) const JOIN: &str = "/join";
+
+/// Response header that reports the address of another node that uses the caller's identity.
+pub(crate) const RIVAL: &str = "sterna-rival";
+
+const LANES: [Channel; 6] = [
+    Channel::Votes,
+    Channel::Log,
+    Channel::Snapshots,
+    Channel::Transactions,
+    Channel::Watches,
+    Channel::Changes,
+];
+
+/// Returns the path for the calls of a channel.
+pub(crate) fn path(lane: Channel) -> &'static str {
+    match lane {
+        Channel::Votes => "/votes",
+        Channel::Log => "/log",
+        Channel::Snapshots => "/snapshots",
+        Channel::Transactions => "/transactions",
+        Channel::Watches => "/watches",
+        Channel::Changes => "/changes",
+    }
+}
+
+/// Returns the channel of a path.
+pub(crate) fn lane(path: &str) -> Option<Channel> {
+    LANES.into_iter().find(|lane| self::path(*lane) == path)
+}
+
+/// Returns whether a response with this status means that no part of the call was executed.
+pub(crate) fn is_refusal(status: StatusCode) -> bool {
+    status.is_client_error() || status == StatusCode::SERVICE_UNAVAILABLE
+}
+
+/// Handshake message of each side, as JSON. Unknown fields are ignored, so that later releases can add some.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Hello {
+    /// Lowest supported protocol version.
+    wire_lowest: u32,
+    /// Highest supported protocol version.
+    wire_highest: u32,
+    /// Release, for error messages.
+    #[serde(deserialize_with = "printable")]
+    release: String,
+    /// Id of the process run.
+    pub(crate) incarnation: Incarnation,
+    /// Address of the node, if it reports one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) address: Option<NodeAddress>,
+    /// Highest data format that the release reads. The first release does not send this field.
+    #[serde(default)]
+    pub(crate) data_format: DataFormat,
+    /// What the node says about its data.
+    #[serde(default)]
+    pub(crate) data: DataStatement,
+}
+
+impl Hello {
+    /// Creates the handshake message of this node.
+    pub(crate) fn new(incarnation: Incarnation) -> Self {
+        let release = env!("CARGO_PKG_VERSION").to_owned();
+        Self {
+            wire_lowest: *PROTOCOL_VERSIONS.start(),
+            wire_highest: *PROTOCOL_VERSIONS.end(),
+            release,
+            incarnation,
+            address: None,
+            data_format: DataFormat::CURRENT,
+            data: DataStatement::default(),
+        }
+    }
+
+    /// Adds what this node says about its data.
+    pub(crate) fn with_data(self, data: DataStatement) -> Self {
+        Self { data, ..self }
+    }
+
+    /// Adds this node's address.
+    pub(crate) fn at(self, address: Option<NodeAddress>) -> Self {
+        Self { address, ..self }
+    }
+
+    /// Parses the other side's message.
+    pub(crate) fn read(octets: &[u8]) -> Result<Self, String> {
+        serde_json::from_slice(octets).map_err(|error| format!("invalid handshake: {}", where_wrong(&error)))
+    }
+
+    pub(crate) fn write(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("a handshake message serializes to JSON")
+    }
+
+    /// Checks for a common protocol version. The error names the versions of both sides.
+    pub(crate) fn check_version(&self) -> Result<(), String> {
+        if self.wire_lowest <= *PROTOCOL_VERSIONS.end() && *PROTOCOL_VERSIONS.start() <= self.wire_highest {
+            return Ok(());
+        }
+        Err(format!(
+            "it runs release {} with protocol versions {} to {}, this node runs release {} with {} to {}: upgrade one release at a time",
+            self.release,
+            self.wire_lowest,
+            self.wire_highest,
+            env!("CARGO_PKG_VERSION"),
+            PROTOCOL_VERSIONS.start(),
+            PROTOCOL_VERSIONS.end(),
+        ))
+    }
+
+    #[cfg(test)]
+    pub(crate) fn of_release(release: &str, wire: RangeInclusive<u32>) -> Self {
+        let (wire_lowest, wire_highest) = wire.into_inner();
+        let release = release.to_owned();
+        Self { wire_lowest, wire_highest, release, ..Self::new(Incarnation::random()) }
+    }
+}
+
+/// Reads a release name. Removes characters that are unsafe in logs, and keeps at most 32 characters.
+fn printable<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    let mut release = String::deserialize(deserializer)?;
+    release.retain(|character| character.is_ascii_alphanumeric() || "+-.".contains(character));
+    release.truncate(32);
+    Ok(release)
+}
+
+/// Describes a JSON error by its position only, because the content comes from outside, and may be secret or
+/// very long.
+pub(crate) fn where_wrong(error: &serde_json::Error) -> String {
+    format!("not understood at line {}, column {}", error.line(), error.column())
+}
+
+/// Cleans another node's error message for logs and users: removes control characters and limits its length.
+pub(crate) fn sanitize(octets: &[u8]) -> String {
+    let text = String::from_utf8_lossy(octets);
+    text.chars().filter(|character| !character.is_control()).take(REFUSAL_CHARACTERS).collect()
+}
+
+/// Returns the warning that is sent to each of two nodes that use the same identity.
+pub(crate) fn rivalry(identity: Identity, other: &str) -> String {
+    format!(
+        "two nodes run with the identity {identity}, the other one at {other}: one data folder is a copy; stop one node, and join again with an empty data folder"
+    )
+}
+
+/// Formats an error with its causes.
+pub(crate) fn error_chain(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut next = error.source();
+    while let Some(cause) = next {
+        let cause_text = cause.to_string();
+        if !text.contains(&cause_text) {
+            text.push_str(": ");
+            text.push_str(&cause_text);
+        }
+        next = cause.source();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn handshake_rejects_incompatible_version() {
+        let own = Hello::new(Incarnation::random());
+        assert_eq!(Hello::read(&own.write()), Ok(own.clone()));
+        assert_eq!(own.check_version(), Ok(()));
+        let newer = Hello::of_release("9.1.0\r\n!", 8..=9);
+        let told =
+            Hello::read(&newer.write()).expect("well-formed").check_version().expect_err("no common version");
+        assert!(told.contains("release 9.1.0 with protocol versions 8 to 9"), "{told}");
+        let upgraded = Hello::of_release("0.2.0", 1..=2);
+        assert_eq!(upgraded.check_version(), Ok(()));
+    }
+
+    #[test]
+    fn handshake_ignores_unknown_fields() {
+        let mut value = serde_json::to_value(Hello::new(Incarnation::random())).expect("JSON");
+        value["mood"] = "good".into();
+        assert!(Hello::read(value.to_string().as_bytes()).is_ok());
+    }
+
+    #[test]
+    fn handshake_without_data_format_is_of_first_release() {
+        let mut value = serde_json::to_value(Hello::new(Incarnation::random())).expect("JSON");
+        let read =
+            |value: &serde_json::Value| Hello::read(value.to_string().as_bytes()).expect("well-formed");
+        assert_eq!(read(&value).data_format, DataFormat::CURRENT);
+        value.as_object_mut().expect("an object").remove("data_format");
+        assert_eq!(read(&value).data_format, DataFormat::FIRST);
+    }
+
+    #[test]
+    fn lane_paths_round_trip() {
+        for lane in LANES {
+            assert_eq!(super::lane(path(lane)), Some(lane));
+        }
+        assert_eq!(super::lane("/"), None);
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_handshake_octets_never_panic(octets in proptest::collection::vec(any::<u8>(), 0..200)) {
+            let _ = Hello::read(&octets).map(|hello| hello.check_version());
+        }
+
+        #[test]
+        fn handshake_shortens_and_sanitizes_release(lowest: u32, highest: u32, release in "\\PC{0,80}") {
+            let hello = Hello::of_release(&release, lowest..=highest);
+            let read = Hello::read(&hello.write()).expect("well-formed");
+            prop_assert!(read.release.len() <= 32 && read.release.is_ascii());
+            let _ = read.check_version();
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! Calls between nodes.
+
+pub(crate) mod call_queue;
+pub mod client;
+pub(crate) mod connect;
+pub(crate) mod connected_nodes;
+pub(crate) mod connection;
+pub(crate) mod handshake;
+pub(crate) mod pending;
+pub(crate) mod reach;
+pub mod server;
+pub(crate) mod single_request;

@@ -1,0 +1,237 @@
+//! Server of the cluster port. It authenticates connections. Calls from nodes go to the request handler, and
+//! join requests go to `JoinServer`. Only unauthenticated connections are limited in number.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use hyper::server::conn::http2::Builder;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use rustls::ServerConfig;
+use rustls::server::Acceptor;
+use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, Stream, TlsMode};
+use sterna_storage_raft::{NodeId, RequestHandler};
+use sterna_storage_types::Timestamp;
+use tokio::sync::mpsc;
+use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::server::TlsStream;
+
+use super::connect::{CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, PING_INTERVAL, PING_TIMEOUT};
+use super::connected_nodes::ConnectedNodes;
+use super::connection::{CALLS_IN_FLIGHT, NodeConnection};
+use super::handshake::error_chain;
+use super::pending::{PendingConnection, PendingConnections};
+use super::single_request::CALL_HEADER_OCTETS;
+use crate::formation::server::{CLUSTER_HANDSHAKE, FormationServer};
+use crate::formation::start::PENDING_CONNECTIONS;
+use crate::join::admission::Registrar;
+use crate::join::server::JoinServer;
+use crate::node_table::NodeTable;
+use crate::pki::certificate::CertificateInfo;
+use crate::pki::credentials::CurrentCertificate;
+use crate::pki::identity::Incarnation;
+use crate::pki::tls;
+
+/// How long calls in flight may take when a connection on the cluster port is shut down.
+pub(crate) const LAST_CALLS_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long another node may be disconnected before this node reports the loss to its own Raft groups.
+const DISCONNECT_GRACE: Duration = Duration::from_millis(150);
+
+/// Dependencies of the server.
+pub struct ExchangeParts {
+    /// Certificate of this node.
+    pub live: CurrentCertificate,
+    /// Known nodes.
+    pub peers: NodeTable,
+    /// Id of this process run.
+    pub incarnation: Incarnation,
+    /// Handles the calls of other nodes.
+    pub answers: Arc<dyn RequestHandler>,
+    /// Admits new nodes.
+    pub registrar: Registrar,
+    /// Answers nodes that know the cluster's secret; `None` without `cluster.secret_file`.
+    pub(crate) formation: Option<Arc<FormationServer>>,
+    /// How long a second process run of a node must keep trying to connect before it counts as a duplicate.
+    pub duplicate_grace: Duration,
+}
+
+/// Server for all connections to the cluster port.
+pub struct RpcServer {
+    parts: ExchangeParts,
+    nodes: Arc<ServerConfig>,
+    strangers: Arc<ServerConfig>,
+    lobby: Arc<PendingConnections>,
+    door: Arc<JoinServer>,
+    twins: ConnectedNodes,
+    drain: Drain,
+}
+
+impl RpcServer {
+    /// Creates the server, without a listener. `drain` closes its connections. Requires a tokio runtime.
+    pub fn new(parts: ExchangeParts, drain: Drain) -> Result<Arc<Self>, rustls::Error> {
+        let nodes = Arc::new(tls::server_config(&parts.live, &parts.peers)?);
+        let strangers = Arc::new(tls::join_server_config(&parts.live)?);
+        let door = JoinServer::new(parts.registrar.clone());
+        let (twins, leavers) = ConnectedNodes::new(parts.duplicate_grace);
+        tokio::spawn(report_disconnects(leavers, twins.clone(), parts.answers.clone(), drain.clone()));
+        let lobby = PendingConnections::new(PENDING_CONNECTIONS);
+        Ok(Arc::new(Self { parts, nodes, strangers, lobby, door, twins, drain }))
+    }
+
+    /// Opens the cluster port. `drain` closes it.
+    pub fn listen(self: &Arc<Self>, addresses: &[SocketAddr], drain: &Drain) -> anyhow::Result<()> {
+        // The listener has no limits. The server limits unauthenticated connections itself, and does not
+        // limit the connections of nodes.
+        let permits = ConnectionLimits::new(usize::MAX, usize::MAX);
+        for address in addresses {
+            let listener = Listener::bind(*address, TlsMode::Plain, permits.clone(), b"");
+            let listener = listener.with_context(|| format!("listening at {address} for the cluster"))?;
+            tracing::info!(role = "cluster", address = %listener.local_address()?, "listening");
+            let server = self.clone();
+            let serving = listener.serve(drain.clone(), move |connection| server.clone().serve(connection));
+            drain.spawn(serving);
+        }
+        Ok(())
+    }
+
+    /// Serves one accepted TCP connection.
+    pub async fn serve(self: Arc<Self>, connection: Connection) {
+        let peer = connection.peer;
+        let guest = self.lobby.enter(peer.ip());
+        let outcome = match self.accept(connection, guest).await {
+            Ok(Some(stream)) => self.serve_node(stream, peer).await,
+            Ok(None) => Ok(()),
+            Err(reason) => Err(reason),
+        };
+        if let Err(reason) = outcome {
+            tracing::debug!(%peer, reason, "connection to the cluster port closed");
+        }
+    }
+
+    /// Completes the TLS handshake and returns the connection of a node. For a join request, serves the
+    /// request and returns `None`.
+    async fn accept(
+        &self,
+        connection: Connection,
+        mut guest: PendingConnection,
+    ) -> Result<Option<TlsStream<Stream>>, String> {
+        let peer = connection.peer;
+        let received = async {
+            let shaking = Box::pin(self.handshake(connection.stream));
+            let shaken = tokio::time::timeout(CLUSTER_HANDSHAKE, shaking).await;
+            let stream = shaken.map_err(|_| "the TLS handshake timed out")??;
+            match (stream.get_ref().1.alpn_protocol(), &self.parts.formation) {
+                (Some(tls::JOINING), _) => self.door.serve(stream, peer).await.map(|()| None),
+                (Some(tls::SECRET), Some(formation)) => formation.serve(stream, peer).await.map(|()| None),
+                _ => Ok(Some(stream)),
+            }
+        };
+        tokio::select! {
+            biased;
+            received = received => received,
+            () = guest.evicted() => Err("evicted: too many unauthenticated connections".into()),
+        }
+    }
+
+    /// Selects the TLS configuration by the client's ALPN protocol. There is one protocol each for calls,
+    /// for join requests, and for nodes that authenticate with the cluster's secret.
+    async fn handshake(&self, stream: Stream) -> Result<TlsStream<Stream>, String> {
+        let hello = LazyConfigAcceptor::new(Acceptor::default(), stream)
+            .await
+            .map_err(|error| error_chain(&error))?;
+        let offers = |protocol: &[u8]| {
+            hello.client_hello().alpn().is_some_and(|mut offered| offered.any(|name| name == protocol))
+        };
+        let config = match &self.parts.formation {
+            _ if offers(tls::JOINING) => &self.strangers,
+            Some(formation) if offers(tls::SECRET) => formation.tls(),
+            _ => &self.nodes,
+        };
+        hello.into_stream(config.clone()).await.map_err(|error| error_chain(&error))
+    }
+
+    /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when the
+    /// certificate of either side expires, or when the shutdown starts.
+    async fn serve_node(&self, stream: TlsStream<Stream>, peer: std::net::SocketAddr) -> Result<(), String> {
+        let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+        let facts =
+            CertificateInfo::read(certificate.ok_or("no certificate")?).map_err(|error| error.to_string())?;
+        let until = facts.until.min(self.parts.live.current().facts.until);
+        let conversation = Arc::new(NodeConnection {
+            from: facts.identity,
+            peer,
+            incarnation: self.parts.incarnation,
+            twins: self.twins.clone(),
+            peers: self.parts.peers.clone(),
+            answers: self.parts.answers.clone(),
+            turns: Default::default(),
+            in_hand: Arc::default(),
+            presence: Default::default(),
+        });
+        let service = service_fn(move |request| {
+            let (conversation, turn) = (conversation.clone(), conversation.turns.next());
+            async move { Ok::<_, std::convert::Infallible>(conversation.answer(request, turn).await) }
+        });
+        let connection = builder().serve_connection(TokioIo::new(stream), service);
+        let mut connection = std::pin::pin!(connection);
+        tokio::select! {
+            ended = connection.as_mut() => return ended.map_err(|error| error_chain(&error)),
+            () = self.drain.started() => {}
+            exclusion = self.parts.peers.wait_for_exclusion(facts.identity.node, &facts.key) => {
+                tracing::info!(%peer, %exclusion, "connection closed: not a node of this cluster");
+                return Ok(());
+            }
+            () = tokio::time::sleep(until.since(Timestamp::now())) => {}
+        }
+        connection.as_mut().graceful_shutdown();
+        let ended = tokio::time::timeout(LAST_CALLS_TIMEOUT, connection).await;
+        ended.unwrap_or(Ok(())).map_err(|error| error_chain(&error))
+    }
+}
+
+/// Reports disconnected nodes to the handler, unless they reconnect within `DISCONNECT_GRACE`. Ends
+/// when the shutdown starts.
+async fn report_disconnects(
+    mut leavers: mpsc::UnboundedReceiver<NodeId>,
+    twins: ConnectedNodes,
+    answers: Arc<dyn RequestHandler>,
+    drain: Drain,
+) {
+    loop {
+        let node = tokio::select! {
+            left = leavers.recv() => left,
+            () = drain.started() => None,
+        };
+        let Some(node) = node else { return };
+        let (twins, answers) = (twins.clone(), answers.clone());
+        tokio::spawn(async move {
+            let is_missed = async {
+                tokio::time::sleep(DISCONNECT_GRACE).await;
+                answers.peer_lost(node).await;
+            };
+            tokio::select! {
+                () = twins.comes(node) => {}
+                () = is_missed => {}
+            }
+        });
+    }
+}
+
+fn builder() -> Builder<TokioExecutor> {
+    let mut builder = Builder::new(TokioExecutor::new());
+    builder
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
+        .max_concurrent_streams(CALLS_IN_FLIGHT as u32)
+        .max_pending_accept_reset_streams(CALLS_IN_FLIGHT)
+        .max_local_error_reset_streams(None)
+        .initial_stream_window_size(CALL_WINDOW_OCTETS)
+        .initial_connection_window_size(CONNECTION_WINDOW_OCTETS)
+        .max_header_list_size(CALL_HEADER_OCTETS)
+        .max_send_buf_size(CALL_WINDOW_OCTETS as usize)
+        .auto_date_header(false);
+    builder
+}

@@ -1,0 +1,199 @@
+//! Opens the stores of a node: metadata, bodies, mailboxes, queue and directory.
+
+use std::sync::Arc;
+
+use anyhow::{Context, bail};
+use sterna_gateway_delivery::backup_mx::PrimaryStores;
+use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_storage_stores::auxiliary::certificates::CertificateStore;
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_transfer::migrate::{MigrationState, standing};
+use sterna_storage_transfer::standby;
+use sterna_storage_types::{Error, Secret};
+
+use crate::{ClusterFolder, ClusterNode, Identity, own_bucket_owner};
+
+/// Part size for writing a large body to a local folder, in octets. Parts are small because each upload holds
+/// two of them in memory, and a folder, unlike a bucket, has no minimum part size.
+pub const FOLDER_UPLOAD_PART_OCTETS: usize = 512 * 1024;
+
+/// All stores of a node.
+#[derive(Clone)]
+pub struct Stores {
+    /// Database of mailboxes, bodies and queue.
+    pub mail_db: Database,
+    /// Database of the directory. Without a Raft cluster, this is the same database as `mail_db`.
+    pub directory_db: Database,
+    /// Message bodies.
+    pub bodies: BodyStore,
+    /// Mailboxes.
+    pub mail: MailStore,
+    /// Queued messages.
+    pub queue: Queue,
+    /// Domains, accounts, aliases.
+    pub directory: Directory,
+    /// TLS certificates that are ordered through ACME.
+    pub certificates: CertificateStore,
+}
+
+impl Stores {
+    /// Opens all stores, and recovers the state that the previous run left behind.
+    pub async fn open(config: &Config, metadata: Metadata) -> anyhow::Result<Self> {
+        refuse_to_serve(&metadata.database).await?;
+        let bodies = open_bodies(config, &metadata).await.context("opening the bodies")?;
+        let Metadata { database, config: config_database, cluster_key, sole_node: is_alone, node } = metadata;
+        let node_id = node.map(|identity| identity.node.0);
+        let certificates = CertificateStore::new(database.clone(), cluster_key.clone(), node_id, is_alone);
+        let settings = MailStoreConfig {
+            single_node: is_alone,
+            index_cache_octets: config.search.cache_octets,
+            has_documents: sterna_node_mailbox::search::has_documents,
+            shares_across_domains: config.sharing.across_domains,
+            ..MailStoreConfig::default()
+        };
+        let mail = MailStore::new(database.clone(), bodies.clone(), settings);
+        let settings = QueueConfig { single_node: is_alone, ..QueueConfig::default() };
+        let queue =
+            Queue::open(database.clone(), bodies.clone(), settings).await.context("opening the queue")?;
+        // Check for a migration again, now that the queue has registered this process. If a migration looked
+        // for running servers before that registration, it did not see this server. But a migration records
+        // its state in the same transaction in which it last looks for servers, so this check detects the
+        // migration.
+        refuse_to_serve(&database).await?;
+        let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
+        let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);
+        Ok(Self {
+            mail_db: database,
+            directory_db: config_database,
+            bodies,
+            mail,
+            queue,
+            directory,
+            certificates,
+        })
+    }
+
+    /// Returns the stores to which a backup MX hands over the mail that it holds.
+    pub fn for_hand_over(&self) -> PrimaryStores {
+        let Self { mail_db: database, bodies, queue, mail, directory, .. } = self.clone();
+        PrimaryStores { database, bodies, queue, mail, directory }
+    }
+
+    /// Creates stores with metadata in memory and bodies in `folder`.
+    #[cfg(any(test, feature = "testing"))]
+    pub async fn in_memory(folder: &std::path::Path) -> Self {
+        let database = Database::new(sterna_storage_kv::MemoryEngine::new());
+        let objects = BodyStore::local_folder(folder).await.expect("a folder");
+        let (key, settings) = (Secret::new([7; 32]), BodyStoreConfig::default());
+        let certificates = CertificateStore::new(database.clone(), key.clone(), None, true);
+        let bodies = BodyStore::open(database.clone(), objects, key.clone(), settings).await.expect("opens");
+        let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
+        let queue =
+            Queue::open(database.clone(), bodies.clone(), QueueConfig::default()).await.expect("opens");
+        let directory = Directory::open(database.clone()).await.expect("opens").with_cluster_key(key);
+        let directory_db = database.clone();
+        Self { directory_db, mail_db: database, bodies, mail, queue, directory, certificates }
+    }
+}
+
+/// Opened metadata engine.
+pub struct Metadata {
+    database: Database,
+    config: Database,
+    /// Encrypts the keys of message bodies.
+    cluster_key: Secret<[u8; 32]>,
+    /// Whether no other process uses the database.
+    sole_node: bool,
+    /// Cluster and node number; `None` without a cluster.
+    node: Option<Identity>,
+}
+
+impl Metadata {
+    pub async fn open(config: &Config, cluster: Option<&Arc<ClusterNode>>) -> anyhow::Result<Self> {
+        if let Some(cluster) = cluster {
+            cluster.wait_for_quorum().await.context("connecting to the cluster")?;
+            let (database, config) = (cluster.mail_database(), cluster.config_database());
+            let cluster_key = cluster.registrar().cluster_key().clone();
+            let node = Some(cluster.identity());
+            return Ok(Self { database, config, cluster_key, sole_node: false, node });
+        }
+        if let Some(credentials) = ClusterFolder::below(&config.server.data).credentials()? {
+            let identity = credentials.facts.identity;
+            bail!("this machine is a node of a cluster ({identity}): metadata.engine must be \"raft\"");
+        }
+        let is_alone = config.metadata.engine == MetadataEngine::Local;
+        let database = open_database(config).await.context("opening the metadata")?;
+        let cluster_key = cluster_key::load_or_create(&config.server.data.join("cluster.key"));
+        let cluster_key = cluster_key.context("reading the cluster key")?;
+        Ok(Self { config: database.clone(), database, cluster_key, sole_node: is_alone, node: None })
+    }
+}
+
+/// Opens the FoundationDB database or the local one in the data folder. Not used with the engine `raft`.
+pub async fn open_database(config: &Config) -> sterna_storage_types::Result<Database> {
+    if config.metadata.engine == MetadataEngine::FoundationDb {
+        return open_foundationdb(config).await;
+    }
+    let path = config.server.data.join("metadata");
+    Ok(Database::new(LocalEngine::open(LocalConfig { path, ..LocalConfig::default() }).await?))
+}
+
+#[cfg(feature = "foundationdb")]
+async fn open_foundationdb(config: &Config) -> sterna_storage_types::Result<Database> {
+    let engine = sterna_storage_kv::FoundationDbEngine::open(config.metadata.foundationdb()).await?;
+    Ok(Database::shared(engine, sterna_storage_kv::CommonFormat::without_node_list()))
+}
+
+#[cfg(not(feature = "foundationdb"))]
+async fn open_foundationdb(_: &Config) -> sterna_storage_types::Result<Database> {
+    Err(Error::Invalid(sterna_node_config::NO_FOUNDATIONDB.into()))
+}
+
+/// Opens the storage for message bodies. If the bucket is unavailable, startup continues and the bucket is
+/// checked later. An error that only an operator can fix, such as wrong credentials, aborts the startup.
+async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<BodyStore> {
+    let mut settings = BodyStoreConfig {
+        single_node: metadata.sole_node,
+        node_id: metadata.node.map(|identity| identity.node.0),
+        new_owner_id: metadata.node.map(|identity| identity.cluster.0),
+        ..config.body_store()
+    };
+    if config.bodies.bucket().is_none() {
+        settings.part_octets = FOLDER_UPLOAD_PART_OCTETS;
+    }
+    let bucket = body_storage::open(config, metadata.sole_node).await?;
+    if let Some(owner) =
+        metadata.node.filter(|_| config.standby.is_promoted).and_then(|node| own_bucket_owner(config, node))
+    {
+        standby::take_over(&metadata.database, owner).await?;
+    }
+    let key = metadata.cluster_key.clone();
+    let bodies = BodyStore::open(metadata.database.clone(), bucket, key, settings).await?;
+    match bodies.check_bucket().await {
+        Ok(Some(report)) => tracing::info!(?report, "bucket check passed"),
+        Ok(None) => {}
+        Err(error @ (Error::Unavailable(_) | Error::DiskFull(_))) => {
+            tracing::warn!(%error, "bucket unavailable: new mail is stored with the metadata, the bucket is checked again later");
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(bodies)
+}
+
+/// Returns an error if no server may run on this installation. That is the case if the installation was
+/// migrated elsewhere, or if it is the target of an unfinished migration.
+async fn refuse_to_serve(database: &Database) -> anyhow::Result<()> {
+    match standing(database).await? {
+        MigrationState::Active => Ok(()),
+        MigrationState::Retired(to) => bail!(
+            "this installation has moved to {to}: start the server there. To go back, see `sterna migrate --undo`"
+        ),
+        MigrationState::Incomplete => {
+            bail!("the migration into this installation is unfinished: run `sterna migrate` again")
+        }
+    }
+}

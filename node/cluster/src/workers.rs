@@ -1,0 +1,146 @@
+//! Background tasks of a cluster node: the node list, certificates, members of the groups, readiness.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_storage_raft::Role;
+use sterna_storage_transfer::standby;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::formation::voters::Voters;
+use super::frontends::SilentFrontends;
+use super::groups::{CONFIG_GROUP, is_available};
+use super::node::ClusterNode;
+use super::node_table::NodeList;
+use super::old_copies;
+use super::pki::certificate::certificate_lifetime;
+use super::pki::renewal::Renewal;
+use crate::readiness::{ClusterHealth, STORES_ANSWER_TIMEOUT, STORES_CHECK_INTERVAL};
+use crate::standby::STANDBY_CHECK_INTERVAL;
+
+/// How often the leader compares the current Raft voters with the setting `cluster.voters`.
+const VOTERS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the leader looks for frontends that do not answer.
+const FRONTENDS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+impl ClusterNode {
+    /// Starts the background tasks, which run until `stop` is cancelled.
+    pub fn spawn_workers(self: &Arc<Self>, tasks: &TaskTracker, stop: &CancellationToken) {
+        let (roster, folder) = (self.registrar.roster().clone(), self.folder.clone());
+        let lifetime = certificate_lifetime(self.site.is_frontend);
+        let renewal = Renewal { roster, live: self.live.clone(), folder, lifetime };
+        tasks.spawn(renewal.run(stop.clone()));
+        // Subscribes before the node list sync starts, so that no change is missed.
+        let (membership, token, changes) = (self.clone(), stop.clone(), self.peers.subscribe());
+        tasks.spawn(async move { token.run_until_cancelled(membership.watch_peers(changes)).await });
+        tasks.spawn(self.follower().run(stop.clone()));
+        let (membership, token) = (self.clone(), stop.clone());
+        tasks.spawn(async move { token.run_until_cancelled(membership.watch_groups()).await });
+        if let Some(generation) = self.generation.clone() {
+            let token = stop.clone();
+            tasks.spawn(async move { generation.keep_raising(token).await });
+        }
+        let (membership, token) = (self.clone(), stop.clone());
+        tasks.spawn(async move { token.run_until_cancelled(membership.remove_lost_frontends()).await });
+        for group in self.groups() {
+            let token = stop.clone();
+            tasks.spawn(async move { token.run_until_cancelled(old_copies::rejoin(&group)).await });
+        }
+        if let Some(standby) = self.standby.clone() {
+            let token = stop.clone();
+            tasks.spawn(async move { token.run_until_cancelled(standby.run()).await });
+        }
+        if !self.site.is_frontend {
+            let (membership, token) = (self.clone(), stop.clone());
+            tasks.spawn(async move { token.run_until_cancelled(membership.register_standby()).await });
+        }
+        if !self.voters.is_empty() {
+            let (membership, token) = (self.clone(), stop.clone());
+            tasks.spawn(async move { token.run_until_cancelled(membership.keep_voters()).await });
+        }
+    }
+
+    /// Tells the backup nodes whether they must keep their mail for this node.
+    async fn register_standby(&self) {
+        let (metadata, node) = (self.mail_database(), self.identity.node.0);
+        while let Err(error) = standby::register(&metadata, node, self.is_standby()).await {
+            tracing::debug!(%error, "cannot record whether this node is a standby, trying again later");
+            tokio::time::sleep(STANDBY_CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn remove_lost_frontends(&self) {
+        let mut frontends = SilentFrontends::new(self.registrar.roster().clone());
+        loop {
+            tokio::time::sleep(FRONTENDS_CHECK_INTERVAL).await;
+            if let Err(error) = self.check_frontends(&mut frontends).await {
+                tracing::debug!(%error, "cannot check the frontends, trying again later");
+            }
+        }
+    }
+
+    async fn check_frontends(&self, frontends: &mut SilentFrontends) -> sterna_storage_types::Result<()> {
+        if self.config.status().role != Role::Leader {
+            frontends.clear();
+        } else if frontends.exist().await? {
+            let silent = self.unreachable_nodes(STORES_ANSWER_TIMEOUT).await;
+            frontends.observe(&silent).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps the voters of the groups in line with `cluster.voters`.
+    async fn keep_voters(&self) {
+        let voters = Voters {
+            listed: self.voters.clone(),
+            peers: self.peers.clone(),
+            roster: self.registrar.roster().clone(),
+            groups: self.groups(),
+        };
+        loop {
+            tokio::time::sleep(VOTERS_CHECK_INTERVAL).await;
+            let Some(nodes) = voters.unsettled() else { continue };
+            let silent = self.unreachable_nodes(STORES_ANSWER_TIMEOUT).await;
+            voters.advance(&nodes, &silent.into_iter().collect()).await;
+        }
+    }
+
+    /// Updates the seed nodes of the groups. If this node is not a member of a group, it sends requests for
+    /// that group to any seed node.
+    async fn watch_peers(&self, mut changes: watch::Receiver<Arc<NodeList>>) {
+        loop {
+            self.point_groups_at_peers();
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Updates the node's readiness: whether the node was removed, whether its groups can be read, and
+    /// whether its disk works.
+    async fn watch_groups(&self) {
+        loop {
+            let mut health = ClusterHealth {
+                is_removed: self.peers.has_left(self.identity.node),
+                old_copy: self.old_copy(),
+                ..ClusterHealth::default()
+            };
+            for group in self.groups() {
+                health.disk_silence = health.disk_silence.max(group.disk_silence());
+                if !is_available(&group).await {
+                    if group.name() == CONFIG_GROUP {
+                        self.peers.mark_incomplete();
+                    }
+                    // A node in a backup region stays ready, because it accepts mail without a quorum.
+                    if !self.is_backup() {
+                        health.group_without_quorum.get_or_insert_with(|| group.name().to_owned());
+                    }
+                }
+            }
+            self.health.set_cluster_health(health);
+            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+        }
+    }
+}

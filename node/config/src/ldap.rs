@@ -1,0 +1,139 @@
+//! `[[login.ldap]]`: LDAP directories that check passwords. Settings that contradict each other are refused
+//! when the table is read.
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use sterna_gateway_login::{LdapConfig, LdapUser};
+use sterna_storage_types::DomainName;
+
+/// A validated `[[login.ldap]]` table.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(try_from = "LdapTable")]
+pub struct LdapSection(LdapConfig);
+
+/// The table as written in the file, before validation.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LdapTable {
+    #[serde(default)]
+    domains: Vec<DomainName>,
+    servers: Vec<String>,
+    #[serde(default)]
+    tls: TlsSetting,
+    authority: Option<PathBuf>,
+    user: Option<String>,
+    search_base: Option<String>,
+    search_filter: Option<String>,
+    search_login: Option<String>,
+    search_password_file: Option<PathBuf>,
+    hash_attribute: Option<String>,
+}
+
+/// The setting `tls` of an LDAP directory.
+#[derive(Debug, Clone, Copy, PartialEq, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum TlsSetting {
+    #[default]
+    Required,
+    Off,
+}
+
+impl LdapSection {
+    /// Returns the settings for the gateway.
+    pub(super) fn ldap_config(&self) -> LdapConfig {
+        self.0.clone()
+    }
+
+    /// Returns the file with the bind password for LDAP searches, if one is configured.
+    pub(super) fn password_file(&self) -> Option<PathBuf> {
+        match &self.0.user {
+            LdapUser::Search { reader: Some((_, file)), .. } => Some(file.clone()),
+            _ => None,
+        }
+    }
+
+    /// Returns the paths in the table.
+    pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let reader = match &mut self.0.user {
+            LdapUser::Search { reader: Some((_, file)), .. } => Some(file),
+            _ => None,
+        };
+        reader.into_iter().chain(&mut self.0.authority)
+    }
+
+    fn warning(&self) -> Option<String> {
+        let plain = self.0.servers.iter().find(|server| server.starts_with("ldap:") && !self.0.starttls)?;
+        Some(format!("login.ldap sends passwords to {plain} without TLS: remove tls = \"off\""))
+    }
+}
+
+/// Returns warnings about tables that are valid but probably contain a mistake.
+pub(super) fn warnings(tables: &[LdapSection]) -> Vec<String> {
+    tables.iter().filter_map(LdapSection::warning).collect()
+}
+
+impl TryFrom<LdapTable> for LdapSection {
+    type Error = String;
+
+    fn try_from(table: LdapTable) -> Result<Self, Self::Error> {
+        let user = user(&table)?;
+        let LdapTable { domains, servers, tls, authority, .. } = table;
+        if servers.is_empty() {
+            return Err("servers is empty: name at least one, as in \"ldaps://dc1.example.org\"".into());
+        }
+        if let Some(wrong) = servers.iter().find(|server| !is_url(server)) {
+            return Err(format!(
+                "{wrong:?} is not an LDAP URL: write ldaps://HOST or ldap://HOST, with :PORT if needed"
+            ));
+        }
+        Ok(Self(LdapConfig { domains, servers, starttls: tls == TlsSetting::Required, authority, user }))
+    }
+}
+
+/// Returns whether a name, filter or query has a placeholder for the user.
+pub(super) fn names_user(text: &str) -> bool {
+    text.contains("{address}") || text.contains("{local}")
+}
+
+fn is_url(text: &str) -> bool {
+    let rest = text.strip_prefix("ldaps://").or_else(|| text.strip_prefix("ldap://"));
+    rest.is_some_and(|host| !host.is_empty() && !host.contains(['/', '@', ' ', '?']))
+}
+
+fn user(table: &LdapTable) -> Result<LdapUser, String> {
+    let LdapTable { user, search_base, search_filter, search_login, search_password_file, .. } = table;
+    let hash_attribute = table.hash_attribute.clone();
+    match (user, search_base, search_filter) {
+        (Some(_), ..) if hash_attribute.is_some() => {
+            Err("hash_attribute needs search_base and search_filter in place of user".into())
+        }
+        (Some(user), None, None) if search_login.is_none() && search_password_file.is_none() => {
+            match names_user(user) {
+                true => Ok(LdapUser::Name(user.clone())),
+                false => {
+                    Err("user must contain {address} or {local}, which stand for the user's address".into())
+                }
+            }
+        }
+        (Some(_), ..) => {
+            Err("the setting user cannot be combined with the search_* settings: remove one or the other"
+                .into())
+        }
+        (None, Some(base), Some(filter)) => {
+            if !names_user(filter) || !filter.starts_with('(') || !filter.ends_with(')') {
+                return Err(
+                    "search_filter must be a filter with {address} or {local}, as in \"(mail={address})\""
+                        .into(),
+                );
+            }
+            let reader = match (search_login, search_password_file) {
+                (Some(name), Some(file)) => Some((name.clone(), file.clone())),
+                (None, None) => None,
+                _ => return Err("set both search_login and search_password_file, or neither".into()),
+            };
+            Ok(LdapUser::Search { base: base.clone(), filter: filter.clone(), reader, hash_attribute })
+        }
+        _ => Err("set user, or search_base and search_filter, to locate users in the LDAP directory".into()),
+    }
+}

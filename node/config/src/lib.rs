@@ -1,0 +1,69 @@
+//! The configuration: a typed value, fully checked before any port is bound. Each error names its setting and
+//! line. `sterna.example.toml` in this package documents every setting.
+//!
+//! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
+//! `outbound_route`, `bodies`, `standby`, `backup`, `search`, `sharing`, `push`, `reports`, `doctor`, `ldap`, `sql`,
+//! `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to `trace` define the sections
+//! of the file), `load` (reads a file), `environment` (variables that replace settings), `validate` (ranges,
+//! combinations, warnings), `error`.
+
+mod acme;
+mod audit;
+mod backup;
+mod bodies;
+mod doctor;
+mod environment;
+mod error;
+mod ldap;
+mod load;
+mod oidc;
+mod opentelemetry;
+mod outbound_route;
+mod proxy_protocol;
+mod public;
+mod push;
+mod reports;
+mod search;
+mod sections;
+mod settings;
+mod sharing;
+mod sql;
+mod standby;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod trace;
+mod validate;
+
+pub mod body_storage;
+pub mod cluster_key;
+pub mod data_folder;
+pub mod mail_servers;
+
+pub use acme::{AcmeDnsSection, AcmeDomain, AcmeSection, CertificateName, ChallengeKind};
+pub use audit::AuditSection;
+pub use backup::{BackupLocation, BackupSection, BackupStore};
+pub use bodies::{BodiesSection, CredentialsSource, StoreKind};
+pub use doctor::DoctorSection;
+pub use error::{ConfigError, ConfigErrors};
+pub use ldap::LdapSection;
+pub use oidc::OidcSection;
+pub use opentelemetry::OpenTelemetrySection;
+pub use outbound_route::RouteSection;
+pub use proxy_protocol::ProxyProtocolSection;
+pub use public::PublicSection;
+pub use push::PushSection;
+pub use reports::ReportsSection;
+pub use search::SearchSection;
+pub use sections::NO_FOUNDATIONDB;
+pub use sections::{
+    ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogFormat, LogSection, LoginSection,
+    ManageSieveSection, MetadataEngine, MetadataSection, MonitoringSection, OutboundSection, Pop3Section,
+    QueueSection, ServerSection, SmtpSection,
+};
+pub use settings::Config;
+pub use sharing::SharingSection;
+pub use sql::SqlSection;
+pub use standby::StandbySection;
+pub use tls::{DomainCertificate, TlsSection};
+pub use trace::TraceSection;

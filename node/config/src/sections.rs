@@ -1,0 +1,542 @@
+//! The sections of the configuration file. The defaults are those of a single server.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::Deserialize;
+use sterna_gateway_delivery::deliver::sending_limits::SendingLimits;
+use sterna_gateway_delivery::outbound::{OutboundConfig, ReplyRule};
+use sterna_gateway_delivery::queue::WorkerConfig;
+use sterna_gateway_login::LoginConfig;
+use sterna_gateway_login::password::HashCost;
+use sterna_gateway_net::dns::DnsConfig;
+use sterna_gateway_net::ip_network::Network;
+use sterna_storage_kv::FoundationDbConfig;
+use sterna_storage_raft::cluster::{NodeAddress, RegionName};
+use sterna_storage_stores::directory::DirectoryConfig;
+use sterna_storage_types::DomainName;
+
+use super::ldap::LdapSection;
+use super::oidc::OidcSection;
+use super::opentelemetry::OpenTelemetrySection;
+use super::outbound_route::RouteSection;
+use super::sql::SqlSection;
+
+/// Returns the listen address for all interfaces.
+pub(super) fn any_address(port: u16) -> Vec<SocketAddr> {
+    vec![SocketAddr::new(std::net::Ipv6Addr::UNSPECIFIED.into(), port)]
+}
+
+/// `[server]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ServerSection {
+    /// Host name for greetings and headers. Defaults to the machine's host name.
+    pub host_name: Option<DomainName>,
+    /// Names for MX and SRV records. If the list is empty, the host name is used.
+    pub public_names: Vec<DomainName>,
+    /// Data folder: metadata, bodies, keys.
+    pub data: PathBuf,
+    /// Grace period for open sessions at shutdown.
+    pub shutdown_grace_seconds: u64,
+    /// How long listeners stay open after SIGTERM, while `/health/ready` already returns 503.
+    pub closing_delay_seconds: u64,
+}
+
+impl Default for ServerSection {
+    fn default() -> Self {
+        Self {
+            host_name: None,
+            public_names: Vec::new(),
+            data: "/var/lib/sterna".into(),
+            shutdown_grace_seconds: 30,
+            closing_delay_seconds: 0,
+        }
+    }
+}
+
+/// `[metadata]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MetadataSection {
+    /// Storage engine.
+    pub engine: MetadataEngine,
+    /// FoundationDB cluster file. If `None`, the client library uses its default file.
+    pub cluster_file: Option<PathBuf>,
+    /// FoundationDB client library. If `None`, the system's library is used.
+    pub client_library: Option<PathBuf>,
+    /// Key prefix in FoundationDB. Different prefixes separate clusters that share one database.
+    pub prefix: String,
+}
+
+/// Storage engine for metadata.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MetadataEngine {
+    /// A local store in the data folder, for a single server.
+    #[default]
+    Local,
+    /// Raft: replicated to the data folder of each voter.
+    Raft,
+    /// A FoundationDB cluster that all nodes share.
+    FoundationDb,
+}
+
+/// Error text for the engine `foundationdb` in a build without FoundationDB support.
+pub const NO_FOUNDATIONDB: &str =
+    "this program was built without the Cargo feature \"foundationdb\", which this engine needs";
+
+impl Default for MetadataSection {
+    fn default() -> Self {
+        let FoundationDbConfig { cluster_file, client_library, prefix } = FoundationDbConfig::default();
+        Self { engine: MetadataEngine::Local, cluster_file, client_library, prefix }
+    }
+}
+
+impl MetadataSection {
+    /// Returns the settings for the storage layer.
+    pub fn foundationdb(&self) -> FoundationDbConfig {
+        let Self { cluster_file, client_library, prefix, .. } = self.clone();
+        FoundationDbConfig { cluster_file, client_library, prefix }
+    }
+
+    /// Returns a warning about settings that have no effect.
+    pub(super) fn ignored_settings(&self) -> Option<String> {
+        let is_set = self.foundationdb() != FoundationDbConfig::default();
+        (is_set && self.engine != MetadataEngine::FoundationDb)
+            .then(|| "FoundationDB settings are ignored: metadata.engine is not \"foundationdb\"".into())
+    }
+}
+
+/// `[log]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct LogSection {
+    /// Line format.
+    pub format: LogFormat,
+    /// Minimum level, or directives such as `info,sterna_gateway=debug`.
+    pub level: String,
+}
+
+impl Default for LogSection {
+    fn default() -> Self {
+        Self { format: LogFormat::Plain, level: "info".into() }
+    }
+}
+
+/// Format of log lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LogFormat {
+    /// Plain text.
+    Plain,
+    /// One JSON object per line.
+    Json,
+}
+
+/// `[smtp]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SmtpSection {
+    /// Listen addresses for mail from other servers (port 25).
+    pub mx: Vec<SocketAddr>,
+    /// Listen addresses for submission with STARTTLS (port 587).
+    pub submission: Vec<SocketAddr>,
+    /// Listen addresses for submission over implicit TLS (port 465).
+    pub submissions: Vec<SocketAddr>,
+    /// Listen addresses for LMTP from local programs.
+    pub lmtp: Vec<SocketAddr>,
+    /// Maximum message size in octets, announced as SIZE.
+    pub message_octets: u64,
+    /// Maximum recipients per message.
+    pub recipients: usize,
+    /// Maximum recipients per account and day. Only recipients at other mail systems count.
+    pub recipients_per_day: u32,
+    /// The same limit for the mail of each account's scripts; 0 for `recipients_per_day`.
+    pub script_recipients_per_day: u32,
+    /// The same limit for each group; 0 for ten times `recipients_per_day`.
+    pub group_recipients_per_day: u32,
+    /// Whether the recipients behind groups and aliases count against the account that writes to them.
+    pub count_expanded_recipients: bool,
+    /// Maximum connections per listener.
+    pub connections: usize,
+    /// Maximum connections per listener from one source (IPv4 address or IPv6 /64).
+    pub connections_per_source: usize,
+}
+
+impl Default for SmtpSection {
+    fn default() -> Self {
+        Self {
+            mx: any_address(25),
+            submission: any_address(587),
+            submissions: any_address(465),
+            lmtp: Vec::new(),
+            message_octets: 50 << 20,
+            recipients: 1000,
+            recipients_per_day: 2000,
+            script_recipients_per_day: 0,
+            group_recipients_per_day: 0,
+            count_expanded_recipients: true,
+            connections: 2000,
+            connections_per_source: 100,
+        }
+    }
+}
+
+impl SmtpSection {
+    /// Returns the daily limits of recipients at other systems.
+    pub fn sending_limits(&self) -> SendingLimits {
+        let or = |setting: u32, derived: u32| if setting == 0 { derived } else { setting };
+        SendingLimits {
+            of_account: self.recipients_per_day,
+            of_scripts: or(self.script_recipients_per_day, self.recipients_per_day),
+            of_group: or(self.group_recipients_per_day, self.recipients_per_day.saturating_mul(10)),
+            counts_expansion: self.count_expanded_recipients,
+        }
+    }
+}
+
+/// `[imap]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImapSection {
+    /// Listen addresses for IMAP with STARTTLS (port 143).
+    pub imap: Vec<SocketAddr>,
+    /// Listen addresses for IMAP over implicit TLS (port 993).
+    pub imaps: Vec<SocketAddr>,
+    /// Maximum connections per listener.
+    pub connections: usize,
+    /// Maximum connections per listener from one source.
+    pub connections_per_source: usize,
+}
+
+impl Default for ImapSection {
+    fn default() -> Self {
+        let (imap, imaps) = (any_address(143), any_address(993));
+        Self { imap, imaps, connections: 50_000, connections_per_source: 500 }
+    }
+}
+
+/// `[pop3]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Pop3Section {
+    /// Listen addresses for POP3 with STLS (port 110).
+    pub pop3: Vec<SocketAddr>,
+    /// Listen addresses for POP3 over implicit TLS (port 995).
+    pub pop3s: Vec<SocketAddr>,
+    /// Maximum connections per listener.
+    pub connections: usize,
+    /// Maximum connections per listener from one source.
+    pub connections_per_source: usize,
+}
+
+impl Default for Pop3Section {
+    fn default() -> Self {
+        let (pop3, pop3s) = (any_address(110), any_address(995));
+        Self { pop3, pop3s, connections: 5_000, connections_per_source: 100 }
+    }
+}
+
+/// `[managesieve]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ManageSieveSection {
+    /// Listen addresses (port 4190), with STARTTLS.
+    pub listen: Vec<SocketAddr>,
+    /// Maximum connections per listener.
+    pub connections: usize,
+    /// Maximum connections per listener from one source.
+    pub connections_per_source: usize,
+}
+
+impl Default for ManageSieveSection {
+    fn default() -> Self {
+        Self { listen: any_address(4190), connections: 1_000, connections_per_source: 100 }
+    }
+}
+
+/// `[http]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HttpSection {
+    /// Listen addresses for the admin API and health checks. These ports have no TLS, so use a loopback
+    /// address or a reverse proxy with TLS.
+    pub listen: Vec<SocketAddr>,
+    /// File with the admin API token, created if missing. Defaults to `admin.token` in the data folder.
+    pub token_file: Option<PathBuf>,
+    /// Origins of web pages that may upload files of any type by JMAP with a password, on any HTTP port.
+    pub upload_origins: Vec<String>,
+}
+
+impl Default for HttpSection {
+    fn default() -> Self {
+        Self {
+            listen: vec![SocketAddr::from(([127, 0, 0, 1], 8425))],
+            token_file: None,
+            upload_origins: Vec::new(),
+        }
+    }
+}
+
+/// `[monitoring]`
+#[derive(Debug, Clone, PartialEq, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MonitoringSection {
+    /// Listen addresses for health checks and metrics, without TLS and without a token.
+    pub listen: Vec<SocketAddr>,
+    /// Where traces are sent. If `None`, no traces are sent.
+    pub opentelemetry: Option<OpenTelemetrySection>,
+}
+
+/// `[cluster]`
+#[derive(Debug, Clone, PartialEq, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ClusterSection {
+    /// Listen addresses for other nodes. If the list is empty, this server is not a node of a cluster.
+    pub listen: Vec<SocketAddr>,
+    /// Host and port at which other nodes reach this one. The environment variable
+    /// `STERNA_CLUSTER_ADDRESS` takes precedence.
+    pub address: Option<NodeAddress>,
+    /// Addresses of the nodes that vote. If they are set, the nodes create the cluster and join it
+    /// automatically.
+    pub voters: Vec<NodeAddress>,
+    /// File with the secret by which nodes recognize each other before they have certificates.
+    pub secret_file: Option<PathBuf>,
+    /// Region of this node. If it differs from the region of the voters, the node is a backup MX.
+    pub region: Option<RegionName>,
+    /// Whether this node of a backup region keeps a copy of all metadata, so that its region can take over.
+    pub standby: bool,
+    /// Whether this node only serves clients: it stores nothing, and leaves the cluster when it stops. The
+    /// environment variable `STERNA_CLUSTER_FRONTEND` takes precedence.
+    pub frontend: bool,
+}
+
+/// `[login]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct LoginSection {
+    /// Networks from which passwords are accepted without TLS, for example a webmail server.
+    pub trusted_networks: Vec<Network>,
+    /// Networks in which many users share an address: failed logins there are counted per login name only,
+    /// and connections are not limited per source.
+    pub shared_sources: Vec<Network>,
+    /// Memory cost of a password hash in KiB.
+    pub hash_memory_kib: u32,
+    /// Time cost of a password hash: the number of passes over its memory.
+    pub hash_passes: u32,
+    /// Threads for password hashing, at most the number of CPU cores.
+    pub hash_threads: usize,
+    /// Minimum length of passwords set through the admin API.
+    pub password_characters: usize,
+    /// How long a node without quorum accepts logins from its local replica of the directory.
+    pub cut_off_seconds: u64,
+    /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
+    pub scram: bool,
+    /// Whether a hint (4 bits of a keyed hash) is stored for each password. During an attack, login attempts
+    /// that match the account's hint are checked before other attempts.
+    pub stored_hints: bool,
+    /// Whether mail programs may use the temporary password of an account that needs a second factor.
+    pub temporary_password_skips_second_factor: bool,
+    /// Whether app passwords and API tokens work only while their user is found in LDAP or SQL.
+    pub look_up_external_users: bool,
+    /// LDAP directories that check passwords.
+    pub ldap: Vec<LdapSection>,
+    /// SQL databases with password hashes.
+    pub sql: Vec<SqlSection>,
+    /// Identity providers for logins by token.
+    pub oidc: Vec<OidcSection>,
+}
+
+impl Default for LoginSection {
+    fn default() -> Self {
+        let cost = HashCost::default();
+        Self {
+            trusted_networks: Vec::new(),
+            shared_sources: Vec::new(),
+            hash_memory_kib: cost.memory_kib,
+            hash_passes: cost.passes,
+            hash_threads: 64,
+            password_characters: 12,
+            cut_off_seconds: DirectoryConfig::default().stale_login_limit.as_secs(),
+            scram: false,
+            stored_hints: false,
+            temporary_password_skips_second_factor: false,
+            look_up_external_users: true,
+            ldap: Vec::new(),
+            sql: Vec::new(),
+            oidc: Vec::new(),
+        }
+    }
+}
+
+impl LoginSection {
+    /// Returns the settings for the gateway's authenticator.
+    pub fn login_config(&self) -> LoginConfig {
+        LoginConfig {
+            shared_sources: self.shared_sources.clone(),
+            hash_memory_kib: self.hash_memory_kib,
+            hash_passes: self.hash_passes,
+            hash_threads: self.hash_threads,
+            ldap: self.ldap.iter().map(LdapSection::ldap_config).collect(),
+            sql: self.sql.iter().map(SqlSection::sql_config).collect(),
+            scram: self.scram,
+            stored_hints: self.stored_hints,
+            temporary_password_skips_second_factor: self.temporary_password_skips_second_factor,
+            look_up_external_users: self.look_up_external_users,
+            identity_providers: self.oidc.iter().map(OidcSection::provider_config).collect(),
+        }
+    }
+
+    /// Returns the settings for the directory.
+    pub fn directory(&self) -> DirectoryConfig {
+        DirectoryConfig { stale_login_limit: Duration::from_secs(self.cut_off_seconds) }
+    }
+}
+
+/// `[dns]`
+#[derive(Debug, Clone, PartialEq, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct DnsSection {
+    /// DNS servers. If the list is empty, the system's DNS servers are used.
+    pub servers: Vec<SocketAddr>,
+}
+
+impl DnsSection {
+    /// Returns the settings for the gateway's resolver.
+    pub fn dns_config(&self, outbound: &OutboundSection) -> DnsConfig {
+        DnsConfig {
+            servers: self.servers.clone(),
+            ipv6: outbound.ipv6,
+            loopback: outbound.loopback,
+            ..DnsConfig::default()
+        }
+    }
+}
+
+/// `[outbound]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct OutboundSection {
+    /// Port of remote mail servers.
+    pub port: u16,
+    /// Whether to send mail over IPv6.
+    pub ipv6: bool,
+    /// Public addresses from which mail is sent, for SPF records. If the list is empty, SPF records allow
+    /// only the hosts in the MX records.
+    pub public_addresses: Vec<Network>,
+    /// Allows delivery to loopback addresses.
+    pub loopback: bool,
+    /// Whether to follow the TLS policies that other domains publish (MTA-STS).
+    pub mta_sts: bool,
+    /// Whether to verify mail hosts by their TLSA records (DANE).
+    pub dane: bool,
+    /// Maximum concurrent deliveries.
+    pub connections: usize,
+    /// Maximum concurrent deliveries to one domain.
+    pub connections_per_destination: usize,
+    /// Routes, which set the relay host, source addresses and TLS for particular domains or for all domains.
+    pub route: Vec<RouteSection>,
+    /// Rules that determine how replies of receiving servers are handled.
+    pub reply: Vec<ReplyRule>,
+}
+
+impl Default for OutboundSection {
+    fn default() -> Self {
+        let defaults = OutboundConfig::default();
+        Self {
+            port: defaults.port,
+            ipv6: true,
+            public_addresses: Vec::new(),
+            loopback: false,
+            mta_sts: true,
+            dane: false,
+            connections: defaults.connections,
+            connections_per_destination: defaults.connections_per_destination,
+            route: Vec::new(),
+            reply: Vec::new(),
+        }
+    }
+}
+
+impl OutboundSection {
+    /// Returns the settings for outbound SMTP. `host` is the name used in EHLO.
+    pub fn outbound_config(&self, host: &DomainName) -> OutboundConfig {
+        OutboundConfig {
+            host: host.to_string(),
+            port: self.port,
+            connections: self.connections,
+            connections_per_destination: self.connections_per_destination,
+            replies: self.reply.clone(),
+            routes: self.route.iter().map(RouteSection::route_config).collect(),
+            ..OutboundConfig::default()
+        }
+    }
+}
+
+/// `[queue]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct QueueSection {
+    /// Delay before the first retry. It doubles with each further retry.
+    pub first_retry_seconds: u64,
+    /// Maximum delay between two attempts.
+    pub longest_retry_seconds: u64,
+    /// Age of a message at which its sender gets a delay notification.
+    pub delay_notice_seconds: u64,
+    /// Age of a message at which delivery is given up and the sender gets a bounce.
+    pub lifetime_seconds: u64,
+    /// Maximum number of messages that are processed concurrently.
+    pub entries: usize,
+}
+
+impl Default for QueueSection {
+    fn default() -> Self {
+        Self {
+            first_retry_seconds: 5 * 60,
+            longest_retry_seconds: 4 * 60 * 60,
+            delay_notice_seconds: 4 * 60 * 60,
+            lifetime_seconds: 5 * 24 * 60 * 60,
+            entries: WorkerConfig::default().entries,
+        }
+    }
+}
+
+impl QueueSection {
+    /// Returns the settings for the queue worker.
+    pub fn worker_config(&self) -> WorkerConfig {
+        WorkerConfig {
+            entries: self.entries,
+            retry_first_s: self.first_retry_seconds,
+            retry_longest_s: self.longest_retry_seconds,
+            give_up_after_s: self.lifetime_seconds,
+            report_delay_after_s: self.delay_notice_seconds,
+        }
+    }
+}
+
+/// `[limits]`
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct LimitsSection {
+    /// Memory budget for message data of all sessions, in octets.
+    pub session_octets: usize,
+    /// Idle timeout of a session.
+    pub command_timeout_seconds: u64,
+    /// Time limit for logging in.
+    pub login_timeout_seconds: u64,
+    /// Write timeout: closes connections of clients that stop reading.
+    pub write_timeout_seconds: u64,
+}
+
+impl Default for LimitsSection {
+    fn default() -> Self {
+        Self {
+            session_octets: 512 << 20,
+            command_timeout_seconds: 30 * 60,
+            login_timeout_seconds: 60,
+            write_timeout_seconds: 5 * 60,
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The whole configuration, and values that follow from several of its settings.
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use sterna_gateway_checks::PolicyConfig;
+use sterna_gateway_checks::filters::FiltersConfig;
+use sterna_storage_stores::bodies::BodyStoreConfig;
+use sterna_storage_types::DomainName;
+
+use super::acme::AcmeSection;
+use super::audit::AuditSection;
+use super::backup::BackupSection;
+use super::bodies::BodiesSection;
+use super::doctor::DoctorSection;
+use super::ldap::LdapSection;
+use super::oidc::OidcSection;
+use super::proxy_protocol::ProxyProtocolSection;
+use super::public::PublicSection;
+use super::push::PushSection;
+use super::reports::ReportsSection;
+use super::search::SearchSection;
+use super::sections::{
+    ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogSection, LoginSection,
+    ManageSieveSection, MetadataEngine, MetadataSection, MonitoringSection, OutboundSection, Pop3Section,
+    QueueSection, ServerSection, SmtpSection,
+};
+use super::sharing::SharingSection;
+use super::sql::SqlSection;
+use super::standby::StandbySection;
+use super::tls::TlsSection;
+use super::trace::TraceSection;
+
+/// The whole configuration file.
+#[derive(Debug, Clone, PartialEq, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Host name, data folder, shutdown.
+    pub server: ServerSection,
+    /// Storage of mailboxes, queue and directory.
+    pub metadata: MetadataSection,
+    /// Log format and level.
+    pub log: LogSection,
+    /// Certificates and keys.
+    pub tls: TlsSection,
+    /// Certificates from a certificate authority.
+    pub acme: AcmeSection,
+    /// Incoming SMTP, submission and LMTP.
+    pub smtp: SmtpSection,
+    /// IMAP listeners.
+    pub imap: ImapSection,
+    /// POP3 listeners.
+    pub pop3: Pop3Section,
+    /// ManageSieve listeners.
+    pub managesieve: ManageSieveSection,
+    /// Public HTTP and HTTPS ports.
+    pub public: PublicSection,
+    /// Push notifications for JMAP clients.
+    pub push: PushSection,
+    /// Load balancers that announce the client's address.
+    pub proxy_protocol: ProxyProtocolSection,
+    /// Admin API and health checks.
+    pub http: HttpSection,
+    /// Health checks and metrics on a port of their own.
+    pub monitoring: MonitoringSection,
+    /// Cluster port and address.
+    pub cluster: ClusterSection,
+    /// Passwords and trusted networks.
+    pub login: LoginSection,
+    /// DNS servers.
+    pub dns: DnsSection,
+    /// Checks of mail from other servers.
+    pub policy: PolicyConfig,
+    /// Programs that scan incoming mail.
+    pub filters: FiltersConfig,
+    /// Reports to other domains.
+    pub reports: ReportsSection,
+    /// Daily checks.
+    pub doctor: DoctorSection,
+    /// Outbound SMTP.
+    pub outbound: OutboundSection,
+    /// Retry schedule and lifetime.
+    pub queue: QueueSection,
+    /// Retention of the message trace.
+    pub trace: TraceSection,
+    /// Shared mailboxes.
+    pub sharing: SharingSection,
+    /// The audit log.
+    pub audit: AuditSection,
+    /// Full-text index.
+    pub search: SearchSection,
+    /// Storage of message bodies.
+    pub bodies: BodiesSection,
+    /// Copy of the message bodies in a standby's own region.
+    pub standby: StandbySection,
+    /// Backups.
+    pub backup: BackupSection,
+    /// Memory budget and timeouts of all sessions.
+    pub limits: LimitsSection,
+}
+
+impl Config {
+    /// Returns the server's host name: the configured one, else the machine's, else `localhost`.
+    pub fn host_name(&self) -> DomainName {
+        let of_machine = || std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+        let named = || of_machine()?.trim().parse().ok();
+        let unnamed = || "localhost".parse().expect("a domain name");
+        self.server.host_name.clone().or_else(named).unwrap_or_else(unnamed)
+    }
+
+    /// Returns the names by which others reach this installation, at least one.
+    pub fn public_names(&self) -> Vec<DomainName> {
+        let names = &self.server.public_names;
+        if names.is_empty() { vec![self.host_name()] } else { names.clone() }
+    }
+
+    /// Returns the SRV name (RFC 6186, RFC 8314 §5.1) and port of each service that mail programs can use.
+    /// Each port is either the service's standard port or the port that is configured in the section
+    /// `public`. The returned port can differ from the listen port, because a load balancer may map one to
+    /// the other.
+    pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
+        let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
+        let services = [
+            ("submissions", public.submissions_port, &smtp.submissions),
+            ("submission", 587, &smtp.submission),
+            ("imaps", public.imaps_port, &imap.imaps),
+            ("imap", 143, &imap.imap),
+            ("pop3s", 995, &pop3.pop3s),
+        ];
+        let open = services.into_iter().filter(|(_, _, listen)| !listen.is_empty());
+        open.map(|(service, port, _)| (service, port)).collect()
+    }
+
+    /// Returns whether message bodies are stored apart from the metadata. That is the case if the bodies are
+    /// in a bucket, in a folder outside the data folder, or shared by a cluster.
+    pub(super) fn has_separate_bodies(&self) -> bool {
+        self.metadata.engine != MetadataEngine::Local || !self.bodies.is_within(&self.server.data)
+    }
+
+    /// Switches the body store to this standby's own copy of the bodies. Called after the standby's region
+    /// has become the primary region.
+    pub fn use_own_bodies(&mut self) {
+        if let Some(own) = &self.standby.bodies {
+            let own = self.bodies.moved_to(own);
+            self.standby.former_bodies = Some(std::mem::replace(&mut self.bodies, own));
+            self.standby.is_promoted = true;
+        }
+    }
+
+    /// Returns the settings of the body store.
+    pub fn body_store(&self) -> BodyStoreConfig {
+        self.bodies.floor(self.has_separate_bodies())
+    }
+
+    /// Returns the secret files in the configuration, as pairs of setting name and path.
+    pub fn secret_files(&self) -> Vec<(&'static str, PathBuf)> {
+        let fixed = [
+            ("cluster.secret_file", &self.cluster.secret_file),
+            ("bodies.credentials_file", &self.bodies.credentials_file),
+            ("backup.credentials_file", &self.backup.credentials_file),
+            ("filters.learning.rspamd_password_file", &self.filters.learning.rspamd_password_file),
+            ("acme.account_key_file", &self.acme.account_key_file),
+            ("acme.dns.key_file", &self.acme.dns.key_file),
+        ];
+        let fixed = fixed.into_iter().filter_map(|(setting, path)| Some((setting, path.clone()?)));
+        let standby =
+            self.standby.credentials_file().map(|path| ("standby.bodies.credentials_file", path.into()));
+        let routes = self.outbound.route.iter().filter_map(|route| route.route_config().relay?.login);
+        let routes = routes.map(|login| ("outbound.route.password_file", login.password_file));
+        let directories = self.login.ldap.iter().filter_map(LdapSection::password_file);
+        let directories = directories.map(|file| ("login.ldap.search_password_file", file));
+        let databases = self.login.sql.iter().filter_map(SqlSection::password_file);
+        let directories = directories.chain(databases.map(|file| ("login.sql.password_file", file)));
+        let providers = self.login.oidc.iter().filter_map(OidcSection::secret_file);
+        let directories = directories.chain(providers.map(|file| ("login.oidc.client_secret_file", file)));
+        fixed.chain(standby).chain(routes).chain(directories).collect()
+    }
+
+    /// Returns the path of the admin API token.
+    pub fn token_file(&self) -> PathBuf {
+        self.http.token_file.clone().unwrap_or_else(|| self.server.data.join("admin.token"))
+    }
+}

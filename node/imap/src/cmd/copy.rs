@@ -1,0 +1,125 @@
+//! COPY, MOVE and their UID forms (RFC 9051 §6.4.7 and §6.4.8, RFC 6851).
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use sterna_gateway_checks::filters::learning::Moved;
+use sterna_storage_stores::mailstore::CopyTarget;
+use sterna_storage_types::{SystemFlag, Uid};
+
+use super::access::Permitted;
+use super::context::CommandContext;
+use super::own_seen;
+use crate::codec::sequence_set::SequenceSet;
+use crate::codec::writer;
+use crate::response::{CommandResult, StatusResponse};
+use crate::session::selected::Expunges;
+
+/// Arguments of COPY and MOVE.
+pub(super) struct Arguments {
+    pub(super) set: SequenceSet,
+    pub(super) uid: bool,
+    pub(super) remove: bool,
+}
+
+/// Copies or moves messages to an existing mailbox. COPY copies all of them or none; MOVE can end early if a
+/// mailbox is deleted meanwhile.
+pub(super) async fn run(
+    call: &mut CommandContext<'_>,
+    target: Permitted,
+    arguments: Arguments,
+) -> CommandResult {
+    let done = if arguments.remove { "MOVE completed" } else { "COPY completed" };
+    let uids = call.session.selected().resolve_set(&arguments.set, arguments.uid)?;
+    let from = call.session.selected().key();
+    let _held = call.hold_for(&uids).await?;
+    let found = call.find_target(target).await?;
+    let limits = call.quota_of(found.path.account).await?;
+    let selected = call.session.selected();
+    let has_own_seen = selected.view.own_seen().is_some() || found.has_own_seen();
+    let known = Arc::clone(&selected.client_view);
+    let target = own_seen::Target::from(&found);
+    own_seen::prepare(call, target).await?;
+    let mut flags = found.rights.flags();
+    if has_own_seen && from.account != found.path.account {
+        // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because the
+        // flag may record what another user has read. The user's own flags are set below.
+        flags = own_seen::without_seen(flags);
+    }
+    let target_key = found.key();
+    let to = CopyTarget { mailbox: target_key, flags, limits };
+    let store = &call.context.store;
+    let copied = match arguments.remove {
+        true => store.move_to(from, to, &uids).await?,
+        false => store.copy_to(from, to, &uids).await?,
+    };
+    if copied.target.is_empty() && !arguments.uid && !uids.is_empty() {
+        // RFC 2180 §4.4.1, RFC 5530: the client has given sequence numbers of messages that are expunged but
+        // still in its view.
+        return Ok(StatusResponse::no("EXPUNGEISSUED", "The messages are gone"));
+    }
+    if copied.target.is_empty() {
+        return Ok(StatusResponse::ok("No matching messages, nothing done"));
+    }
+    if has_own_seen {
+        let is_seen = |uid| known.by_uid(uid).is_some_and(|message| message.flags.contains(SystemFlag::Seen));
+        let copies = copied.source.iter().zip(&copied.target);
+        let seen = copies.filter(|(source, _)| is_seen(**source)).map(|(_, target)| *target).collect();
+        own_seen::mark(call, target, &seen).await;
+    }
+    if let Some(teacher) = &call.context.teacher
+        && from.account == target_key.account
+    {
+        let (account, from, to) = (from.account, from.mailbox, target_key.mailbox);
+        teacher.moved(Moved { account, from, to, uids: copied.target.clone() });
+    }
+    let code = format!(
+        "COPYUID {} {} {}",
+        copied.uid_validity,
+        sequences(&copied.source),
+        sequences(&copied.target)
+    );
+    if !arguments.remove {
+        call.try_refresh_and_send(Expunges::Send).await?;
+        return Ok(StatusResponse::ok_with(code, done));
+    }
+    // RFC 6851 §4.3: COPYUID is sent in an untagged OK, before the EXPUNGE responses.
+    writer::text(call.out.buffer, format_args!("* OK [{code}] Moved\r\n"));
+    call.try_refresh_and_send(Expunges::Send).await?;
+    if copied.target_deleted {
+        return Ok(StatusResponse::no("NONEXISTENT", "The mailbox went away before all messages were moved"));
+    }
+    Ok(call.after_expunge(done))
+}
+
+/// Formats a uid-set in the given order, because the two sets of COPYUID correspond element by element.
+pub(super) fn sequences(uids: &[Uid]) -> String {
+    let mut text = String::new();
+    let mut rest = uids;
+    while let Some(first) = rest.first() {
+        let expected = u64::from(first.get())..;
+        let run = rest.iter().zip(expected).take_while(|(uid, next)| u64::from(uid.get()) == *next).count();
+        let comma = if text.is_empty() { "" } else { "," };
+        let written = match run {
+            1 => write!(text, "{comma}{first}"),
+            _ => write!(text, "{comma}{first}:{}", rest[run - 1]),
+        };
+        written.expect("writing to memory cannot fail");
+        rest = &rest[run..];
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copyuid_set_keeps_uid_order() {
+        let uids =
+            |numbers: &[u32]| numbers.iter().filter_map(|number| Uid::new(*number)).collect::<Vec<_>>();
+        assert_eq!(sequences(&uids(&[304, 319, 320])), "304,319:320");
+        assert_eq!(sequences(&uids(&[7, 5, 6])), "7,5:6");
+        assert_eq!(sequences(&uids(&[u32::MAX])), u32::MAX.to_string());
+    }
+}

@@ -1,0 +1,139 @@
+//! Dispatches each command to the module that implements it.
+
+use futures::future::BoxFuture;
+
+use super::access::Granted;
+use super::context::CommandContext;
+use super::{
+    acl, close, copy, create, delete, enable, expunge, fetch, id, list, lsub, metadata, multi_search,
+    namespace, noop, notify, quota, rename, search, select, sort, status, store, subscribe, thread,
+    uid_batches,
+};
+use crate::codec::command::Command;
+use crate::response::{CommandError, CommandResult, StatusResponse};
+use crate::session::requirements::Requirements;
+use crate::session::selected::Expunges;
+
+/// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
+/// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
+// The future is boxed for two reasons. First, an idle connection then needs no memory for the future. Second,
+// all callers share one copy of the machine code, so `warm_up` pages in the same code that later runs for
+// clients.
+#[inline(never)]
+pub(crate) fn run<'a>(call: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
+    Box::pin(run_with_updates(call, command))
+}
+
+async fn run_with_updates(call: &mut CommandContext<'_>, command: Command) -> CommandResult {
+    let expunges = updates_after(&command);
+    let was_behind = call.is_behind();
+    let changed_names = notify::changed_names(call, &command);
+    let outcome = match call.authorize(Requirements::of(&command)).await {
+        Ok(granted) => route(call, command, granted).await,
+        Err(CommandError::Refused(status)) => refuse(call, &command, status),
+        Err(error) => return Err(error),
+    };
+    notify::note_own_change(call, changed_names).await;
+    if let Some(expunges) = expunges.filter(|_| outcome.is_ok()) {
+        call.send_updates(expunges).await?;
+    }
+    if outcome.is_ok() {
+        notify::send_new(call).await?;
+    }
+    if was_behind || call.is_behind() {
+        call.write_complete_modseq();
+    }
+    outcome
+}
+
+/// Returns which updates of the mailbox are sent after the command; `None` means that no updates are sent.
+/// FETCH, STORE and the search commands get no EXPUNGE responses, not even in their UID forms.
+/// RFC 9051 §7.5.1 would allow these responses for the UID forms, but pipelining clients do not expect them.
+fn updates_after(command: &Command) -> Option<Expunges> {
+    match command {
+        // These commands send the updates themselves, or change which mailbox is open.
+        Command::Noop | Command::Check | Command::Select { .. } | Command::Close | Command::Unselect => None,
+        Command::Fetch(_) | Command::Store(_) => None,
+        Command::Search(_) | Command::MultiSearch(_) | Command::Sort(_) | Command::Thread(_) => None,
+        _ => Some(Expunges::Send),
+    }
+}
+
+/// Answers a command whose requirements are not met.
+fn refuse(call: &mut CommandContext<'_>, command: &Command, status: StatusResponse) -> CommandResult {
+    match command {
+        Command::Select { .. } => select::close_previous(call),
+        // A mailbox that the user cannot see is not subscribed.
+        Command::Unsubscribe(_) if status.code.as_deref() == Some("NONEXISTENT") => {
+            return Ok(subscribe::completed(false));
+        }
+        _ => {}
+    }
+    Err(status.into())
+}
+
+async fn route(call: &mut CommandContext<'_>, command: Command, mut granted: Granted) -> CommandResult {
+    match command {
+        Command::Noop => noop::run(call, "NOOP completed").await,
+        Command::Check => noop::run(call, "CHECK completed").await,
+        Command::Id(fields) => id::run(call, &fields),
+        Command::Enable(names) => enable::run(call, &names),
+        Command::Select { read_only, condstore, resync, .. } => {
+            let parameters = select::Parameters { read_only, condstore, resync };
+            Box::pin(select::run(call, granted.named()?, parameters)).await
+        }
+        Command::Create { special_use, .. } => create::run(call, granted.target()?, &special_use).await,
+        Command::Delete(_) => delete::run(call, granted.named()?).await,
+        Command::Rename { .. } => rename::run(call, granted.named()?, granted.target()?).await,
+        Command::Subscribe(_) => subscribe::run(call, granted.named()?, true).await,
+        Command::Unsubscribe(_) => subscribe::run(call, granted.named()?, false).await,
+        Command::List(arguments) => Box::pin(list::run(call, granted.listed()?, arguments)).await,
+        Command::Lsub { reference, pattern } => {
+            Box::pin(lsub::run(call, granted.listed()?, &reference, &pattern)).await
+        }
+        Command::Namespace => namespace::run(call),
+        Command::Status { items, .. } => status::run(call, granted.named()?, &items).await,
+        Command::SetAcl { identifier, rights, .. } => {
+            acl::set(call, granted.named()?, &identifier, &rights).await
+        }
+        Command::DeleteAcl { identifier, .. } => acl::delete(call, granted.named()?, &identifier).await,
+        Command::GetAcl(_) => acl::get(call, granted.named()?).await,
+        Command::ListRights { identifier, .. } => acl::list_rights(call, granted.named()?, &identifier).await,
+        Command::MyRights(_) => acl::my_rights(call, granted.named()?).await,
+        Command::GetQuota(root) => Box::pin(quota::get(call, granted.listed()?, &root)).await,
+        Command::GetQuotaRoot(_) => quota::get_root(call, granted.named()?).await,
+        Command::GetMetadata(arguments) => {
+            let named = (!arguments.mailbox.is_empty()).then(|| granted.named()).transpose()?;
+            metadata::get(call, named, &arguments).await
+        }
+        Command::SetMetadata { mailbox, values } => {
+            let named = (!mailbox.is_empty()).then(|| granted.named()).transpose()?;
+            metadata::set(call, named, values).await
+        }
+        Command::Notify(request) => Box::pin(notify::run(call, granted.listed()?, request)).await,
+        Command::Close => close::run(call, true).await,
+        Command::Unselect => close::run(call, false).await,
+        Command::Expunge(set) => expunge::run(call, set.as_ref()).await,
+        Command::Search(arguments) => Box::pin(search::run(call, &arguments)).await,
+        Command::MultiSearch(arguments) => {
+            Box::pin(multi_search::run(call, granted.listed()?, &arguments)).await
+        }
+        Command::UidBatches(arguments) => uid_batches::run(call, arguments).await,
+        Command::Sort(arguments) => Box::pin(sort::run(call, &arguments)).await,
+        Command::Thread(arguments) => Box::pin(thread::run(call, &arguments)).await,
+        Command::Fetch(arguments) => Box::pin(fetch::run(call, &arguments)).await,
+        Command::Store(arguments) => Box::pin(store::run(call, &arguments)).await,
+        Command::Copy { set, uid, remove, .. } => {
+            Box::pin(copy::run(call, granted.target()?, copy::Arguments { set, uid, remove })).await
+        }
+        Command::Capability
+        | Command::Logout
+        | Command::StartTls
+        | Command::Authenticate { .. }
+        | Command::Login { .. }
+        | Command::Append(_)
+        | Command::Compress
+        | Command::Unauthenticate
+        | Command::Idle => Err(StatusResponse::bad("Not possible here").into()),
+    }
+}

@@ -1,0 +1,18 @@
+//! EXPUNGE and UID EXPUNGE (RFC 9051 §6.4.3 and §6.4.9).
+
+use super::context::CommandContext;
+use crate::codec::sequence_set::SequenceSet;
+use crate::response::CommandResult;
+use crate::session::selected::Expunges;
+
+/// Removes messages marked `\Deleted`: all of them, or those in the UID set.
+pub(super) async fn run(call: &mut CommandContext<'_>, set: Option<&SequenceSet>) -> CommandResult {
+    let (account, mailbox) = (call.account(), call.mailbox());
+    let uids = match set {
+        Some(set) => Some(call.session.selected().resolve_set(set, true)?),
+        None => None,
+    };
+    call.context.store.expunge(account, mailbox, uids.as_ref()).await?;
+    call.try_refresh_and_send(Expunges::Send).await?;
+    Ok(call.after_expunge("EXPUNGE completed"))
+}

@@ -1,0 +1,490 @@
+//! FETCH and UID FETCH (RFC 9051 §6.4.5, RFC 7162 §3.1.4).
+
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use sterna_gateway_message::Summary;
+use sterna_gateway_net::budget::Reservation;
+use sterna_storage_stores::mailstore::{
+    FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
+};
+use sterna_storage_types::{Flags, ModSeq, SystemFlag, UidSet};
+
+use super::binary::EncodedPart;
+use super::context::CommandContext;
+use super::message_loader::{LoadedMessage, LoadedSummary, MessageLoader, RequiredData, UidBatch, runs};
+use super::pacer::Pacer;
+use super::{object_id, resync, section};
+use crate::codec::command::{Fetch, FetchItem, SectionName};
+use crate::codec::sequence_set::SequenceSet;
+use crate::codec::{date, message_data, writer};
+use crate::response::{CommandError, CommandResult, StatusResponse};
+use crate::session::Enabled;
+use crate::session::selected::{Expunges, open_fetch, write_flags};
+
+/// A FETCH keeps the text of at most this many sets of flags, each with at most [`CACHED_KEYWORDS`] keywords.
+const CACHED_FLAG_SETS: usize = 256;
+const CACHED_KEYWORDS: usize = 4;
+
+/// What a FETCH needs, derived once from its items.
+struct Plan {
+    items: Vec<FetchItem>,
+    wanted: RequiredData,
+    /// Whether the message's octets are read.
+    octets: bool,
+    /// Whether `\Seen` is set.
+    sets_seen: bool,
+}
+
+impl Plan {
+    /// Creates the plan and adds the implied items. UID FETCH implies UID, and CHANGEDSINCE implies MODSEQ.
+    /// Once CONDSTORE is enabled, FLAGS implies MODSEQ too.
+    fn new(fetch: &Fetch, enabled: Enabled, keeps_unseen: bool) -> Self {
+        let mut items: Vec<FetchItem> = Vec::with_capacity(fetch.items.len() + 2);
+        // UIDFETCH responses begin with the UID.
+        if fetch.uid && !enabled.uid_only {
+            items.push(FetchItem::Uid);
+        }
+        for item in &fetch.items {
+            if !items.contains(item) {
+                items.push(item.clone());
+            }
+        }
+        let tracked = enabled.condstore && items.contains(&FetchItem::Flags);
+        if (tracked || fetch.changed_since.is_some()) && !items.contains(&FetchItem::ModSeq) {
+            items.push(FetchItem::ModSeq);
+        }
+        let any = |test: fn(&FetchItem) -> bool| items.iter().any(test);
+        let octets = any(reads_octets);
+        let summaries = any(|item| match item {
+            FetchItem::Envelope | FetchItem::Structure { .. } | FetchItem::Preview => true,
+            FetchItem::Section { section, .. } => section::needs_structure(section),
+            FetchItem::Binary { .. } | FetchItem::BinarySize { .. } => true,
+            _ => false,
+        });
+        let in_record = |item: &FetchItem| {
+            use FetchItem::{EmailId, InternalDate, SaveDate, Size};
+            matches!(item, InternalDate | Size | SaveDate | EmailId)
+        };
+        let records = octets || any(in_record);
+        let sets_seen = !keeps_unseen && any(sets_seen);
+        Self { wanted: RequiredData { records, summaries }, octets, sets_seen, items }
+    }
+}
+
+/// Whether returning the item sets `\Seen`, if the user may change that flag.
+fn sets_seen(item: &FetchItem) -> bool {
+    matches!(item, FetchItem::Section { peek: false, .. } | FetchItem::Binary { peek: false, .. })
+}
+
+fn reads_octets(item: &FetchItem) -> bool {
+    matches!(item, FetchItem::Section { .. } | FetchItem::Binary { .. } | FetchItem::BinarySize { .. })
+}
+
+/// Answers FETCH. A message that another session has expunged may still be in the client's view. Such a
+/// message is returned as long as the store keeps it.
+pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult {
+    if fetch.vanished && !call.session.enabled.qresync {
+        return Err(StatusResponse::bad("ENABLE QRESYNC first").into());
+    }
+    if fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq) {
+        call.enable_condstore();
+    }
+    call.send_updates(Expunges::Defer).await?;
+    let mut uids = call.session.selected().resolve_set(&fetch.set, fetch.uid)?;
+    let _held = call.hold_for(&uids).await?;
+    if fetch.vanished {
+        send_vanished(call, fetch).await?;
+    }
+    let known = &call.session.selected().client_view;
+    if let Some(range) = fetch.partial {
+        uids = range.page(&known.messages_in(&uids).map(|message| message.uid).collect());
+    }
+    if let Some(since) = fetch.changed_since {
+        uids =
+            known.changed_since(since).map(|message| message.uid).filter(|uid| uids.contains(*uid)).collect();
+    }
+    let selected = call.session.selected();
+    let keeps_unseen = selected.read_only || !selected.rights.contains(Rights::SEEN);
+    let plan = Plan::new(fetch, call.session.enabled, keeps_unseen);
+    if plan.wanted == RequiredData::default() {
+        from_view(call, &plan, &uids).await?;
+        return Ok(StatusResponse::ok("FETCH completed"));
+    }
+    let mut failure = None;
+    let known = Arc::clone(&call.session.selected().client_view);
+    let source = MessageLoader { context: call.context, account: call.account(), mailbox: call.mailbox() };
+    let ahead = if plan.octets { source.room_ahead(uids.len()) } else { None };
+    if ahead.is_some() {
+        call.out.begin_large_writes();
+    }
+    let mut pacer = Pacer::new();
+    for run in runs(&known, &uids) {
+        pacer.step().await;
+        let refused = from_store(call, &plan, source, ahead.as_ref(), &run).await?;
+        failure = failure.or(refused);
+    }
+    call.out.end_large_writes().await?;
+    match failure {
+        Some(status) => Err(status.into()),
+        None => Ok(StatusResponse::ok("FETCH completed")),
+    }
+}
+
+/// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). Here `*` also
+/// covers UIDs above that of the last existing message, because an expunged message may have had a higher
+/// UID.
+async fn send_vanished(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult<()> {
+    let known = Arc::clone(&call.session.selected().client_view);
+    let uids = match &fetch.set {
+        SequenceSet::Saved => UidSet::clone(&call.session.selected().saved_result),
+        set => set.resolve(known.uid_next - 1),
+    };
+    let since = fetch.changed_since.unwrap_or(ModSeq(0));
+    let vanished = resync::vanished_since(call, &known, &uids, (since, 0)).await?;
+    resync::write_vanished(call, &vanished).await
+}
+
+/// Answers from the in-memory view of the mailbox, without reading the store. Each distinct set of flags is
+/// formatted once, unless it has many keywords.
+async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) -> CommandResult<()> {
+    let known = Arc::clone(&call.session.selected().client_view);
+    let enabled = call.session.enabled;
+    let recent = if enabled.rev2 { UidSet::new() } else { call.session.selected().recent.clone() };
+    let mut written: Vec<Option<Box<[u8]>>> = vec![None; known.flag_set_count().min(CACHED_FLAG_SETS)];
+    let is_cached = |message: MessageEntry<'_>| {
+        (message.flags_id.0 as usize) < CACHED_FLAG_SETS
+            && message.flags.keywords.len() <= CACHED_KEYWORDS
+            && !recent.contains(message.uid)
+    };
+    for message in known.messages_in(uids) {
+        let out = &mut *call.out.buffer;
+        open_fetch(out, message, enabled);
+        for (position, item) in plan.items.iter().enumerate() {
+            if position > 0 {
+                out.push(b' ');
+            }
+            match item {
+                FetchItem::Flags if is_cached(message) => {
+                    let flags = written[message.flags_id.0 as usize].get_or_insert_with(|| {
+                        let mut text = b"FLAGS ".to_vec();
+                        write_flags(&mut text, message.flags, false);
+                        text.into()
+                    });
+                    out.extend_from_slice(flags);
+                }
+                FetchItem::Uid => write_uid(out, message),
+                item => from_message(out, item, message, recent.contains(message.uid)),
+            }
+        }
+        out.extend_from_slice(b")\r\n");
+        if call.out.is_full() {
+            call.out.flush().await?;
+        }
+    }
+    Ok(())
+}
+
+#[inline]
+fn write_uid(out: &mut Vec<u8>, message: MessageEntry<'_>) {
+    out.extend_from_slice(b"UID ");
+    writer::number(out, u64::from(message.uid.get()));
+}
+
+/// Writes an item that can be answered from the view.
+fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, is_recent: bool) {
+    match item {
+        FetchItem::Uid => write_uid(out, message),
+        FetchItem::Flags => {
+            out.extend_from_slice(b"FLAGS ");
+            write_flags(out, message.flags, is_recent);
+        }
+        FetchItem::ModSeq => {
+            out.extend_from_slice(b"MODSEQ (");
+            writer::number(out, message.modseq.0);
+            out.push(b')');
+        }
+        // THREADID is NIL because threads are not stored (RFC 8474 §5.2).
+        FetchItem::ThreadId => out.extend_from_slice(b"THREADID NIL"),
+        _ => {}
+    }
+}
+
+/// Writes the responses for the messages of a batch. Returns the first failure; the other messages are still
+/// sent.
+async fn from_store(
+    call: &mut CommandContext<'_>,
+    plan: &Plan,
+    source: MessageLoader<'_>,
+    ahead: Option<&Reservation>,
+    run: &UidBatch,
+) -> CommandResult<Option<StatusResponse>> {
+    let known = Arc::clone(&call.session.selected().client_view);
+    let (mut failure, mut given) = (None, UidSet::new());
+    let (facts, _held) = source.read(run, plan.wanted).await?;
+    let mut readers = plan.octets.then(|| source.octets(facts.iter(), ahead));
+    let mut pacer = Pacer::new();
+    for facts in &facts {
+        pacer.step().await;
+        let reader = match (&mut readers, &facts.record) {
+            (Some(readers), Some(_)) => readers.next().await,
+            _ => None,
+        };
+        match (FetchResponse { plan, facts, source, known: &known }).write(call, reader).await {
+            Ok(WriteResult { text, refused }) => {
+                failure = failure.or(refused);
+                if text {
+                    given.insert(facts.uid);
+                }
+            }
+            Err(CommandError::Refused(status)) => failure = failure.or(Some(status)),
+            Err(error) => return Err(error),
+        }
+    }
+    match mark_seen(call, &known, &given).await {
+        Err(CommandError::Refused(status)) => Ok(failure.or(Some(status))),
+        marked => marked.map(|()| failure),
+    }
+}
+
+/// Sets `\Seen` on messages after their text was sent, and reports the new flags (RFC 9051 §6.4.5).
+async fn mark_seen(call: &mut CommandContext<'_>, known: &Snapshot, given: &UidSet) -> CommandResult<()> {
+    let is_unseen = |message: &MessageEntry<'_>| !message.flags.contains(SystemFlag::Seen);
+    let unseen: UidSet = known.messages_in(given).filter(is_unseen).map(|message| message.uid).collect();
+    if unseen.is_empty() {
+        return Ok(());
+    }
+    let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
+    let (mailbox, own_seen) = (call.session.selected().key(), call.session.selected().view.own_seen());
+    let store = StoreFlags { uids: &unseen, change: &change, unchanged_since: None, own_seen };
+    call.context.store.store_flags_of(mailbox, store).await?;
+    call.try_refresh_and_send(Expunges::Defer).await
+}
+
+/// Writes the FETCH response of one message.
+struct FetchResponse<'a> {
+    plan: &'a Plan,
+    facts: &'a LoadedMessage,
+    source: MessageLoader<'a>,
+    known: &'a Snapshot,
+}
+
+/// What was written for a message.
+struct WriteResult {
+    /// Whether the response includes message text, so that `\Seen` must be set.
+    text: bool,
+    /// Why an item was left out.
+    refused: Option<StatusResponse>,
+}
+
+impl WriteResult {
+    fn nothing(refused: Option<StatusResponse>) -> Self {
+        Self { text: false, refused }
+    }
+}
+
+/// Data that was read before the first octet of the response is written.
+struct FetchInput {
+    record: Option<MessageMetadata>,
+    reader: Option<MessageReader>,
+    summarized: Option<LoadedSummary>,
+}
+
+/// A message with all the data from which its FETCH items are written.
+#[derive(Clone, Copy)]
+struct MessageData<'a> {
+    entry: MessageEntry<'a>,
+    input: &'a FetchInput,
+    summary: Option<&'a Summary<'a>>,
+}
+
+impl FetchResponse<'_> {
+    /// First does all reads that can fail, and only then writes the response.
+    async fn write(
+        &self,
+        call: &mut CommandContext<'_>,
+        reader: Option<sterna_storage_types::Result<MessageReader>>,
+    ) -> CommandResult<WriteResult> {
+        let Some(message) = self.known.by_uid(self.facts.uid) else { return Ok(WriteResult::nothing(None)) };
+        let gone = || StatusResponse::no("EXPUNGEISSUED", "Some of the messages are gone");
+        let record = self.facts.record.clone();
+        if self.plan.wanted.records && record.is_none() {
+            return Ok(WriteResult::nothing(Some(gone())));
+        }
+        let reader = reader.transpose()?;
+        let summarized = match self.plan.wanted.summaries {
+            true => Some(self.source.summary(self.facts).await?.ok_or_else(gone)?),
+            false => None,
+        };
+        let material = FetchInput { record, reader, summarized };
+        self.write_items(call, message, &material).await
+    }
+
+    async fn write_items(
+        &self,
+        call: &mut CommandContext<'_>,
+        message: MessageEntry<'_>,
+        material: &FetchInput,
+    ) -> CommandResult<WriteResult> {
+        let summary = match &material.summarized {
+            Some(summarized) => Some(summarized.get()?),
+            None => None,
+        };
+        let data = MessageData { entry: message, input: material, summary: summary.as_ref() };
+        let start = call.out.buffer.len();
+        open_fetch(call.out.buffer, message, call.session.enabled);
+        let (mut given, mut separator) = (WriteResult::nothing(None), "");
+        let mut pacer = Pacer::new();
+        for item in &self.plan.items {
+            if reads_octets(item) {
+                pacer.step().await;
+            }
+            // An item is rejected before any of it is sent, so the other items are still returned.
+            let before = call.out.buffer.len();
+            match self.write_item(call, item, separator, data).await {
+                Ok(()) => {
+                    separator = " ";
+                    given.text |= self.plan.sets_seen && sets_seen(item);
+                }
+                Err(CommandError::Refused(status)) => {
+                    call.out.buffer.truncate(before);
+                    given.refused = Some(status);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        match separator {
+            // A response needs at least one item (RFC 9051 §9 `msg-att`), so a response without items is
+            // dropped.
+            "" => call.out.buffer.truncate(start),
+            _ => call.out.buffer.extend_from_slice(b")\r\n"),
+        }
+        // The response is sent while the memory for the summary is still reserved.
+        call.out.drain().await?;
+        Ok(given)
+    }
+
+    async fn write_item(
+        &self,
+        call: &mut CommandContext<'_>,
+        item: &FetchItem,
+        separator: &str,
+        data: MessageData<'_>,
+    ) -> CommandResult<()> {
+        if reads_octets(item) {
+            return self.write_octets(call, item, separator, data).await;
+        }
+        let MessageData { entry: message, input: material, summary } = data;
+        let is_recent = !call.session.enabled.rev2 && call.session.selected().is_recent(message.uid);
+        let out = &mut *call.out.buffer;
+        out.extend_from_slice(separator.as_bytes());
+        match (item, &material.record, summary) {
+            (FetchItem::InternalDate, Some(record), _) => {
+                out.extend_from_slice(b"INTERNALDATE ");
+                date::write_date_time(out, record.internal_date);
+            }
+            (FetchItem::Size, Some(record), _) => {
+                out.extend_from_slice(b"RFC822.SIZE ");
+                writer::number(out, record.size_octets);
+            }
+            (FetchItem::SaveDate, Some(record), _) => {
+                out.extend_from_slice(b"SAVEDATE ");
+                date::write_date_time(out, record.save_date);
+            }
+            (FetchItem::EmailId, Some(record), _) => {
+                let local_header = call.context.store.local_header(record).await?;
+                let id = object_id::email(record, &local_header);
+                writer::text(out, format_args!("EMAILID ({id})"));
+            }
+            (FetchItem::Preview, _, Some(summary)) => {
+                out.extend_from_slice(b"PREVIEW ");
+                writer::string(out, summary.preview.as_bytes());
+            }
+            (FetchItem::Envelope, _, Some(summary)) => {
+                out.extend_from_slice(b"ENVELOPE ");
+                message_data::envelope(out, &summary.envelope);
+            }
+            (FetchItem::Structure { extended }, _, Some(summary)) => {
+                out.extend_from_slice(if *extended { b"BODYSTRUCTURE " } else { b"BODY " });
+                message_data::structure(out, &summary.structure, *extended);
+            }
+            _ => from_message(out, item, message, is_recent),
+        }
+        Ok(())
+    }
+
+    /// Writes an item that is read from the message's octets.
+    async fn write_octets(
+        &self,
+        call: &mut CommandContext<'_>,
+        item: &FetchItem,
+        separator: &str,
+        data: MessageData<'_>,
+    ) -> CommandResult<()> {
+        let MessageData { input: material, summary, .. } = data;
+        let (Some(record), Some(reader)) = (&material.record, &material.reader) else { return Ok(()) };
+        let prefix = u64::from(record.local_header_octets);
+        let structure = summary.map(|summary| &summary.structure);
+        match item {
+            FetchItem::Section { section, name, partial, .. } => {
+                let needed = structure.filter(|_| section::needs_structure(section));
+                let content = section::find(section, needed, (reader, prefix), &call.context.budget).await?;
+                call.out.buffer.extend_from_slice(separator.as_bytes());
+                write_section_name(call.out.buffer, item, *name);
+                section::write(call, content, *partial, reader).await
+            }
+            FetchItem::Binary { part, partial, .. } => {
+                let encoded =
+                    structure.and_then(|structure| EncodedPart::find(structure, part, prefix, reader));
+                if let Some(encoded) = &encoded {
+                    encoded.decoder()?;
+                }
+                call.out.buffer.extend_from_slice(separator.as_bytes());
+                write_binary_name(call.out.buffer, "BINARY", part);
+                match encoded {
+                    Some(encoded) => encoded.write(call, *partial, reader).await,
+                    None => section::write(call, section::Content::Absent, *partial, reader).await,
+                }
+            }
+            FetchItem::BinarySize { part } => {
+                let encoded =
+                    structure.and_then(|structure| EncodedPart::find(structure, part, prefix, reader));
+                let octets = match encoded {
+                    Some(encoded) => encoded.size(reader, &call.context.budget).await?,
+                    None => 0,
+                };
+                call.out.buffer.extend_from_slice(separator.as_bytes());
+                write_binary_name(call.out.buffer, "BINARY.SIZE", part);
+                writer::text(call.out.buffer, format_args!(" {octets}"));
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn write_section_name(out: &mut Vec<u8>, item: &FetchItem, name: SectionName) {
+    match (name, item) {
+        (SectionName::Rfc822, _) => out.extend_from_slice(b"RFC822"),
+        (SectionName::Rfc822Header, _) => out.extend_from_slice(b"RFC822.HEADER"),
+        (SectionName::Rfc822Text, _) => out.extend_from_slice(b"RFC822.TEXT"),
+        (SectionName::Body, FetchItem::Section { section, .. }) => {
+            out.extend_from_slice(b"BODY[");
+            section.write(out);
+            out.push(b']');
+        }
+        (SectionName::Body, _) => {}
+    }
+}
+
+fn write_binary_name(out: &mut Vec<u8>, name: &str, part: &[u32]) {
+    out.extend_from_slice(name.as_bytes());
+    out.push(b'[');
+    for (position, number) in part.iter().enumerate() {
+        if position > 0 {
+            out.push(b'.');
+        }
+        writer::number(out, u64::from(*number));
+    }
+    out.push(b']');
+}

@@ -1,0 +1,89 @@
+//! Looks up the strings of a search in the search index.
+
+use sterna_gateway_message::search::SEARCHED_TEXT_VERSIONS;
+use sterna_gateway_net::budget::Reservation;
+use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
+use sterna_storage_stores::mailstore::{
+    INDEX_READS_CONCURRENCY, IndexAnswer, SearchPattern, Snapshot, TextQuery,
+};
+use sterna_storage_types::{MailboxKey, Uid, UidSet};
+
+use super::memory;
+use super::message_loader::MessageLoader;
+use super::pacer::Pacer;
+use super::search_key::CompiledSearch;
+use crate::response::CommandResult;
+
+/// Estimated length of the text that the index has for one message, in octets.
+const TEXT_OCTETS: usize = 4 * 1024;
+
+/// Records which of the search strings each message contains, for the messages that the index covers.
+pub(super) struct IndexedTexts {
+    answer: IndexAnswer,
+    _held: Option<Reservation>,
+}
+
+impl IndexedTexts {
+    /// Looks up all strings of the search. The result covers no message if the search has no strings, or if
+    /// the index is switched off.
+    pub(super) async fn look_up(
+        source: MessageLoader<'_>,
+        compiled: &CompiledSearch,
+        wanted: &UidSet,
+    ) -> CommandResult<Self> {
+        let MessageLoader { context, account, mailbox } = source;
+        if compiled.texts.is_empty() || !context.config.search_index {
+            return Ok(Self { answer: IndexAnswer::default(), _held: None });
+        }
+        let queries: Vec<_> = compiled
+            .texts
+            .iter()
+            .map(|text| TextQuery {
+                pattern: SearchPattern::new(text.needle.folded()),
+                with_header: text.with_header,
+            })
+            .collect();
+        let mailbox = MailboxKey { account, mailbox };
+        // Each answer is a set of UIDs. The texts that the index reads are needed only during the search.
+        let answers = wanted.len() as usize * (queries.len() + 1) * size_of::<Uid>();
+        let texts = (wanted.len() as usize * TEXT_OCTETS)
+            .min(INDEX_READS_CONCURRENCY * BODY_READ_AHEAD_OCTETS as usize);
+        let mut held = memory::hold(&context.budget, answers + texts).await?;
+        let answer = context.store.search_index(mailbox, SEARCHED_TEXT_VERSIONS, &queries, wanted).await?;
+        held.shrink_to(answers);
+        Ok(Self { answer, _held: Some(held) })
+    }
+
+    /// Returns for each search string whether the message contains that string, or `None` if the index does
+    /// not cover the message.
+    pub(super) fn of(&self, uid: Uid) -> Option<Vec<bool>> {
+        let contain = || self.answer.matches.iter().map(|matches| matches.contains(uid)).collect();
+        self.answer.covered.contains(uid).then(contain)
+    }
+
+    /// Returns whether the index covers all these messages.
+    pub(super) fn covers(&self, uids: &UidSet) -> bool {
+        self.answer.covered.intersection(uids).len() == uids.len()
+    }
+
+    /// Evaluates the search with only the view and the index, and adds the matching messages to `found`.
+    /// Returns the messages that remain undecided.
+    pub(super) async fn decide(
+        &self,
+        compiled: &CompiledSearch,
+        known: &Snapshot,
+        open: &UidSet,
+        found: &mut UidSet,
+    ) -> UidSet {
+        if self.answer.covered.is_empty() {
+            return open.clone();
+        }
+        let mut undecided = UidSet::new();
+        let mut pacer = Pacer::new();
+        for message in known.messages_in(open) {
+            pacer.spend(compiled.keys).await;
+            compiled.decide(message, (&[], self.of(message.uid).as_deref()), found, &mut undecided);
+        }
+        undecided
+    }
+}

@@ -1,0 +1,238 @@
+//! Loads message records and summaries for FETCH and SEARCH: neighbouring messages are loaded with one range
+//! read, other messages one by one. A batch is limited both in the number of messages and in octets.
+
+use std::ops::RangeInclusive;
+use std::pin::pin;
+
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt as _};
+use sterna_gateway_message::Summary;
+use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
+use sterna_gateway_net::budget::Reservation;
+use sterna_storage_stores::mailstore::{MessageMetadata, MessageReader, Snapshot};
+use sterna_storage_types::{AccountId, Error, MailboxId, Result, Uid, UidSet};
+
+use super::memory::{self, IMAP_BUDGET_TIMEOUT, UNRESERVED_OCTETS};
+use super::pacer::compute_if;
+use crate::context::ImapContext;
+use crate::response::{CommandResult, StatusResponse};
+
+/// Maximum number of messages that one FETCH or SEARCH holds at a time, with their records and summaries.
+pub(super) const IMAP_BATCH_MESSAGES: usize = 256;
+/// Limit for the total size of the summaries that one FETCH holds at a time, in octets.
+const IMAP_BATCH_OCTETS: usize = 1 << 20;
+/// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
+/// from the node's budget. When the budget runs low, bodies are read one by one.
+pub const IMAP_READ_AHEAD_OCTETS: usize = 1024 * 1024;
+/// Two requested messages are fetched from the store in one range read if their sequence numbers differ by at
+/// most this much.
+const IMAP_RANGE_GAP: u32 = 8;
+
+/// Loads messages of one mailbox. It also finds expunged messages, because a client may not know of an expunge
+/// yet. So each UID must come from a snapshot or a record, and never directly from a client.
+#[derive(Clone, Copy)]
+pub struct MessageLoader<'c> {
+    pub context: &'c ImapContext,
+    pub account: AccountId,
+    pub mailbox: MailboxId,
+}
+
+/// Messages close to each other, which are read as one range.
+pub(super) struct UidBatch {
+    /// The UIDs in ascending order: at least one, and at most `IMAP_BATCH_MESSAGES`.
+    pub(super) uids: Vec<Uid>,
+}
+
+/// Which data to load.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct RequiredData {
+    pub(super) records: bool,
+    pub(super) summaries: bool,
+}
+
+/// Data of one message. A field is `None` if it was not requested, or if the message no longer exists.
+pub struct LoadedMessage {
+    pub uid: Uid,
+    pub record: Option<MessageMetadata>,
+    pub summary: Option<Bytes>,
+}
+
+/// Splits the messages into batches, so that range reads return few messages that were not requested.
+pub(super) fn runs(known: &Snapshot, uids: &UidSet) -> Vec<UidBatch> {
+    let mut runs: Vec<UidBatch> = Vec::new();
+    let mut last = 0;
+    for message in known.messages_in(uids) {
+        let near = message.sequence - last <= IMAP_RANGE_GAP;
+        match runs.last_mut().filter(|run| near && run.uids.len() < IMAP_BATCH_MESSAGES) {
+            Some(run) => run.uids.push(message.uid),
+            None => runs.push(UidBatch { uids: vec![message.uid] }),
+        }
+        last = message.sequence;
+    }
+    runs
+}
+
+impl UidBatch {
+    fn range(&self) -> RangeInclusive<Uid> {
+        self.uids[0]..=self.uids[self.uids.len() - 1]
+    }
+}
+
+impl MessageLoader<'_> {
+    /// Loads the data of each message of the batch, in order. Summaries for which no memory is free are left
+    /// out, and [`Self::summary`] reads them one by one.
+    pub(super) async fn read(
+        &self,
+        run: &UidBatch,
+        wanted: RequiredData,
+    ) -> Result<(Vec<LoadedMessage>, Reservation)> {
+        let mut held = self.context.budget.empty_reservation();
+        let empty = |uid: &Uid| LoadedMessage { uid: *uid, record: None, summary: None };
+        let mut facts: Vec<LoadedMessage> = run.uids.iter().map(empty).collect();
+        if run.uids.len() > 1 {
+            let store = &self.context.store;
+            if wanted.records {
+                let records = store.records(self.account, self.mailbox, run.range());
+                join(records, &mut facts, |facts, record| {
+                    facts.record = Some(record);
+                    true
+                })
+                .await?;
+            }
+            if wanted.summaries {
+                let summaries = store.summaries_with_expunged(self.account, self.mailbox, run.range());
+                let mut octets = 0;
+                join(summaries, &mut facts, |facts, summary| {
+                    octets += summary.len();
+                    let fits = octets <= UNRESERVED_OCTETS
+                        || held.try_grow_to(octets.next_multiple_of(UNRESERVED_OCTETS)).is_ok();
+                    facts.summary = fits.then_some(summary);
+                    fits && octets <= IMAP_BATCH_OCTETS
+                })
+                .await?;
+            }
+        }
+        // Reads the records that are still missing, one by one. These belong to messages that have no close
+        // neighbours, or that were expunged since the client's last update.
+        for message in &mut facts {
+            if wanted.records && message.record.is_none() {
+                message.record = self.record(message.uid).await?;
+            }
+        }
+        Ok((facts, held))
+    }
+
+    /// Opens the messages in order, skipping messages without a loaded record. The size of the reservation
+    /// `ahead` limits the read-ahead.
+    pub(super) fn octets<'f>(
+        &self,
+        facts: impl Iterator<Item = &'f LoadedMessage>,
+        ahead: Option<&Reservation>,
+    ) -> BoxStream<'static, Result<MessageReader>> {
+        let records: Vec<_> = facts.filter_map(|facts| facts.record.as_ref()).collect();
+        let ahead_octets = ahead.map_or(0, |held| held.octets() as u64);
+        self.context.store.read_many(&records, ahead_octets).boxed()
+    }
+
+    /// Reserves memory for reading ahead, if there are several messages and the node has memory to spare.
+    pub(super) fn room_ahead(&self, messages: u64) -> Option<Reservation> {
+        if messages < 2 { None } else { self.context.budget.try_reserve_optional(IMAP_READ_AHEAD_OCTETS) }
+    }
+
+    async fn record(&self, uid: Uid) -> Result<Option<MessageMetadata>> {
+        match self.context.store.record_with_expunged(self.account, self.mailbox, uid).await {
+            Ok(record) => Ok(Some(record)),
+            Err(Error::NotFound(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the summary of a message. If the summary was not loaded with the batch, it is read from the
+    /// store, or else computed from the message itself.
+    pub async fn summary(&self, facts: &LoadedMessage) -> CommandResult<Option<LoadedSummary>> {
+        if let Some(stored) = facts.summary.clone().filter(|stored| !stored.is_empty()) {
+            return self.hold_summary(stored).await.map(Some);
+        }
+        let stored = self.context.store.summary_with_expunged(self.account, self.mailbox, facts.uid).await?;
+        if let Some(stored) = stored.filter(|stored| !stored.is_empty()) {
+            return self.hold_summary(stored).await.map(Some);
+        }
+        let record = match &facts.record {
+            Some(record) => record.clone(),
+            None => match self.record(facts.uid).await? {
+                Some(record) => record,
+                None => return Ok(None),
+            },
+        };
+        let reader = self.context.store.read(&record).await?;
+        let prefix = u64::from(record.local_header_octets);
+        let octets = usize::try_from(reader.len() - prefix).unwrap_or(usize::MAX);
+        let budget = &self.context.budget;
+        let mut held = budget
+            .reserve(octets, IMAP_BUDGET_TIMEOUT)
+            .await
+            .map_err(|_| StatusResponse::short_of_memory())?;
+        let message = reader.read_all(prefix..reader.len()).await?;
+        let summarize = move || Summary::from_message(&message).encode_whole();
+        let summary = compute_if(octets >= OFFLOAD_FROM_OCTETS, summarize).await;
+        // A slow client can hold this reservation for a long time, so it is fitted to the summary.
+        let octets = decoded_octets(&summary).min(budget.max_reservation_octets());
+        held.shrink_to(octets);
+        memory::grow(&mut held, octets).await?;
+        Ok(Some(LoadedSummary { octets: summary, _held: held }))
+    }
+
+    async fn hold_summary(&self, stored: Bytes) -> CommandResult<LoadedSummary> {
+        let held = memory::hold(&self.context.budget, decoded_octets(&stored)).await?;
+        Ok(LoadedSummary { octets: stored, _held: held })
+    }
+}
+
+/// Returns the most memory that a summary takes while it is used. An address of four octets is decoded to about
+/// a hundred, and ENVELOPE may repeat it three times. However, the parser limits the entries of all lists.
+fn decoded_octets(stored: &Bytes) -> usize {
+    (stored.len() * 64).min(stored.len() * 6 + (24 << 20))
+}
+
+/// Assigns the results of a range read to the messages of the batch. Stops when `take` returns false.
+async fn join<T>(
+    stream: impl Stream<Item = Result<(Uid, T)>> + Send,
+    facts: &mut [LoadedMessage],
+    mut take: impl FnMut(&mut LoadedMessage, T) -> bool,
+) -> Result<()> {
+    let mut stream = pin!(stream);
+    let mut at = 0;
+    while let Some(next) = stream.next().await {
+        let (uid, value) = next?;
+        at += facts[at..].iter().take_while(|facts| facts.uid < uid).count();
+        match facts.get_mut(at) {
+            None => break,
+            Some(facts) => {
+                if facts.uid == uid && !take(facts, value) {
+                    break;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A summary in its stored form.
+pub struct LoadedSummary {
+    octets: Bytes,
+    /// Memory for the summary, its decoded form, and a response that is written from it.
+    _held: Reservation,
+}
+
+impl LoadedSummary {
+    /// Returns the length of the stored form.
+    pub(super) fn stored_octets(&self) -> usize {
+        self.octets.len()
+    }
+
+    /// Decodes the summary.
+    pub fn get(&self) -> Result<Summary<'_>> {
+        Summary::decode(&self.octets)
+    }
+}

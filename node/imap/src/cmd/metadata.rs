@@ -1,0 +1,188 @@
+//! GETMETADATA and SETMETADATA (RFC 5464). An annotation belongs either to a mailbox or to the server as a
+//! whole. Each user can set private server annotations. The only shared server annotation is the
+//! administrators' address.
+
+use sterna_gateway_net::budget::Reservation;
+use sterna_storage_stores::mailstore::{
+    METADATA_OCTETS, METADATA_VALUE_OCTETS, MetadataChange, MetadataEntry, Rights,
+};
+use sterna_storage_types::{Error, MailboxKey};
+
+use super::access::Permitted;
+use super::context::CommandContext;
+use super::memory;
+use super::pacer::Pacer;
+use crate::codec::command::{GetMetadata, MetadataDepth, MetadataName};
+use crate::codec::writer;
+use crate::response::{CommandResult, StatusResponse};
+use crate::session::requirements::ANNOTATIONS;
+
+/// GETMETADATA, of the server if no mailbox is named.
+pub(super) async fn get(
+    call: &mut CommandContext<'_>,
+    named: Option<Permitted>,
+    command: &GetMetadata,
+) -> CommandResult {
+    let (name, (known, _held)) = match named {
+        None => (String::new(), of_server(call).await?),
+        Some(named) => {
+            let found = call.find(named).await?;
+            (found.path.to_string(), read(call, Some(found.key())).await?)
+        }
+    };
+    let most = command.max_octets.map_or(usize::MAX, |most| most as usize);
+    let (mut longest, mut written) = (None, Vec::new());
+    let mut pacer = Pacer::new();
+    for wanted in &command.entries {
+        pacer.step().await;
+        let mut matching = known.iter().filter(|entry| is_below(wanted, entry, command.depth)).peekable();
+        if matching.peek().is_none() && command.depth == MetadataDepth::Entry && !wanted.path.is_empty() {
+            written.push((prefixed(wanted.is_private, &wanted.path), None));
+        }
+        for entry in matching {
+            let (name, octets) = (prefixed(entry.user.is_some(), &entry.name), entry.value.len());
+            if octets > most {
+                longest = longest.max(Some(octets));
+            } else if written.iter().all(|(other, _)| *other != name) {
+                written.push((name, Some(&entry.value)));
+            }
+        }
+    }
+    write(call, &name, &written).await?;
+    Ok(match longest {
+        Some(octets) => {
+            StatusResponse::ok_with(format!("METADATA LONGENTRIES {octets}"), "GETMETADATA completed")
+        }
+        None => StatusResponse::ok("GETMETADATA completed"),
+    })
+}
+
+/// SETMETADATA.
+pub(super) async fn set(
+    call: &mut CommandContext<'_>,
+    named: Option<Permitted>,
+    values: Vec<(MetadataName, Option<Vec<u8>>)>,
+) -> CommandResult {
+    let user = call.user();
+    if values.iter().any(|(name, _)| name.path.is_empty()) {
+        return Err(StatusResponse::bad("/private and /shared have no value").into());
+    }
+    let shares = values.iter().any(|(name, _)| !name.is_private);
+    let (account, mailbox) = match named {
+        None if shares => {
+            let text = "Shared annotations of the server cannot be changed";
+            return Err(StatusResponse::no("NOPERM", text).into());
+        }
+        None => (user, None),
+        Some(named) => {
+            let found = call.find(named).await?;
+            (found.path.account, Some(found.mailbox))
+        }
+    };
+    if values.iter().flat_map(|(_, value)| value).any(|value| value.len() > METADATA_VALUE_OCTETS) {
+        let code = format!("METADATA MAXSIZE {METADATA_VALUE_OCTETS}");
+        return Err(StatusResponse::no(code, "The annotation is too long").into());
+    }
+    let change = |(name, value): (MetadataName, Option<Vec<u8>>)| MetadataChange {
+        user: name.is_private.then_some(user),
+        name: name.path,
+        value,
+    };
+    let changes: Vec<_> = values.into_iter().map(change).collect();
+    // The store reads the annotations that it changes.
+    let _held = memory::hold(&call.context.budget, METADATA_OCTETS).await?;
+    match call.context.store.change_metadata(account, mailbox, &changes).await {
+        Err(Error::TooLarge(_)) => {
+            Err(StatusResponse::no("METADATA TOOMANY", "There are too many annotations").into())
+        }
+        changed => Ok(changed.map(|()| StatusResponse::ok("SETMETADATA completed"))?),
+    }
+}
+
+/// Writes the annotations of a mailbox for LIST (RFC 9590). Annotations that are not set are written as NIL.
+pub(super) async fn write_listed(
+    call: &mut CommandContext<'_>,
+    name: &str,
+    (mailbox, rights): (MailboxKey, Rights),
+    wanted: &[MetadataName],
+) -> CommandResult<()> {
+    if !ANNOTATIONS.is_met_by(rights) {
+        return Ok(());
+    }
+    let (known, _held) = read(call, Some(mailbox)).await?;
+    let value = |wanted: &MetadataName| {
+        let found = known.iter().find(|entry| is_below(wanted, entry, MetadataDepth::Entry));
+        (prefixed(wanted.is_private, &wanted.path), found.map(|entry| &entry.value))
+    };
+    let entries: Vec<_> = wanted.iter().map(value).collect();
+    write(call, name, &entries).await
+}
+
+/// Returns the annotations that the user sees at a mailbox, or at the server, and the memory that they take.
+pub(super) async fn read(
+    call: &CommandContext<'_>,
+    mailbox: Option<MailboxKey>,
+) -> CommandResult<(Vec<MetadataEntry>, Reservation)> {
+    let (user, budget) = (call.user(), &call.context.budget);
+    // The shared annotations, and the user's own.
+    let mut held = memory::hold(budget, 2 * METADATA_OCTETS).await?;
+    let account = mailbox.map_or(user, |key| key.account);
+    let entries = call.context.store.metadata(account, mailbox.map(|key| key.mailbox), user).await?;
+    held.shrink_to(entries.iter().map(|entry| entry.name.len() + entry.value.len()).sum());
+    Ok((entries, held))
+}
+
+async fn of_server(call: &CommandContext<'_>) -> CommandResult<(Vec<MetadataEntry>, Reservation)> {
+    let (mut entries, held) = read(call, None).await?;
+    // The address `postmaster` exists in every domain.
+    let value = format!("mailto:postmaster@{}", call.session.account().address.domain()).into_bytes();
+    entries.push(MetadataEntry { user: None, name: "/admin".into(), value });
+    Ok((entries, held))
+}
+
+/// Returns whether `entry` is the annotation `wanted`, or is at most `depth` levels below `wanted`.
+fn is_below(wanted: &MetadataName, entry: &MetadataEntry, depth: MetadataDepth) -> bool {
+    let Some(rest) = entry.name.strip_prefix(&wanted.path) else { return false };
+    wanted.is_private == entry.user.is_some()
+        && match depth {
+            _ if rest.is_empty() => true,
+            MetadataDepth::Entry => false,
+            MetadataDepth::Children => rest.starts_with('/') && !rest[1..].contains('/'),
+            MetadataDepth::All => rest.starts_with('/'),
+        }
+}
+
+fn prefixed(is_private: bool, path: &str) -> String {
+    format!("{}{path}", if is_private { "/private" } else { "/shared" })
+}
+
+/// Writes a METADATA response, unless there are no entries.
+async fn write(
+    call: &mut CommandContext<'_>,
+    mailbox: &str,
+    entries: &[(String, Option<&Vec<u8>>)],
+) -> CommandResult<()> {
+    if entries.is_empty() {
+        return Ok(());
+    }
+    let names = call.session.enabled.names();
+    let out = &mut *call.out.buffer;
+    out.extend_from_slice(b"* METADATA ");
+    writer::mailbox(out, mailbox, names);
+    for (position, (name, value)) in entries.iter().enumerate() {
+        call.out.drain().await?;
+        let out = &mut *call.out.buffer;
+        out.extend_from_slice(if position == 0 { b" (" } else { b" " });
+        writer::astring(out, name.as_bytes());
+        out.push(b' ');
+        match value {
+            Some(value) if value.contains(&0) => {
+                writer::literal_head(out, value.len() as u64, true);
+                out.extend_from_slice(value);
+            }
+            value => writer::nstring(out, value.map(Vec::as_slice)),
+        }
+    }
+    call.out.buffer.extend_from_slice(b")\r\n");
+    Ok(())
+}

@@ -1,0 +1,40 @@
+//! Object identifiers (RFC 8474). They are computed from stored data, and are not stored themselves.
+
+use std::fmt::Write as _;
+
+pub(super) use sterna_gateway_message::mailbox_id as mailbox;
+use sterna_storage_stores::mailstore::MessageMetadata;
+
+/// Returns the EMAILID. A copy of a message has the same id as the original. Messages that differ in any
+/// immutable property have different ids. For example, when one mail is delivered to two recipients, the two
+/// messages share a body, but have different ids because their local headers differ. The local header
+/// consists of the fields that delivery prepends for each recipient.
+pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
+    let mut id = String::from("M");
+    hex(&mut id, &email_octets(record, local_header));
+    id
+}
+
+/// Returns the EMAILID before it is encoded as hexadecimal digits. It consists of the id of the body and a
+/// hash of the other immutable properties.
+pub fn email_octets(record: &MessageMetadata, local_header: &[u8]) -> [u8; 24] {
+    let mut hash = blake3::Hasher::new();
+    hash.update(&record.internal_date.as_millis().to_be_bytes()).update(local_header);
+    let mut octets = [0; 24];
+    octets[..16].copy_from_slice(&record.body.0);
+    octets[16..].copy_from_slice(&hash.finalize().as_bytes()[..8]);
+    octets
+}
+
+/// Returns the start of the EMAILID: the part that can be computed from the record, without the local header.
+pub(super) fn prefix(record: &MessageMetadata) -> String {
+    let mut id = String::from("M");
+    hex(&mut id, &record.body.0);
+    id
+}
+
+fn hex(text: &mut String, octets: &[u8]) {
+    for octet in octets {
+        write!(text, "{octet:02x}").expect("writing to memory cannot fail");
+    }
+}

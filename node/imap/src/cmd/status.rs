@@ -1,0 +1,72 @@
+//! STATUS (RFC 9051 §6.3.11, RFC 8438, RFC 7889 §4, RFC 7162 §3.1.7).
+
+use sterna_storage_types::MailboxKey;
+
+use super::access::Permitted;
+use super::context::CommandContext;
+use super::object_id;
+use crate::codec::command::StatusItem;
+use crate::codec::writer;
+use crate::response::{CommandResult, StatusResponse};
+
+/// Answers from the mailbox's counters, without reading messages.
+pub(super) async fn run(
+    call: &mut CommandContext<'_>,
+    named: Permitted,
+    items: &[StatusItem],
+) -> CommandResult {
+    let found = call.find(named).await?;
+    respond(call, &found.path.to_string(), found.key(), items).await?;
+    Ok(StatusResponse::ok("STATUS completed"))
+}
+
+/// Writes the `STATUS` response of one mailbox, using the name under which the user sees the mailbox.
+pub(super) async fn respond(
+    call: &mut CommandContext<'_>,
+    name: &str,
+    MailboxKey { account, mailbox }: MailboxKey,
+    items: &[StatusItem],
+) -> CommandResult<()> {
+    if items.contains(&StatusItem::HighestModSeq) {
+        call.enable_condstore();
+    }
+    let mut counters = call.context.store.status(account, mailbox).await?;
+    if items.contains(&StatusItem::Unseen) && account != call.user() {
+        let own = call.context.store.unseen_by(MailboxKey { account, mailbox }, call.user()).await?;
+        counters.unseen = own.unwrap_or(counters.unseen);
+    }
+    let mut recent = 0;
+    if items.contains(&StatusItem::Recent) {
+        let (marks, store) = (&call.context.recent, &call.context.store);
+        let first = marks.first(store, (account, mailbox), counters.uid_next, false).await?;
+        recent = (counters.uid_next - first).min(counters.messages);
+    }
+    let append_limit = call.context.config.append_limit_octets;
+    let names = call.session.enabled.names();
+    let out = &mut *call.out.buffer;
+    out.extend_from_slice(b"* STATUS ");
+    writer::mailbox(out, name, names);
+    for (position, item) in items.iter().enumerate() {
+        out.extend_from_slice(if position == 0 { b" (" } else { b" " });
+        let (label, value) = match item {
+            StatusItem::Messages => ("MESSAGES", counters.messages.into()),
+            StatusItem::Recent => ("RECENT", recent.into()),
+            StatusItem::UidNext => ("UIDNEXT", counters.uid_next.into()),
+            StatusItem::UidValidity => ("UIDVALIDITY", counters.uid_validity.into()),
+            StatusItem::Unseen => ("UNSEEN", counters.unseen.into()),
+            StatusItem::Deleted => ("DELETED", counters.deleted.into()),
+            StatusItem::Size => ("SIZE", counters.size_octets),
+            StatusItem::HighestModSeq => ("HIGHESTMODSEQ", counters.highest_modseq.0.max(1)),
+            StatusItem::AppendLimit => ("APPENDLIMIT", append_limit),
+            StatusItem::DeletedStorage => ("DELETED-STORAGE", counters.deleted_size_octets),
+            StatusItem::MailboxId => {
+                let id = object_id::mailbox(account, counters.uid_validity);
+                writer::text(out, format_args!("MAILBOXID ({id})"));
+                continue;
+            }
+        };
+        writer::text(out, format_args!("{label} {value}"));
+    }
+    out.extend_from_slice(b")\r\n");
+    Ok(call.out.drain().await?)
+}

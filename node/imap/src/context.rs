@@ -1,0 +1,49 @@
+//! State shared by all IMAP sessions of a node.
+
+use std::net::IpAddr;
+
+use sterna_gateway_checks::filters::learning::Teacher;
+use sterna_gateway_login::Authenticator;
+use sterna_gateway_net::budget::Budget;
+use sterna_gateway_net::{Drain, ServerTls};
+use sterna_storage_stores::bodies::BodyStore;
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::MailStore;
+
+use super::columns::ColumnCache;
+use super::config::ImapConfig;
+use super::session::recent::RecentMarks;
+
+/// Shared state, passed to each connection.
+pub struct ImapContext {
+    /// Mailboxes and messages.
+    pub store: MailStore,
+    /// Storage for the bodies of appended messages.
+    pub bodies: BodyStore,
+    /// Domains and their quotas.
+    pub directory: Directory,
+    /// Verifies logins.
+    pub authenticator: Authenticator,
+    /// TLS for STARTTLS. If `None`, only trusted networks can log in on a plain port.
+    pub tls: Option<ServerTls>,
+    /// Memory budget of all sessions of the node.
+    pub budget: Budget,
+    /// Signals a graceful shutdown.
+    pub drain: Drain,
+    /// IMAP settings.
+    pub config: ImapConfig,
+    /// Receives the messages that users move to and from Junk; `None` unless spam filters learn from these
+    /// moves.
+    pub teacher: Option<Teacher>,
+    /// Tracks which messages have not yet been reported as `\Recent` to an IMAP4rev1 session.
+    pub recent: RecentMarks,
+    /// Cache of the values by which SEARCH, SORT and THREAD compare messages.
+    pub columns: ColumnCache,
+}
+
+impl ImapContext {
+    /// Whether a client at this address may log in without TLS.
+    pub fn trusts(&self, peer: IpAddr) -> bool {
+        self.config.trusted_networks.iter().any(|network| network.contains(peer))
+    }
+}

@@ -1,0 +1,27 @@
+//! Closes a session whose login is no longer valid.
+
+use sterna_gateway_login::session_validity::{self, SessionValidity};
+
+use super::connection::{CloseReason, ImapConnection, bye};
+
+impl ImapConnection {
+    /// Checks the account again if the directory has changed since the last check, or the credential has
+    /// expired.
+    pub(super) async fn check_account(&mut self) -> Result<(), CloseReason> {
+        let version = self.context.directory.version();
+        let Some(known) = &self.session.account else { return Ok(()) };
+        if version == self.directory_version && !session_validity::has_expired(known) {
+            return Ok(());
+        }
+        match session_validity::check(&self.context.directory, known).await {
+            SessionValidity::Valid(current) => {
+                self.session.account = Some(current);
+                self.directory_version = version;
+                Ok(())
+            }
+            SessionValidity::Revoked => Err(bye("The account has changed; log in again")),
+            // The account is checked again at the next command.
+            SessionValidity::Unknown => Ok(()),
+        }
+    }
+}

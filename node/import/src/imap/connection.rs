@@ -1,0 +1,369 @@
+//! A connection to an IMAP server: TLS, login, and commands one after the other.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::ValueEnum;
+use rustls_pki_types::ServerName;
+use sterna_gateway_net::client_tls::{opportunistic as opportunistic_tls, verified as verified_tls};
+use sterna_storage_types::Secret;
+use tokio::io::{
+    AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufStream,
+};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use zeroize::Zeroizing;
+
+use super::response::{Response, Value, announced_literal};
+
+/// Timeout for connecting to an IMAP server from which mail is imported, and for its TLS handshake.
+const IMPORT_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for each response of an IMAP server from which mail is imported. Some servers take minutes to open
+/// a large mailbox.
+const IMPORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(180);
+/// Maximum length of a response line from an IMAP server from which mail is imported, in octets, not counting
+/// literals.
+const IMPORT_RESPONSE_OCTETS: u64 = 1 << 20;
+
+/// How the connection is protected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Security {
+    /// TLS from the beginning, usually on port 993
+    Tls,
+    /// TLS by STARTTLS, usually on port 143
+    Starttls,
+    /// No TLS: password and mail travel in clear text
+    None,
+}
+
+/// A server, and the credentials of one user on that server.
+#[derive(Debug)]
+pub struct ImapServer {
+    pub host: String,
+    pub port: u16,
+    pub security: Security,
+    /// PEM file with a CA certificate that is trusted in addition to the system's CAs.
+    pub authority: Option<PathBuf>,
+    /// Whether any certificate is accepted.
+    pub any_certificate: bool,
+    pub login: String,
+    pub proof: LoginProof,
+}
+
+/// The credential with which the user logs in.
+#[derive(Debug)]
+pub enum LoginProof {
+    Password(Secret<String>),
+    /// A file with an OAuth 2.0 access token. The file is read again for each connection, because tokens
+    /// expire within an hour.
+    TokenFile(PathBuf),
+}
+
+/// Why a command failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ImapError {
+    /// The connection is lost. A new connection may work.
+    #[error("{0}")]
+    Lost(String),
+    /// The server replied `NO` or `BAD`.
+    #[error("the server refused {command}: {text}")]
+    Refused { command: &'static str, text: String },
+    /// A permanent failure that a retry cannot fix, such as a wrong password or an invalid certificate.
+    #[error("{0}")]
+    Final(String),
+}
+
+impl From<io::Error> for ImapError {
+    fn from(error: io::Error) -> Self {
+        Self::Lost(error.to_string())
+    }
+}
+
+trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Socket for T {}
+
+/// A connection after login.
+pub(super) struct Connection {
+    stream: BufStream<Box<dyn Socket>>,
+    tag: u32,
+    pub(super) capabilities: Vec<String>,
+    limit_octets: u64,
+    /// Counts the responses that contained a literal and were received completely.
+    pub(super) texts: u64,
+}
+
+/// The untagged responses to a command.
+pub(super) type Untagged = Vec<Vec<Value>>;
+
+impl Connection {
+    /// Connects and logs in. Messages of more than `limit_octets` are not held in memory.
+    pub(super) async fn open(server: &ImapServer, limit_octets: u64) -> Result<Self, ImapError> {
+        let context = format!("cannot connect to {}, port {}", server.host, server.port);
+        let lost = |error: &dyn std::fmt::Display| ImapError::Lost(format!("{context}: {error}"));
+        let connect = TcpStream::connect((server.host.as_str(), server.port));
+        let socket = timeout(IMPORT_CONNECT_TIMEOUT, connect).await;
+        let socket = socket.map_err(|_| lost(&"timed out"))?.map_err(|error| lost(&error))?;
+        socket.set_nodelay(true)?;
+        let mut connection = Self {
+            stream: BufStream::new(Box::new(socket)),
+            tag: 0,
+            capabilities: Vec::new(),
+            limit_octets,
+            texts: 0,
+        };
+        if server.security == Security::Tls {
+            connection = connection.start_tls(server).await?;
+        }
+        let greeting = connection.response().await?.text();
+        if !greeting.to_ascii_uppercase().starts_with("* OK") {
+            return Err(ImapError::Lost(format!(
+                "{} does not accept connections now: {greeting}",
+                server.host
+            )));
+        }
+        if server.security == Security::Starttls {
+            connection.command("STARTTLS", "STARTTLS").await.map_err(|error| match error {
+                ImapError::Refused { text, .. } => ImapError::Final(format!("STARTTLS refused: {text}")),
+                error => error,
+            })?;
+            connection = connection.start_tls(server).await?;
+        }
+        connection.read_capabilities().await?;
+        connection.log_in(server).await?;
+        connection.read_capabilities().await?;
+        Ok(connection)
+    }
+
+    async fn start_tls(self, server: &ImapServer) -> Result<Self, ImapError> {
+        let config = match server.any_certificate {
+            true => opportunistic_tls().map_err(|error| ImapError::Final(error.to_string()))?,
+            false => verified_tls(server.authority.as_deref())
+                .map_err(|error| ImapError::Final(error.to_string()))?,
+        };
+        let name =
+            ServerName::try_from(server.host.clone()).map_err(|error| ImapError::Final(error.to_string()))?;
+        // Octets that were received before the TLS handshake are dropped with the buffer.
+        let handshake = TlsConnector::from(config).connect(name, self.stream.into_inner());
+        let stream = timeout(IMPORT_CONNECT_TIMEOUT, handshake).await;
+        let stream = stream.map_err(|_| ImapError::Lost("the TLS handshake timed out".into()))?;
+        let stream = stream.map_err(|error| match error.get_ref() {
+            // A retry would find the same invalid certificate.
+            Some(_) => ImapError::Final(format!(
+                "TLS with {}: {error}. Use --authority to trust another CA, or --any-certificate",
+                server.host
+            )),
+            None => ImapError::Lost(format!("TLS with {}: {error}", server.host)),
+        })?;
+        Ok(Self { stream: BufStream::new(Box::new(stream)), ..self })
+    }
+
+    async fn read_capabilities(&mut self) -> Result<(), ImapError> {
+        let responses = self.command("CAPABILITY", "CAPABILITY").await?;
+        let words =
+            responses.iter().filter(|values| values.get(1).is_some_and(|kind| kind.text() == "CAPABILITY"));
+        self.capabilities = words.flat_map(|values| values[2..].iter().map(Value::text)).collect();
+        Ok(())
+    }
+
+    pub(super) fn can(&self, capability: &str) -> bool {
+        self.capabilities.iter().any(|known| known.eq_ignore_ascii_case(capability))
+    }
+
+    async fn log_in(&mut self, server: &ImapServer) -> Result<(), ImapError> {
+        let ImapServer { login, proof, host, .. } = server;
+        let done = match proof {
+            LoginProof::Password(password) => self.send_password(login, password).await,
+            LoginProof::TokenFile(file) => self.send_token(login, file).await,
+        };
+        match done {
+            Ok(_) => Ok(()),
+            // RFC 9051 §7.1: these codes mean a problem of the server, not a wrong password.
+            Err(ImapError::Refused { text, .. })
+                if ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]"].iter().any(|code| text.contains(code)) =>
+            {
+                Err(ImapError::Lost(format!("{host} refused the login temporarily: {text}")))
+            }
+            Err(ImapError::Refused { text, .. }) => {
+                Err(ImapError::Final(format!("{host} refused the login of {login}: {text}")))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn send_password(&mut self, login: &str, password: &Secret<String>) -> Result<Untagged, ImapError> {
+        if self.can("AUTH=PLAIN") {
+            let credentials = Zeroizing::new(format!("\0{login}\0{}", password.expose()));
+            let response = Zeroizing::new(STANDARD.encode(credentials.as_bytes()));
+            self.send("AUTHENTICATE PLAIN").await?;
+            self.continuation("AUTHENTICATE").await?;
+            self.stream.write_all(response.as_bytes()).await?;
+            self.stream.write_all(b"\r\n").await?;
+            self.stream.flush().await?;
+            self.finish("AUTHENTICATE").await
+        } else {
+            self.send(&format!("LOGIN {{{}}}", login.len())).await?;
+            self.continuation("LOGIN").await?;
+            let rest = format!("{login} {{{}}}\r\n", password.expose().len());
+            self.stream.write_all(rest.as_bytes()).await?;
+            self.stream.flush().await?;
+            self.continuation("LOGIN").await?;
+            let last = Zeroizing::new(format!("{}\r\n", password.expose()));
+            self.stream.write_all(last.as_bytes()).await?;
+            self.stream.flush().await?;
+            self.finish("LOGIN").await
+        }
+    }
+
+    /// Logs in by XOAUTH2, the only mechanism that both Gmail and Microsoft 365 accept.
+    async fn send_token(&mut self, login: &str, file: &Path) -> Result<Untagged, ImapError> {
+        if !self.can("AUTH=XOAUTH2") {
+            return Err(ImapError::Final("the server does not support XOAUTH2: use a password".into()));
+        }
+        let unreadable = |error| ImapError::Final(format!("reading {}: {error}", file.display()));
+        let octets = Zeroizing::new(std::fs::read(file).map_err(unreadable)?);
+        // A token is ASCII, but PowerShell writes the file in UTF-16 with a byte order mark and a line end.
+        // So only printable ASCII octets are kept.
+        let token = Zeroizing::new(octets.iter().copied().filter(u8::is_ascii_graphic).collect::<Vec<_>>());
+        let credentials = [b"user=", login.as_bytes(), b"\x01auth=Bearer ", &token, b"\x01\x01"].concat();
+        let response = Zeroizing::new(STANDARD.encode(Zeroizing::new(credentials).as_slice()) + "\r\n");
+        self.send("AUTHENTICATE XOAUTH2").await?;
+        self.continuation("AUTHENTICATE").await?;
+        self.stream.write_all(response.as_bytes()).await?;
+        self.stream.flush().await?;
+        // A server may explain a refusal in a challenge, and wait for an empty response before it says NO.
+        if within(IMPORT_RESPONSE_TIMEOUT, self.stream.fill_buf()).await?.starts_with(b"+") {
+            self.continuation("AUTHENTICATE").await?;
+            self.stream.write_all(b"\r\n").await?;
+            self.stream.flush().await?;
+        }
+        self.finish("AUTHENTICATE").await
+    }
+
+    /// Sends a command and returns the responses to it. `name` identifies the command in error messages.
+    pub(super) async fn command(&mut self, name: &'static str, command: &str) -> Result<Untagged, ImapError> {
+        self.send(command).await?;
+        self.finish(name).await
+    }
+
+    async fn send(&mut self, command: &str) -> Result<(), ImapError> {
+        self.tag += 1;
+        self.stream.write_all(format!("a{} {command}\r\n", self.tag).as_bytes()).await?;
+        Ok(self.stream.flush().await?)
+    }
+
+    /// Waits for `+`, the request for the rest of a command.
+    async fn continuation(&mut self, name: &'static str) -> Result<(), ImapError> {
+        let tag = format!("a{} ", self.tag);
+        loop {
+            let text = self.response().await?.text();
+            match text.strip_prefix(&tag) {
+                Some(text) => return Err(ImapError::Refused { command: name, text: text.to_owned() }),
+                None if text.starts_with('+') => return Ok(()),
+                None => {}
+            }
+        }
+    }
+
+    /// Sends a command and passes each of its responses to a callback, so that they are not all in memory at
+    /// once.
+    pub(super) async fn command_each(
+        &mut self,
+        name: &'static str,
+        command: &str,
+        each: impl FnMut(Vec<Value>),
+    ) -> Result<(), ImapError> {
+        self.send(command).await?;
+        self.finish_each(name, each).await
+    }
+
+    async fn finish(&mut self, name: &'static str) -> Result<Untagged, ImapError> {
+        let mut responses = Vec::new();
+        self.finish_each(name, |values| responses.push(values)).await?;
+        Ok(responses)
+    }
+
+    async fn finish_each(
+        &mut self,
+        name: &'static str,
+        mut each: impl FnMut(Vec<Value>),
+    ) -> Result<(), ImapError> {
+        let tag = format!("a{} ", self.tag);
+        loop {
+            let response = self.response().await?;
+            if response.line.starts_with(b"* ") {
+                let is_bye = response.line.to_ascii_uppercase().starts_with(b"* BYE");
+                if is_bye {
+                    return Err(ImapError::Lost(format!(
+                        "the server closed the connection: {}",
+                        response.text()
+                    )));
+                }
+                self.texts += u64::from(!response.literals.is_empty());
+                each(response.values());
+            } else if let Some(result) = response.text().strip_prefix(&tag) {
+                return match result.get(..2).is_some_and(|start| start.eq_ignore_ascii_case("OK")) {
+                    true => Ok(()),
+                    false => Err(ImapError::Refused { command: name, text: result.to_owned() }),
+                };
+            }
+        }
+    }
+
+    /// Reads a response with its literals.
+    async fn response(&mut self) -> Result<Response, ImapError> {
+        let mut response = Response::default();
+        loop {
+            let start = response.line.len();
+            let mut line = (&mut self.stream).take(IMPORT_RESPONSE_OCTETS);
+            let read = line.read_until(b'\n', &mut response.line);
+            within(IMPORT_RESPONSE_TIMEOUT, read).await?;
+            if !response.line.ends_with(b"\n") {
+                return Err(ImapError::Lost("the server closed the connection".into()));
+            }
+            let line = response.line[start..].trim_ascii_end();
+            let Some(octets) = announced_literal(line) else {
+                response.line.truncate(start + line.len());
+                return Ok(response);
+            };
+            let literal = self.literal(octets).await?;
+            response.literals.push(literal);
+        }
+    }
+
+    /// Reads a literal. A literal above the limit is read to its end, and dropped.
+    async fn literal(&mut self, octets: u64) -> Result<Vec<u8>, ImapError> {
+        let (mut literal, mut left) = (Vec::new(), octets);
+        while left > 0 {
+            let available = within(IMPORT_RESPONSE_TIMEOUT, self.stream.fill_buf()).await?;
+            if available.is_empty() {
+                return Err(ImapError::Lost("the server closed the connection during a message".into()));
+            }
+            let here = available.len().min(usize::try_from(left).unwrap_or(usize::MAX));
+            if octets <= self.limit_octets {
+                literal.extend_from_slice(&available[..here]);
+            }
+            self.stream.consume(here);
+            left -= here as u64;
+        }
+        Ok(literal)
+    }
+}
+
+async fn within<T>(limit: Duration, reading: impl Future<Output = io::Result<T>>) -> Result<T, ImapError> {
+    match timeout(limit, reading).await {
+        Ok(read) => Ok(read?),
+        Err(_) => Err(ImapError::Lost(format!("no response for {} seconds", limit.as_secs()))),
+    }
+}
+
+/// Returns a string as a quoted string (RFC 9051 §4.3).
+pub(super) fn quoted(text: &str) -> anyhow::Result<String> {
+    let is_valid = !text.contains(['\r', '\n', '\0']);
+    is_valid.then_some(()).context("a mailbox name contains CR, LF or NUL")?;
+    Ok(format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")))
+}

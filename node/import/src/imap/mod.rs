@@ -1,0 +1,19 @@
+//! Any IMAP server as a source of mail. Mailboxes are opened by EXAMINE, so nothing changes on that server.
+//!
+//! Reading order: `response` (parses what servers send), `connection` (one connection: TLS, login, commands),
+//! `session` (reconnects when a server closes the connection or asks to try again later), `folders`,
+//! `notice` (texts that stand in for a message), `source`.
+
+mod connection;
+mod folders;
+mod notice;
+mod response;
+pub(crate) mod session;
+mod source;
+#[cfg(test)]
+mod tests;
+
+pub use connection::ImapServer;
+pub use connection::LoginProof;
+pub use connection::Security;
+pub use source::ImapSource;

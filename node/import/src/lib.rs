@@ -1,0 +1,15 @@
+//! Sources from which `sterna import` takes mail. The import never changes a source.
+//!
+//! Reading order: `source` (the interface that each source implements), `text` (the form in which messages
+//! are compared and stored), `links` (which symbolic links may be followed), then `maildir`, `mbox`, `imap`
+//! and `hmailserver`.
+
+pub mod hmailserver;
+pub mod imap;
+mod links;
+pub mod maildir;
+pub mod mbox;
+pub mod source;
+pub mod text;
+
+pub use imap::session::{IMPORT_FIRST_BACKOFF, IMPORT_MAX_BACKOFF};

@@ -1,0 +1,14 @@
+//! Maildirs: one file for each message. Reads the plain form, Maildir++ of Dovecot and Courier, and nested
+//! folders.
+//!
+//! Reading order: `folders` (finds the folders and their names), `subscriptions`, `file_name` (flags in file
+//! names), `uid_list` (order of the messages), `source`.
+
+mod file_name;
+mod folders;
+mod source;
+mod subscriptions;
+mod uid_list;
+
+pub use folders::maildir_name;
+pub use source::Maildir;

@@ -1,0 +1,69 @@
+//! The form in which messages are compared and stored. The form is the same whether a message comes from a
+//! file or by IMAP, so that no message is copied twice.
+
+use sterna_gateway_message::{date, header, raw_files};
+use sterna_node_mailbox::line_ends::{bare_line_feeds, needs_repair, with_line_ends};
+use sterna_storage_types::{ImportId, Timestamp};
+
+/// Returns the text with CR LF at the end of each line, and with each NUL replaced by the octet 0x80. IMAP
+/// cannot return NUL, and Dovecot makes the same replacement. Attached files that would change are encoded first.
+pub(super) fn storable(mut text: Vec<u8>) -> Vec<u8> {
+    if needs_repair(&text) && raw_files::has_any(&text) {
+        text = raw_files::encode(&text);
+    }
+    if memchr::memchr(0, &text).is_some() {
+        text.iter_mut().filter(|octet| **octet == 0).for_each(|octet| *octet = 0x80);
+    }
+    match bare_line_feeds(&text) {
+        0 => text,
+        missing => with_line_ends(&text, missing),
+    }
+}
+
+/// Hashes a list of parts. Each part is preceded by its length, so that different lists never give the same
+/// input to the hash.
+pub fn hash(parts: &[&[u8]]) -> ImportId {
+    let mut hasher = blake3::Hasher::new();
+    for part in parts {
+        hasher.update(&(part.len() as u64).to_le_bytes());
+        hasher.update(part);
+    }
+    ImportId(*hasher.finalize().as_bytes().first_chunk().expect("the hash has 32 octets"))
+}
+
+/// Returns the date of the message's newest Received field, or else the date in its Date field.
+pub(super) fn received_date(text: &[u8]) -> Option<Timestamp> {
+    received_date_with_zone(text).map(|(date, _)| date)
+}
+
+/// Like [`received_date`], but also returns the date's time zone, in minutes east of UTC.
+pub(super) fn received_date_with_zone(text: &[u8]) -> Option<(Timestamp, i32)> {
+    let date = |name: &str| {
+        let field = header::fields(&text[..header::length(text)]).find(|field| field.is(name))?;
+        date::with_zone(field.text().rsplit(|octet| *octet == b';').next()?)
+    };
+    date("Received").or_else(|| date("Date"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_is_the_same_from_file_and_imap() {
+        assert_eq!(storable(b"a: b\n\nx\0y\n".to_vec()), b"a: b\r\n\r\nx\x80y\r\n");
+        assert_eq!(storable(b"a: b\r\n\r\nx\r\n".to_vec()), b"a: b\r\n\r\nx\r\n");
+        assert_ne!(hash(&[b"ab", b"c"]), hash(&[b"a", b"bc"]));
+    }
+
+    #[test]
+    fn newest_received_field_dates_message() {
+        let text = b"Received: from a\r\n by b; Thu, 1 Jan 1970 00:01:00 +0000\r\nReceived: x; Thu, 1 Jan 1970 00:00:10 +0000\r\n\r\n";
+        assert_eq!(received_date(text), Some(Timestamp::from_secs(60)));
+        assert_eq!(
+            received_date(b"Date: Thu, 1 Jan 1970 00:00:10 +0000\r\n\r\n"),
+            Some(Timestamp::from_secs(10))
+        );
+        assert_eq!(received_date(b"Subject: x\r\n\r\n"), None);
+    }
+}

@@ -1,0 +1,303 @@
+//! Code that the methods of all data types share: `/get` for objects in memory, the arguments of `/changes`,
+//! the arguments and results of `/set`, and the paging of query results (RFC 8620 §5).
+
+use std::collections::{HashMap, HashSet};
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use serde_json::{Map, Value, json};
+
+use super::error::{MethodError, MethodResult, SetError};
+use super::request::arguments;
+
+/// Maximum number of objects that one call returns (`maxObjectsInGet`). The same limit applies to the number
+/// of changes that `/changes` returns.
+pub(super) const JMAP_OBJECTS_IN_GET: usize = 1_000;
+/// Maximum objects that one call creates, changes and destroys (`maxObjectsInSet`).
+pub(super) const JMAP_OBJECTS_IN_SET: usize = 1_000;
+/// Maximum identifiers that a query returns.
+pub(super) const JMAP_QUERY_IDS: usize = 100_000;
+
+/// Maximum different names in `properties` and in `bodyProperties`. An Email has 26 besides its header fields.
+const PROPERTIES_IN_LIST: usize = 256;
+/// Maximum comparators in `sort`. There are nine properties to sort by.
+const SORT_CRITERIA: usize = 16;
+/// Longest text in a condition of a filter, in octets.
+pub(super) const FILTER_TEXT_OCTETS: usize = 4096;
+
+/// Reads a list of properties, and drops repeated names. Fails if there are too many different ones.
+pub(super) fn distinct_properties<'de, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<Vec<String>>, D::Error> {
+    let Some(given) = Option::<Vec<String>>::deserialize(from)? else { return Ok(None) };
+    let mut seen = HashSet::new();
+    let distinct = given.iter().filter(|name| seen.insert(*name));
+    let distinct: Vec<String> = distinct.take(PROPERTIES_IN_LIST + 1).cloned().collect();
+    match distinct.len() > PROPERTIES_IN_LIST {
+        true => Err(D::Error::custom(format!("more than {PROPERTIES_IN_LIST} properties"))),
+        false => Ok(Some(distinct)),
+    }
+}
+
+/// Fails if a query has too many comparators.
+pub(super) fn check_sort<T>(sort: &[T]) -> MethodResult<()> {
+    match sort.len() > SORT_CRITERIA {
+        true => Err(MethodError::described("unsupportedSort", "too many comparators")),
+        false => Ok(()),
+    }
+}
+
+/// Returns an object with these members. Unlike `json!`, it does not copy the values.
+pub(super) fn object_of<const N: usize>(members: [(&str, Value); N]) -> Value {
+    members.into_iter().collect()
+}
+
+/// Arguments of `/get`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct GetArguments {
+    pub(super) ids: Option<Vec<String>>,
+    #[serde(deserialize_with = "distinct_properties")]
+    pub(super) properties: Option<Vec<String>>,
+}
+
+impl GetArguments {
+    /// Fails if a property is unknown, or too many objects are requested.
+    pub(super) fn check(&self, properties: &[&str]) -> MethodResult<()> {
+        if self.ids.as_ref().is_some_and(|ids| ids.len() > JMAP_OBJECTS_IN_GET) {
+            return Err(MethodError::new("requestTooLarge"));
+        }
+        let mut requested = self.properties.iter().flatten();
+        match requested.find(|name| !properties.contains(&name.as_str())) {
+            Some(unknown) => Err(MethodError::invalid(format!("unknown property {unknown}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns whether the client has requested this property. By default, all properties are requested.
+    pub(super) fn wants(&self, property: &str) -> bool {
+        self.properties.as_ref().is_none_or(|names| names.iter().any(|name| name == property))
+    }
+
+    /// Returns the response with the objects that are named in `ids`. `objects` must contain all objects of
+    /// the type.
+    pub(super) fn select(self, account: &str, state: &str, objects: Vec<Map<String, Value>>) -> Value {
+        let id = |object: &Map<String, Value>| object["id"].as_str().unwrap_or_default().to_owned();
+        let mut not_found = Vec::new();
+        let selected: Vec<Map<String, Value>> = match &self.ids {
+            None => objects,
+            Some(ids) => {
+                let mut known: HashMap<String, Map<String, Value>> =
+                    objects.into_iter().map(|object| (id(&object), object)).collect();
+                let (mut found, mut seen) = (Vec::new(), HashSet::new());
+                for wanted in ids.iter().filter(|id| seen.insert(*id)) {
+                    match known.remove(wanted) {
+                        Some(object) => found.push(object),
+                        None => not_found.push(wanted.clone()),
+                    }
+                }
+                found
+            }
+        };
+        let keep = |mut object: Map<String, Value>| {
+            object.retain(|name, _| name == "id" || self.wants(name));
+            Value::Object(object)
+        };
+        let list: Vec<Value> = selected.into_iter().map(keep).collect();
+        object_of([
+            ("accountId", account.into()),
+            ("state", state.into()),
+            ("list", list.into()),
+            ("notFound", not_found.into()),
+        ])
+    }
+}
+
+/// Arguments of `/changes`.
+pub(super) struct ChangesArguments {
+    pub(super) since_state: String,
+    /// Limit on the number of ids in the response; at least 1.
+    pub(super) most: usize,
+}
+
+impl ChangesArguments {
+    /// Reads the arguments. Fails if `maxChanges` is 0 (RFC 8620 §5.2).
+    pub(super) fn parse(given: Value) -> MethodResult<Self> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Arguments {
+            since_state: String,
+            max_changes: Option<u64>,
+        }
+        let Arguments { since_state, max_changes } = arguments(given)?;
+        if max_changes == Some(0) {
+            return Err(MethodError::invalid("maxChanges must be greater than 0"));
+        }
+        let most = max_changes.unwrap_or(u64::MAX).min(JMAP_OBJECTS_IN_GET as u64) as usize;
+        Ok(Self { since_state, most })
+    }
+}
+
+/// Arguments of `/set`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct SetArguments {
+    pub(super) if_in_state: Option<String>,
+    pub(super) create: Option<Map<String, Value>>,
+    pub(super) update: Option<Map<String, Value>>,
+    pub(super) destroy: Option<Vec<String>>,
+}
+
+impl SetArguments {
+    /// Fails if there are too many objects, or if the state differs from the one that the client expects.
+    pub(super) fn check(&self, state: &str) -> MethodResult<()> {
+        let count = self.create.as_ref().map_or(0, Map::len)
+            + self.update.as_ref().map_or(0, Map::len)
+            + self.destroy.as_ref().map_or(0, Vec::len);
+        if count > JMAP_OBJECTS_IN_SET {
+            return Err(MethodError::new("requestTooLarge"));
+        }
+        check_state(self.if_in_state.as_deref(), state)
+    }
+}
+
+/// Fails if the client expects a state other than the current one.
+pub(super) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<()> {
+    match expected {
+        Some(expected) if expected != state => Err(MethodError::new("stateMismatch")),
+        _ => Ok(()),
+    }
+}
+
+/// Results of `/set`.
+#[derive(Debug, Default)]
+pub(super) struct SetResults {
+    pub(super) created: Map<String, Value>,
+    pub(super) updated: Map<String, Value>,
+    pub(super) destroyed: Vec<String>,
+    pub(super) not_created: Map<String, Value>,
+    pub(super) not_updated: Map<String, Value>,
+    pub(super) not_destroyed: Map<String, Value>,
+}
+
+impl SetResults {
+    pub(super) fn update(&mut self, id: String, result: Result<Value, SetError>) {
+        match result {
+            Ok(changed) => self.updated.insert(id, changed),
+            Err(error) => self.not_updated.insert(id, error.into_value()),
+        };
+    }
+
+    pub(super) fn destroy(&mut self, id: String, result: Result<(), SetError>) {
+        match result {
+            Ok(()) => self.destroyed.push(id),
+            Err(error) => drop(self.not_destroyed.insert(id, error.into_value())),
+        }
+    }
+
+    /// Returns the response to `/set`. `old` and `new` are the states before and after the call.
+    pub(super) fn into_value(self, account: &str, (old, new): (&str, &str)) -> Value {
+        let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };
+        let destroyed = if self.destroyed.is_empty() { Value::Null } else { self.destroyed.into() };
+        object_of([
+            ("accountId", account.into()),
+            ("oldState", old.into()),
+            ("newState", new.into()),
+            ("created", unless_empty(self.created)),
+            ("updated", unless_empty(self.updated)),
+            ("destroyed", destroyed),
+            ("notCreated", unless_empty(self.not_created)),
+            ("notUpdated", unless_empty(self.not_updated)),
+            ("notDestroyed", unless_empty(self.not_destroyed)),
+        ])
+    }
+}
+
+/// Which part of a query's results a client gets.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct Window {
+    position: i64,
+    anchor: Option<String>,
+    anchor_offset: i64,
+    limit: Option<i64>,
+    calculate_total: bool,
+}
+
+impl Window {
+    /// Returns the response of a query with these results.
+    pub(super) fn response<T: ToString>(&self, account: &str, state: &str, results: &[T]) -> MethodResult {
+        let total = results.len() as i64;
+        let start = match &self.anchor {
+            Some(anchor) => {
+                let found = results.iter().position(|id| id.to_string() == *anchor);
+                let found = found.ok_or_else(|| MethodError::new("anchorNotFound"))?;
+                (found as i64).saturating_add(self.anchor_offset).max(0)
+            }
+            None if self.position < 0 => total.saturating_add(self.position).max(0),
+            None => self.position,
+        };
+        let most = JMAP_QUERY_IDS as i64;
+        let limit = self.limit.unwrap_or(most);
+        if limit < 0 {
+            return Err(MethodError::invalid("limit is negative"));
+        }
+        let from = start.min(total) as usize;
+        let ids: Vec<String> =
+            results[from..].iter().take(limit.min(most) as usize).map(ToString::to_string).collect();
+        let mut response = json!({
+            "accountId": account,
+            "queryState": state,
+            "canCalculateChanges": true,
+            "position": start,
+        });
+        response["ids"] = ids.into();
+        if self.calculate_total {
+            response["total"] = total.into();
+        }
+        if limit > most || self.limit.is_none() && total - from as i64 > most {
+            response["limit"] = most.into();
+        }
+        Ok(response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn window(arguments: Value) -> MethodResult {
+        let window: Window = serde_json::from_value(arguments).expect("valid");
+        let response = window.response("A1", "s", &["a", "b", "c", "d"])?;
+        Ok(json!([response["position"], response["ids"], response["total"]]))
+    }
+
+    #[test]
+    fn window_follows_position_and_anchor() {
+        assert_eq!(window(json!({"limit": 0, "calculateTotal": true})), Ok(json!([0, [], 4])));
+        assert_eq!(window(json!({"position": -2})), Ok(json!([2, ["c", "d"], null])));
+        assert_eq!(window(json!({"position": 9})), Ok(json!([9, [], null])));
+        assert_eq!(
+            window(json!({"anchor": "b", "anchorOffset": -5, "limit": 1})),
+            Ok(json!([0, ["a"], null]))
+        );
+        assert_eq!(
+            window(json!({"anchor": "c", "anchorOffset": -1, "position": 7})),
+            Ok(json!([1, ["b", "c", "d"], null]))
+        );
+        assert_eq!(window(json!({"anchor": "x"})), Err(MethodError::new("anchorNotFound")));
+        assert!(window(json!({"limit": -1})).is_err());
+    }
+
+    #[test]
+    fn get_reports_missing_objects_once() {
+        let object =
+            |id: &str| Map::from_iter([("id".to_owned(), id.into()), ("name".to_owned(), "n".into())]);
+        let arguments: GetArguments =
+            serde_json::from_value(json!({"ids": ["b", "00", "b", "00"], "properties": ["id"]}))
+                .expect("valid");
+        arguments.check(&["id", "name"]).expect("known");
+        let response = arguments.select("A1", "s", vec![object("a"), object("b")]);
+        assert_eq!((&response["list"], &response["notFound"]), (&json!([{"id": "b"}]), &json!(["00"])));
+    }
+}

@@ -1,0 +1,31 @@
+//! Streams a message body to a client. A long body is read ahead, and the buffer counts towards the node's
+//! memory budget. When little of the budget is free, less is read ahead.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
+use sterna_gateway_net::budget::Budget;
+use sterna_storage_stores::bodies::{BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS};
+use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_types::Result;
+
+/// Starts a stream of the given range. A range that extends beyond the end of the message is shortened.
+/// Returns once the first octets are loaded. Dropping the stream releases its part of the budget.
+pub async fn begin(
+    message: &MessageReader,
+    range: Range<u64>,
+    budget: &Budget,
+) -> Result<BoxStream<'static, Result<Bytes>>> {
+    if range.end.saturating_sub(range.start) <= BODY_LOADED_OCTETS {
+        return message.read_prefetched(range, BODY_LOADED_OCTETS).await;
+    }
+    let held = budget.try_reserve_optional(BODY_READ_AHEAD_OCTETS as usize);
+    let ahead_octets = held.as_ref().map_or(0, |held| held.octets() as u64);
+    let octets = message.read_prefetched(range, ahead_octets).await?;
+    let hold = move |_: &Result<Bytes>| {
+        let _until_the_end = &held;
+    };
+    Ok(octets.inspect(hold).boxed())
+}

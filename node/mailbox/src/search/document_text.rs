@@ -1,0 +1,64 @@
+//! The text of a message's PDF files and office documents. This text can be found only through the search
+//! index, because converting a document takes too long for a search that reads the messages directly.
+
+use std::time::Duration;
+
+use sterna_gateway_message::Summary;
+use sterna_gateway_message::documents::{Conversion, DOCUMENT_OCTETS, DocumentConverter};
+use sterna_gateway_message::search::{PartText, documents};
+use sterna_gateway_message::transfer_encoding::Decoder;
+use sterna_storage_types::Result;
+use tokio::time::Instant;
+
+use super::message_text::MessageText;
+use crate::search::metrics;
+
+/// Maximum number of attachments per message that are read for the search index. Each is read by a separate
+/// process.
+const DOCUMENTS: usize = 50;
+/// Timeout for reading all documents of a message. It is long enough even if the machine is busy with more
+/// urgent work.
+const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Returns whether the message with this stored summary has documents.
+pub fn has_documents(summary: &[u8]) -> bool {
+    Summary::decode(summary).is_ok_and(|summary| documents(&summary.structure).next().is_some())
+}
+
+/// Appends the text of each document as one line, normalized for searching (`message::search::folding`).
+/// Stops when `out` has `most` octets. A document's text may therefore be truncated in the index. The text of
+/// the message's other parts is never truncated.
+pub(super) async fn push_documents(
+    message: MessageText<'_>,
+    converter: &DocumentConverter,
+    most: usize,
+    out: &mut String,
+) -> Result<()> {
+    let deadline = Instant::now() + DOCUMENTS_TIMEOUT;
+    for part in documents(&message.summary.structure).take(DOCUMENTS) {
+        if out.len() >= most {
+            break;
+        }
+        let Some(decoder) = Decoder::new(&part.encoding) else { continue };
+        let added = u64::from(message.local_header_octets);
+        let range = part.body.start + added..(part.body.end + added).min(message.reader.len());
+        // Base64 makes a document a third longer, and line endings add more.
+        if range.is_empty() || range.end - range.start > DOCUMENT_OCTETS * 3 / 2 {
+            metrics::document_read(Conversion::Unreadable);
+            continue;
+        }
+        let mut text = PartText::plain();
+        let mut pieces = message.reader.read(range);
+        let collect = |piece: &[u8]| {
+            if out.len() < most {
+                text.push(piece, out);
+            }
+        };
+        let conversion = converter.convert(&mut pieces, decoder, deadline, collect).await?;
+        text.finish(out);
+        out.truncate(out.floor_char_boundary(most.saturating_sub(1)));
+        out.push('\n');
+        metrics::document_read(conversion);
+    }
+    Ok(())
+}

@@ -1,0 +1,290 @@
+//! Writes the search index of a mailbox, as far as its time slice allows; `scheduler` chooses the mailbox.
+//! Deliveries never wait for the indexer. The indexer pauses after each batch (see `pace`).
+
+use std::ops::RangeInclusive;
+
+use futures::{StreamExt as _, TryStreamExt as _};
+use sterna_gateway_message::Summary;
+use sterna_gateway_message::documents::{DocumentConverter, INDEXED_TEXT_OCTETS};
+use sterna_gateway_message::search::{TEXT_VERSION, documents};
+use sterna_storage_stores::mailstore::{
+    DueMailbox, INDEX_DUE_MESSAGES, INDEX_PART_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore,
+    MessageMetadata, MessageReader,
+};
+use sterna_storage_types::{Error, MailboxKey, Result, Uid};
+
+use super::document_text::{has_documents, push_documents};
+use super::message_text::{MessageText, TextSection};
+use super::pace::paced;
+use super::time_slice::{DocumentTimes, TimeSlice};
+
+/// Number of messages that the indexer reads before it pauses.
+const INDEXER_BATCH_MESSAGES: usize = 64;
+/// Octets of messages that the indexer reads ahead.
+const INDEXER_BATCH_OCTETS: u64 = 1024 * 1024;
+
+/// Number of index parts of similar size that are merged into one.
+const MERGED_PARTS: usize = 8;
+
+/// Why indexing has stopped before the mailbox was done. The messages that are left have no index part, so a
+/// search reads them directly.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Interruption {
+    /// The time slice is over.
+    Slice,
+    /// The next message has documents, and the account has used up today's time for documents.
+    Documents,
+}
+
+/// The result of a step that may be interrupted.
+type Sliced<T> = Result<std::result::Result<T, Interruption>>;
+
+/// Writes the search index.
+#[derive(Clone)]
+pub struct Indexer {
+    pub(super) store: MailStore,
+    documents: Option<DocumentConverter>,
+}
+
+impl Indexer {
+    /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files
+    /// and office documents.
+    pub fn new(store: MailStore, documents: Option<DocumentConverter>) -> Self {
+        Self { store, documents }
+    }
+
+    /// Indexes a mailbox, and removes it from the list of due mailboxes. After an error that concerns only
+    /// this mailbox, the mailbox is due again the next day. Returns `false` if the slice did not suffice; the
+    /// mailbox then stays in the list.
+    pub(super) async fn index(&self, due: &DueMailbox, slice: &TimeSlice) -> Result<bool> {
+        let listed = match self.index_within(due.mailbox, due.reason, slice).await {
+            Ok(Ok(uid_next)) => self.store.indexing_finished(due, uid_next).await,
+            Ok(Err(Interruption::Slice)) => return Ok(false),
+            Ok(Err(Interruption::Documents)) => {
+                tracing::info!(mailbox = ?due.mailbox, "daily time for documents is used up, will index tomorrow");
+                self.store.postpone_indexing(due).await
+            }
+            Err(Error::NotFound(_)) => self.store.indexing_finished(due, 0).await,
+            Err(error @ (Error::Corrupt(_) | Error::Invalid(_) | Error::TooLarge(_))) => {
+                tracing::warn!(%error, mailbox = ?due.mailbox, "cannot index the mailbox, will retry tomorrow");
+                self.store.postpone_indexing(due).await
+            }
+            Err(error) => Err(error),
+        };
+        listed.map(|()| true)
+    }
+
+    /// Brings a mailbox's index up to date. Returns the UIDNEXT that the mailbox had at the start. If
+    /// `reason` is `ExpungedText`, also reads all index parts to remove the text of expunged messages.
+    pub async fn index_mailbox(&self, mailbox: MailboxKey, reason: IndexReason) -> Result<u32> {
+        let slice =
+            TimeSlice { account: mailbox.account, day: 0, ends: None, documents: DocumentTimes::default() };
+        let indexed = self.index_within(mailbox, reason, &slice).await?;
+        indexed.map_err(|_| Error::Overloaded("the daily time for documents is used up".into()))
+    }
+
+    /// Like [`Self::index_mailbox`], but stops once the slice is over and something has been written.
+    async fn index_within(&self, mailbox: MailboxKey, reason: IndexReason, slice: &TimeSlice) -> Sliced<u32> {
+        let uid_next = self.store.status(mailbox.account, mailbox.mailbox).await?.uid_next;
+        for part in self.store.index_parts(mailbox).await? {
+            if part.text_version() != TEXT_VERSION {
+                self.store.remove_index_part(&part).await?;
+            } else if reason == IndexReason::ExpungedText
+                && self.remove_expunged(&part).await?
+                && slice.is_over()
+            {
+                return Ok(Err(Interruption::Slice));
+            }
+        }
+        for gap in gaps(&self.store.index_parts(mailbox).await?, uid_next) {
+            let is_last = gap.end().get() + 1 == uid_next;
+            let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
+            let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
+            let first: Vec<_> = records.take(least).try_collect().await?;
+            // Look for documents even if the reason is `ExpungedText`. The original reason may have been
+            // `Documents`, because postponing a mailbox changes its reason to `ExpungedText`.
+            let is_due = first.len() == least
+                || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
+            if is_due && let Err(interruption) = self.index_gap(mailbox, gap, slice).await? {
+                return Ok(Err(interruption));
+            }
+        }
+        while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
+            paced(|| self.store.messages_stored(), Box::pin(self.store.merge_index_parts(merged))).await?;
+            if slice.is_over() {
+                return Ok(Err(Interruption::Slice));
+            }
+        }
+        Ok(Ok(uid_next))
+    }
+
+    async fn have_documents(&self, mailbox: MailboxKey, messages: &[(Uid, MessageMetadata)]) -> Result<bool> {
+        for (uid, _) in messages {
+            let summary = self.store.summary(mailbox.account, mailbox.mailbox, *uid).await?;
+            if summary.is_some_and(|summary| has_documents(&summary)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Writes index parts for a range of UIDs that no part covers.
+    async fn index_gap(
+        &self,
+        mailbox: MailboxKey,
+        gap: RangeInclusive<Uid>,
+        slice: &TimeSlice,
+    ) -> Sliced<()> {
+        let (mut first, last) = (*gap.start(), *gap.end());
+        let mut writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
+        let records = self.store.records(mailbox.account, mailbox.mailbox, gap);
+        let mut batches = std::pin::pin!(records.try_chunks(INDEXER_BATCH_MESSAGES));
+        // The last message that `writer` covers.
+        let mut end = None;
+        while let Some(batch) = batches.next().await {
+            let batch: Vec<_> =
+                batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
+            let add = Box::pin(self.add(&batch, &mut writer, slice, &mut end));
+            let added = paced(|| self.store.messages_stored(), add).await?;
+            if let Err(interruption) = added
+                && end != Some(last)
+            {
+                if let Some(end) = end {
+                    writer.commit(first..=end, &[]).await?;
+                }
+                return Ok(Err(interruption));
+            }
+            if let Some(end) = end.take_if(|end| writer.is_full() && *end < last) {
+                paced(|| self.store.messages_stored(), Box::pin(writer.commit(first..=end, &[]))).await?;
+                first = Uid::new(end.get() + 1).unwrap_or(last);
+                writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
+            }
+        }
+        writer.commit(first..=last, &[]).await.map(Ok)
+    }
+
+    /// Adds messages to a part, and sets `end` to the last one that is done.
+    async fn add(
+        &self,
+        batch: &[MessageMetadata],
+        writer: &mut IndexPartWriter,
+        slice: &TimeSlice,
+        end: &mut Option<Uid>,
+    ) -> Sliced<()> {
+        let records: Vec<_> = batch.iter().collect();
+        let mut readers = std::pin::pin!(self.store.read_many(&records, INDEXER_BATCH_OCTETS));
+        for record in batch {
+            let Some(reader) = readers.next().await else { break };
+            // A message that cannot be read now is left out of the index. A search then has to read the
+            // message itself.
+            let text = match reader {
+                Ok(reader) => self.text(record, &reader, slice).await,
+                Err(error) => Err(error),
+            };
+            match text {
+                Ok(Ok(Some((header, body)))) => writer.push(record.uid, header, body).await?,
+                Ok(Ok(None)) => {}
+                Ok(Err(interruption)) => return Ok(Err(interruption)),
+                Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                    tracing::debug!(%error, uid = %record.uid, "message left out of the search index")
+                }
+                Err(error) => return Err(error),
+            }
+            *end = Some(record.uid);
+            if slice.is_over() {
+                return Ok(Err(Interruption::Slice));
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Returns header text and body text of a message, or `None` if they are too long for the index.
+    async fn text(
+        &self,
+        record: &MessageMetadata,
+        reader: &MessageReader,
+        slice: &TimeSlice,
+    ) -> Sliced<Option<(String, String)>> {
+        let local_header_octets = record.local_header_octets;
+        let stored = self.store.summary(record.account, record.mailbox, record.uid).await?;
+        let computed = match stored {
+            Some(stored) => stored,
+            None if reader.len() > INDEXED_TEXT_OCTETS as u64 => return Ok(Ok(None)),
+            None => {
+                let message = reader.read_all(u64::from(local_header_octets)..reader.len()).await?;
+                Summary::from_message(&message).encode_whole()
+            }
+        };
+        let summary = Summary::decode(&computed)?;
+        let (mut header, mut body) = (String::new(), String::new());
+        let collect = |section: TextSection, text: &str| {
+            match section {
+                TextSection::Header => header.push_str(text),
+                TextSection::Body => body.push_str(text),
+            }
+            header.len() + body.len() <= INDEXED_TEXT_OCTETS
+        };
+        let message = MessageText { reader, summary: &summary, local_header_octets };
+        message.read(true, collect).await?;
+        if header.len() + body.len() > INDEXED_TEXT_OCTETS {
+            return Ok(Ok(None));
+        }
+        if let Some(converter) = &self.documents
+            && documents(&summary.structure).next().is_some()
+        {
+            let read = push_documents(message, converter, INDEXED_TEXT_OCTETS - header.len(), &mut body);
+            let Some(read) = slice.read_documents(read).await else {
+                return Ok(Err(Interruption::Documents));
+            };
+            read?;
+        }
+        Ok(Ok(Some((header, body))))
+    }
+
+    /// Rewrites an index part that has kept the text of expunged messages for too long. Removes the part if
+    /// it is damaged. Returns whether it has done either.
+    async fn remove_expunged(&self, part: &IndexPart) -> Result<bool> {
+        let changed = match self.store.has_expired_text(part).await {
+            Ok(true) => self.store.merge_index_parts(std::slice::from_ref(part)).await,
+            Ok(false) => return Ok(false),
+            Err(Error::Corrupt(_) | Error::NotFound(_)) => self.store.remove_index_part(part).await,
+            Err(error) => Err(error),
+        };
+        changed.map(|()| true)
+    }
+}
+
+/// Returns the ranges of UIDs below `uid_next` that no part covers.
+fn gaps(parts: &[IndexPart], uid_next: u32) -> Vec<RangeInclusive<Uid>> {
+    let mut gaps = Vec::new();
+    let mut next = 1;
+    let covered = parts.iter().map(|part| (part.first().get(), part.last().get()));
+    for (first, last) in covered.chain([(uid_next, uid_next)]) {
+        if next < first
+            && let (Some(start), Some(end)) = (Uid::new(next), Uid::new(first - 1))
+        {
+            gaps.push(start..=end);
+        }
+        next = last + 1;
+    }
+    gaps
+}
+
+/// Returns adjacent index parts that should be merged. The parts are of similar size, and the total number of
+/// messages that they cover is limited.
+fn to_merge(parts: &[IndexPart]) -> Option<&[IndexPart]> {
+    let size = |part: &IndexPart| match part.messages() {
+        0..64 => 0,
+        64..512 => 1,
+        512..2_048 => 2,
+        2_048..8_192 => 3,
+        _ => 4,
+    };
+    parts.chunk_by(|one, other| size(one) == size(other)).filter(|alike| size(&alike[0]) < 4).find_map(
+        |alike| {
+            let alike = alike.get(..MERGED_PARTS)?;
+            let messages: u32 = alike.iter().map(IndexPart::messages).sum();
+            (messages <= 2 * INDEX_PART_MESSAGES).then_some(alike)
+        },
+    )
+}

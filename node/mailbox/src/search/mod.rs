@@ -1,0 +1,13 @@
+//! Full-text search: reads the searchable text of stored messages, and keeps the search index up to date.
+
+mod document_text;
+mod indexer;
+mod message_text;
+pub mod metrics;
+mod pace;
+mod scheduler;
+mod time_slice;
+
+pub use document_text::has_documents;
+pub use indexer::Indexer;
+pub use message_text::{MessageText, TextSection};

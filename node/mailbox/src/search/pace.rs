@@ -1,0 +1,66 @@
+//! Limits the CPU time of the indexer, so that it does not slow down deliveries.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+/// While a node stores more messages a second than this, its indexer makes longer pauses.
+const INDEXER_BURST_MESSAGES_PER_SECOND: u32 = 500;
+/// Longest time by which a burst of mail extends one pause of the indexer.
+const INDEXER_BURST_PAUSE: Duration = Duration::from_secs(2);
+
+/// How often a pause checks whether a burst of mail has ended.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs `work`, and then pauses for as long as the work took. During a burst of mail, the pause is extended
+/// until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages that
+/// this node has stored so far.
+pub(super) async fn paced<T>(stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
+    let (mut since, mut before) = (Instant::now(), stored());
+    let result = work.await;
+    sleep(since.elapsed()).await;
+    let deadline = Instant::now() + INDEXER_BURST_PAUSE;
+    while is_burst(stored() - before, since.elapsed()) && Instant::now() < deadline {
+        (since, before) = (Instant::now(), stored());
+        sleep(CHECK_INTERVAL).await;
+    }
+    result
+}
+
+fn is_burst(messages: u64, time: Duration) -> bool {
+    messages as f64 > time.as_secs_f64() * f64::from(INDEXER_BURST_MESSAGES_PER_SECOND)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WORK: Duration = Duration::from_millis(10);
+    const BURST: u32 = 2 * INDEXER_BURST_MESSAGES_PER_SECOND;
+
+    /// Returns the length of the pause, if `rate` messages a second arrive until `load` has passed.
+    async fn pause_under(rate: u32, load: Duration) -> Duration {
+        let began = Instant::now();
+        let stored = || (began.elapsed().min(load) * rate).as_secs();
+        paced(stored, sleep(WORK)).await;
+        began.elapsed() - WORK
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pause_equals_work_under_normal_load() {
+        assert_eq!(pause_under(0, Duration::MAX).await, WORK);
+        assert_eq!(pause_under(INDEXER_BURST_MESSAGES_PER_SECOND / 2, Duration::MAX).await, WORK);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pause_lasts_until_burst_ends() {
+        let burst = INDEXER_BURST_PAUSE / 2;
+        let pause = pause_under(BURST, burst).await;
+        assert!((burst..burst + 2 * CHECK_INTERVAL).contains(&pause), "{pause:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn endless_burst_does_not_stop_indexing() {
+        assert_eq!(pause_under(BURST, Duration::MAX).await, WORK + INDEXER_BURST_PAUSE);
+    }
+}

@@ -1,0 +1,52 @@
+//! `LIST [msg]` and `UIDL [msg]` (RFC 1939 §5, §7), which have the same response format.
+
+use std::fmt::Write as _;
+
+use bytes::BytesMut;
+
+use crate::codec::{ok, terminate};
+use crate::maildrop::{Entry, Maildrop, NoMessage};
+use crate::session::{Listing, ListingKind, Step};
+
+/// Output buffer of a POP3 session, in octets. A client that does not read blocks only its own session.
+pub(crate) const POP3_OUTPUT_OCTETS: usize = 16 * 1024;
+
+pub(super) fn list(
+    maildrop: &Maildrop,
+    kind: ListingKind,
+    message: Option<u32>,
+    output: &mut BytesMut,
+) -> Result<Step, NoMessage> {
+    if let Some(number) = message {
+        let entry = maildrop.message(number)?;
+        output.extend_from_slice(b"+OK ");
+        line(maildrop, kind, number, entry, output);
+        return Ok(Step::Continue);
+    }
+    match kind {
+        ListingKind::Sizes => ok(output, maildrop.summary()),
+        ListingKind::UniqueIds => ok(output, "unique-id listing follows"),
+    }
+    Ok(Step::List(Listing { kind, next: 1 }))
+}
+
+/// Appends lines until the output buffer is full or the listing ends; returns whether more follows.
+pub(crate) fn next_part(maildrop: &Maildrop, listing: &mut Listing, output: &mut BytesMut) -> bool {
+    while output.len() < POP3_OUTPUT_OCTETS {
+        let Some((number, entry)) = maildrop.first_from(listing.next) else {
+            terminate(output);
+            return false;
+        };
+        line(maildrop, listing.kind, number, entry, output);
+        listing.next = number + 1;
+    }
+    true
+}
+
+fn line(maildrop: &Maildrop, kind: ListingKind, number: u32, entry: &Entry, output: &mut BytesMut) {
+    match kind {
+        ListingKind::Sizes => write!(output, "{number} {}\r\n", entry.size_octets),
+        ListingKind::UniqueIds => write!(output, "{number} {}\r\n", maildrop.unique_id(entry)),
+    }
+    .expect("writing to memory cannot fail");
+}

@@ -1,0 +1,76 @@
+//! Access to an account's INBOX: lists, reads and removes messages.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
+use sterna_gateway_net::budget::{Budget, Reservation};
+use sterna_node_mailbox::body_stream;
+use sterna_storage_stores::mailstore::{FlagChange, MailStore, MailboxName};
+use sterna_storage_types::{AccountId, Error, Flags, MailboxId, Result, SystemFlag, Uid, UidSet};
+
+use super::maildrop::Maildrop;
+
+/// Maximum number of messages in one POP3 session; at 16 octets each they need 8 MB. A client that downloads
+/// and deletes gets the remaining messages in its next session.
+const POP3_MESSAGES: usize = 500_000;
+/// How long a POP3 session waits for memory from the node's budget before it asks its client to try again.
+pub(super) const POP3_BUDGET_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Memory for one message while the maildrop is listed, in octets.
+const MESSAGE_OCTETS: usize = 32;
+/// A maildrop of up to this many messages needs no reservation.
+const UNRESERVED_MESSAGES: usize = 4_096;
+
+/// INBOX of one account.
+pub(super) struct Inbox {
+    store: MailStore,
+    account: AccountId,
+    mailbox: MailboxId,
+    /// Memory for the list of a large maildrop.
+    _held: Option<Reservation>,
+}
+
+impl Inbox {
+    /// Opens INBOX and lists its messages. If there are more than [`POP3_MESSAGES`], the newest ones are left
+    /// for a later session.
+    pub(super) async fn open(store: &MailStore, account: AccountId) -> Result<(Self, Maildrop)> {
+        let inbox = store.mailbox(account, &MailboxName::inbox()).await?;
+        let count = (store.status(account, inbox.id).await?.messages as usize).min(POP3_MESSAGES);
+        let held = match Budget::current().filter(|_| count > UNRESERVED_MESSAGES) {
+            Some(budget) => Some(budget.reserve(count * MESSAGE_OCTETS, POP3_BUDGET_TIMEOUT).await),
+            None => None,
+        };
+        let held = held.transpose().map_err(|error| Error::Overloaded(error.to_string().into()))?;
+        let mut messages = Vec::with_capacity(count);
+        let mut records = std::pin::pin!(store.records(account, inbox.id, Uid::MIN..=Uid::MAX));
+        while let Some(record) = records.next().await {
+            let (uid, record) = record?;
+            messages.push((uid, record.size_octets));
+            if messages.len() == POP3_MESSAGES {
+                break;
+            }
+            tokio::task::consume_budget().await;
+        }
+        let maildrop = Maildrop::new(inbox.uid_validity, messages);
+        Ok((Self { store: store.clone(), account, mailbox: inbox.id, _held: held }, maildrop))
+    }
+
+    /// Opens a message for streaming; returns once its first octets are available.
+    pub(super) async fn begin(&self, uid: Uid, budget: &Budget) -> Result<BoxStream<'static, Result<Bytes>>> {
+        let record = self.store.record_with_expunged(self.account, self.mailbox, uid).await?;
+        let message = self.store.read(&record).await?;
+        body_stream::begin(&message, 0..message.len(), budget).await
+    }
+
+    /// Removes messages. It is not an error if another client has already removed some of them.
+    pub(super) async fn remove(&self, messages: &UidSet) -> Result<()> {
+        let deleted = FlagChange::Add(Flags::system(&[SystemFlag::Deleted]));
+        self.store.store_flags(self.account, self.mailbox, messages, &deleted, None).await?;
+        match self.store.expunge(self.account, self.mailbox, Some(messages)).await {
+            Ok(_) | Err(Error::NotFound(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}

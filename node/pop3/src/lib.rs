@@ -1,0 +1,15 @@
+//! POP3 (RFC 1939) with CAPA and response codes (RFC 2449), STLS (RFC 2595), AUTH-RESP-CODE (RFC 3206) and
+//! AUTH (RFC 5034). Only INBOX is served. The only change that a session makes is to remove deleted messages
+//! at QUIT.
+
+pub mod codec;
+mod driver;
+mod inbox;
+pub mod lock;
+pub mod maildrop;
+pub mod session;
+
+mod cmd;
+
+pub use driver::POP3_RETRIEVAL_OCTETS;
+pub use driver::{Pop3Context, serve};

@@ -1,0 +1,118 @@
+//! The maildrop of one session (RFC 1939 §4): INBOX as it was at login, with messages numbered from 1, and
+//! their deletion marks. Contains no message data.
+
+use sterna_storage_types::{Uid, UidSet};
+
+/// A message in the maildrop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Entry {
+    /// UID in INBOX.
+    pub uid: Uid,
+    /// Size in octets as sent by RETR, without byte-stuffing.
+    pub size_octets: u64,
+    // Whether DELE has marked the message. Marked messages are removed at QUIT.
+    deleted: bool,
+}
+
+/// Why a message number is not valid. The texts are sent to the client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum NoMessage {
+    /// The number is 0 or past the last message.
+    #[error("no such message, only {0} in maildrop")]
+    Unknown(usize),
+    /// The message is marked as deleted.
+    #[error("message {0} already deleted")]
+    Deleted(u32),
+}
+
+/// Messages of one session.
+#[derive(Debug, Clone, Default)]
+pub struct Maildrop {
+    uid_validity: u32,
+    entries: Vec<Entry>,
+    // Number of messages that are not marked as deleted.
+    remaining: usize,
+    remaining_octets: u64,
+}
+
+impl Maildrop {
+    /// Creates a maildrop from INBOX's UIDVALIDITY and its messages, in ascending order of UIDs.
+    pub fn new(uid_validity: u32, messages: impl IntoIterator<Item = (Uid, u64)>) -> Self {
+        let entries: Vec<Entry> = messages
+            .into_iter()
+            .map(|(uid, size_octets)| Entry { uid, size_octets, deleted: false })
+            .collect();
+        let mut maildrop = Self { uid_validity, entries, ..Self::default() };
+        maildrop.reset();
+        maildrop
+    }
+
+    /// Returns the number of messages that are not marked as deleted.
+    pub fn remaining(&self) -> usize {
+        self.remaining
+    }
+
+    /// Returns the total size of the messages that are not marked as deleted, in octets.
+    pub fn remaining_octets(&self) -> u64 {
+        self.remaining_octets
+    }
+
+    /// Formats the number and total size of the remaining messages for a reply.
+    pub fn summary(&self) -> impl std::fmt::Display + use<> {
+        let (messages, octets) = (self.remaining, self.remaining_octets);
+        let plural = if messages == 1 { "" } else { "s" };
+        std::fmt::from_fn(move |f| write!(f, "{messages} message{plural} ({octets} octets)"))
+    }
+
+    /// Returns the message with this number.
+    pub fn message(&self, number: u32) -> Result<&Entry, NoMessage> {
+        let position = self.position(number)?;
+        Ok(&self.entries[position])
+    }
+
+    /// Finds the first message that is not marked as deleted, starting at `number`. Returns the message's
+    /// number and entry.
+    pub fn first_from(&self, number: u32) -> Option<(u32, &Entry)> {
+        let start = number.max(1) as usize - 1;
+        let found = self.entries.get(start..)?.iter().position(|entry| !entry.deleted)?;
+        let position = start + found;
+        Some((u32::try_from(position + 1).ok()?, &self.entries[position]))
+    }
+
+    /// Formats the unique-id for UIDL (RFC 1939 §7) from UIDVALIDITY and UID. This pair is never reused.
+    pub fn unique_id(&self, entry: &Entry) -> impl std::fmt::Display + use<> {
+        let (uid_validity, uid) = (self.uid_validity, entry.uid);
+        std::fmt::from_fn(move |f| write!(f, "{uid_validity}.{uid}"))
+    }
+
+    /// Marks a message as deleted.
+    pub fn delete(&mut self, number: u32) -> Result<(), NoMessage> {
+        let position = self.position(number)?;
+        let entry = &mut self.entries[position];
+        entry.deleted = true;
+        self.remaining -= 1;
+        self.remaining_octets -= entry.size_octets;
+        Ok(())
+    }
+
+    /// Removes all deletion marks.
+    pub fn reset(&mut self) {
+        self.entries.iter_mut().for_each(|entry| entry.deleted = false);
+        self.remaining = self.entries.len();
+        self.remaining_octets = self.entries.iter().map(|entry| entry.size_octets).sum();
+    }
+
+    /// Returns the UIDs of the messages marked as deleted.
+    pub fn deleted(&self) -> UidSet {
+        self.entries.iter().filter(|entry| entry.deleted).map(|entry| entry.uid).collect()
+    }
+
+    fn position(&self, number: u32) -> Result<usize, NoMessage> {
+        let position = (number as usize).checked_sub(1);
+        match position.and_then(|position| Some((position, self.entries.get(position)?))) {
+            None => Err(NoMessage::Unknown(self.entries.len())),
+            Some((_, entry)) if entry.deleted => Err(NoMessage::Deleted(number)),
+            Some((position, _)) => Ok(position),
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! Tests POP3 with transcripts and over live connections.
+
+mod driver;
+mod transcripts;

@@ -1,0 +1,227 @@
+//! Runs the backup MX on a node in a backup region. It accepts mail on port 25, keeps the mail in a local
+//! holding store, and later hands it over to the primary region. It keeps running while the primary region is
+//! unavailable. The node's other stores need the primary region, so the backup MX starts before those stores
+//! open, and stops after they close.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use sterna_gateway_checks::filters::milter::Milters;
+use sterna_gateway_delivery::backup_mx::{BackupMx, HoldingStore, Primary};
+use sterna_gateway_delivery::inbound::acceptor::Acceptor;
+use sterna_gateway_delivery::inbound::mx::Mx;
+use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
+use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
+use sterna_gateway_delivery::inbound::recipients::{QuotaSource, RecipientResolver};
+use sterna_gateway_delivery::reports::Observer;
+use sterna_gateway_net::ConnectionLimits;
+use sterna_node_admin::http::{EarlyApi, RegionState};
+use sterna_node_admin::metrics;
+use sterna_node_cluster::stores::{FOLDER_UPLOAD_PART_OCTETS, Stores};
+use sterna_node_cluster::{ClusterNode, GROUP_RETRY_INTERVAL};
+use sterna_node_config::Config;
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_types::Error;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::client_admission::ClientAdmission;
+use super::context::SessionResources;
+use super::listeners::{self, BoundListener, OpenedEarly};
+
+/// How long a backup region keeps the body of a message after handing the message over to the primary region.
+/// The delay lets any read of the body that is still in progress finish.
+const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
+/// Interval at which a backup region writes changes of the directory to the files of its replica.
+const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval for removing expired results of idempotent operations, and old entries of the message trace.
+pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
+
+/// Folder of the holding store in the data folder.
+pub(super) const FOLDER: &str = "holding";
+
+/// A running backup MX.
+pub(super) struct BackupRegion {
+    mx: BackupMx,
+    directory: Directory,
+    connections: Vec<(&'static str, ConnectionLimits)>,
+    tasks: TaskTracker,
+    stop: CancellationToken,
+    /// The admin API, if its port is open already.
+    api: Option<EarlyApi>,
+}
+
+/// The resources that the backup MX shares with the rest of the node.
+pub(super) struct BackupParts<'n> {
+    pub(super) config: &'n Config,
+    pub(super) cluster: &'n Arc<ClusterNode>,
+    pub(super) sessions: &'n SessionResources,
+    pub(super) clients: &'n Arc<ClientAdmission>,
+}
+
+impl BackupRegion {
+    /// Starts to accept mail, if this node is in a backup region and has a replica of the directory. Works
+    /// while the primary region is unavailable.
+    pub(super) async fn start(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
+        let BackupParts { config, cluster, sessions, clients } = parts;
+        let has_region = cluster.site().region.is_some();
+        // `is_backup` depends on whether this node is a voter, which is unknown until the Raft group `config`
+        // is readable.
+        if !has_region || !cluster.config_group().wait_readable().await || !cluster.is_backup() {
+            return Ok(None);
+        }
+        let directory = Directory::open_from_replica(cluster.config_database(), config.login.directory());
+        let directory = match directory.await {
+            Err(Error::Unavailable(_)) => return Ok(None),
+            directory => directory.context("opening the replica of the directory")?,
+        };
+        let directory = directory.with_cluster_key(cluster.registrar().cluster_key().clone());
+        let store = open_store(config, cluster).await.context("opening the holding store")?;
+        let trace = config.trace.recorder();
+        let primary = Primary::new(trace, cluster.standbys());
+        let (budget, drain) = (sessions.budget.clone(), sessions.drain.clone());
+        let mx = BackupMx::new(store, primary.clone(), budget, drain.clone());
+        let quotas = QuotaSource::Primary(primary);
+        let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
+        let judge = listeners::judge(config, directory.clone())?;
+        let probing = ProbingLimit::new(config.policy.unknown_recipients);
+        let rates = RateLimits::new(&config.policy.messages_per_hour);
+        // No data for reports is recorded here, because the store for such data is in the primary region.
+        let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
+        let milters = Milters::new(&config.filters.milter);
+        let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
+        let ports = listeners::bind_mx(config, sessions, clients, Arc::new(inbound))?;
+        let connections = ports.iter().map(BoundListener::connections).collect();
+        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let region = Self { mx, directory, connections, tasks, stop, api: None };
+        region.spawn_workers(cluster, sessions);
+        listeners::serve(ports, &drain);
+        drain.spawn(region.mx.clone().run(drain.clone()));
+        sessions.health.serving();
+        tracing::info!("accepting mail for the primary region");
+        Ok(Some(region))
+    }
+
+    /// Opens the port of the admin API and serves only the routes that manage regions. The other routes need
+    /// all stores.
+    pub(super) fn open_api(&mut self, parts: &BackupParts<'_>) -> anyhow::Result<()> {
+        let BackupParts { config, cluster, sessions, clients } = parts;
+        let (cluster, backup) = (Some(Arc::clone(cluster)), Some(self.mx.clone()));
+        let region = RegionState { cluster, backup, directory: self.directory.clone() };
+        let (ports, api) = listeners::bind_early_api(config, sessions, clients, region)?;
+        self.connections.extend(ports.iter().map(BoundListener::connections));
+        listeners::serve(ports, &sessions.drain);
+        self.api = Some(api);
+        Ok(())
+    }
+
+    /// Like [`Self::start`], for a node's first start in a backup region. Before it starts the backup MX, it
+    /// makes this node a learner of the directory's Raft group. That step requires the primary region to be
+    /// available.
+    pub(super) async fn start_first(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
+        while parts.cluster.is_backup() {
+            if let Err(error) = parts.cluster.replicate_directory().await {
+                tracing::warn!(%error, "cannot replicate the directory yet, retrying");
+            } else if let Some(region) = Self::start(parts).await? {
+                return Ok(Some(region));
+            }
+            tokio::time::sleep(GROUP_RETRY_INTERVAL).await;
+        }
+        Ok(None)
+    }
+
+    fn spawn_workers(&self, cluster: &Arc<ClusterNode>, sessions: &SessionResources) {
+        let store = self.mx.store();
+        let (database, stop) = (store.database().clone(), &self.stop);
+        database.spawn_clock(&self.tasks, stop.clone());
+        store.bodies().spawn_workers(&self.tasks, stop.clone());
+        let watching = sessions.health.clone().watch(database.clone());
+        let measuring = metrics::watch_backup(self.mx.clone(), self.directory.clone(), Arc::clone(cluster));
+        let trimming = trim_results(database);
+        let persisting = persist_directory(self.directory.clone(), Arc::clone(cluster));
+        let all = async move {
+            futures::join!(watching, measuring, trimming, persisting);
+        };
+        self.tasks.spawn(self.mx.primary().trace().clone().run(stop.clone()));
+        let stop = stop.clone();
+        self.tasks.spawn(async move { stop.run_until_cancelled(all).await });
+    }
+
+    /// Begins to hand over held mail to the stores of the primary region.
+    pub(super) fn connect(&self, stores: &Stores) {
+        self.mx.primary().opened(stores.for_hand_over());
+    }
+
+    /// Returns the services that this backup region has already opened.
+    pub(super) fn opened(&self) -> OpenedEarly {
+        OpenedEarly { mx: self.mx.clone(), api: self.api.clone() }
+    }
+
+    /// Returns the role and the connection limits of each listener that this backup region has opened.
+    pub(super) fn connections(&self) -> Vec<(&'static str, ConnectionLimits)> {
+        self.connections.clone()
+    }
+
+    /// Closes the holding store. All sessions must have ended.
+    pub(super) async fn close(self) {
+        self.stop.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+        self.mx.store().database().close().await;
+    }
+}
+
+pub(super) async fn open_store(
+    config: &Config,
+    cluster: &ClusterNode,
+) -> sterna_storage_types::Result<HoldingStore> {
+    let folder = config.server.data.join(FOLDER);
+    let settings = LocalConfig { path: folder.join("metadata"), ..LocalConfig::default() };
+    let database = Database::new(LocalEngine::open(settings).await?);
+    let objects = BodyStore::local_folder(folder.join("bodies")).await?;
+    let key = cluster.registrar().cluster_key().clone();
+    let settings = BodyStoreConfig {
+        single_node: true,
+        part_octets: FOLDER_UPLOAD_PART_OCTETS,
+        // A short deletion delay is enough, because no new read of a body starts after its message was handed
+        // over to the primary region.
+        deletion_delay: HELD_BODY_DELETION_DELAY,
+        ..BodyStoreConfig::default()
+    };
+    let bodies = BodyStore::open(database.clone(), objects, key, settings).await?;
+    let settings = QueueConfig { single_node: true, ..QueueConfig::default() };
+    let queue = Queue::open(database.clone(), bodies.clone(), settings).await?;
+    Ok(HoldingStore::new(database, bodies, queue))
+}
+
+/// Writes the local replica of the directory of accounts to disk soon after each change, and never returns.
+/// The node needs that copy on disk if it restarts while the primary region is unavailable.
+async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
+    let mut persisted = None;
+    loop {
+        let version = directory.replica_version().await;
+        if version != persisted {
+            cluster.config_group().persist_replica();
+            persisted = version;
+        }
+        tokio::time::sleep(REPLICA_PERSIST_INTERVAL).await;
+    }
+}
+
+/// Periodically deletes the expired results of idempotent operations, and never returns.
+async fn trim_results(database: Database) {
+    loop {
+        let trim = async { database.delete_expired_results(database.now().await?).await };
+        if let Err(error) = trim.await {
+            tracing::warn!(
+                %error,
+                "cannot delete expired operation results from the holding store, retrying later"
+            );
+        }
+        tokio::time::sleep(OPERATIONS_TRIM_INTERVAL).await;
+    }
+}

@@ -1,0 +1,90 @@
+//! Hands over the mail that this node held while its region was a backup region. Once the region has become
+//! the primary one, that mail goes to the node's own stores.
+
+use std::time::Duration;
+
+use sterna_gateway_delivery::backup_mx::{BackupMx, HoldingStore, Primary};
+use sterna_node_cluster::region_merge::CLEANUP_BATCH;
+use sterna_node_config::Config;
+use sterna_storage_stores::queue::Queue;
+use sterna_storage_types::{Error, Result};
+use tokio_util::task::TaskTracker;
+
+use super::backup_region;
+use super::context::NodeContext;
+
+/// Interval at which a node of a former backup region checks whether all mail that it held is delivered.
+const FORMERLY_HELD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Longest time for which the start waits for bodies that are written from held mail. The background task
+/// writes the remaining ones.
+const MISSING_BODIES_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Writes the missing bodies of held messages, then starts a background task that hands over the mail that is
+/// still in the holding store. Does nothing if there is no holding store.
+pub(super) async fn hand_over(
+    config: &Config,
+    runtime: &NodeContext,
+    tasks: &TaskTracker,
+) -> anyhow::Result<()> {
+    let Some(cluster) = &runtime.cluster else { return Ok(()) };
+    let folder = config.server.data.join(backup_region::FOLDER);
+    if !folder.exists() {
+        return Ok(());
+    }
+    let store = backup_region::open_store(config, cluster).await?;
+    record_ids(&store, &runtime.stores.queue).await?;
+    let (primary, drain) = (Primary::new(runtime.trace.clone(), cluster.standbys()), runtime.drain.clone());
+    let mx = BackupMx::new(store, primary, runtime.budget.clone(), drain.clone());
+    mx.primary().opened(runtime.stores.for_hand_over());
+    let completed = tokio::time::timeout(MISSING_BODIES_TIMEOUT, Box::pin(mx.complete_promotion())).await;
+    if let Ok(Err(error)) = completed {
+        tracing::warn!(%error, "cannot check the mail that is kept for the standby, retrying");
+    }
+    tasks.spawn(async move {
+        let is_empty = tokio::select! {
+            () = mx.clone().run(drain) => false,
+            is_empty = emptied(&mx) => is_empty,
+        };
+        mx.store().database().close().await;
+        if is_empty && let Err(error) = tokio::fs::remove_dir_all(&folder).await {
+            tracing::warn!(%error, folder = %folder.display(), "cannot delete the empty holding store");
+        }
+    });
+    Ok(())
+}
+
+/// Records which messages this node has held, so that `sterna region merge` does not add them again. The
+/// former primary region may have the same messages, if the connection was lost during the hand-over.
+async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
+    let mut after = None;
+    loop {
+        let page = held.queue().list(after, CLEANUP_BATCH).await?;
+        let Some(last) = page.last() else { return Ok(()) };
+        after = Some(last.entry.id);
+        queue.add_known_ids(&page.iter().map(|listed| listed.entry.id).collect::<Vec<_>>()).await?;
+    }
+}
+
+/// Waits until every message in the holding store has been either released or refused. Refused messages
+/// stay in the store. Returns whether the holding store is empty.
+async fn emptied(mx: &BackupMx) -> bool {
+    loop {
+        // A message that was handed over is recorded as kept before it leaves the queue.
+        match async { Ok::<_, Error>((mx.store().counts().await?, mx.store().count_kept().await?)) }.await {
+            Ok((held, 0)) if held.messages == held.refused => {
+                if held.refused > 0 {
+                    tracing::error!(
+                        messages = held.refused,
+                        "held messages for deleted domains cannot be delivered, keeping them in the data \
+                         folder"
+                    );
+                }
+                return held.refused == 0;
+            }
+            Ok(_) => {}
+            Err(error) => tracing::warn!(%error, "cannot count the held mail, retrying"),
+        }
+        tokio::time::sleep(FORMERLY_HELD_INTERVAL).await;
+    }
+}

@@ -1,0 +1,21 @@
+//! Starts, runs and stops a node.
+
+mod api_state;
+mod backup_region;
+pub(crate) mod cleanup;
+mod client_admission;
+mod closable_port;
+pub mod context;
+mod core_dumps;
+mod formerly_held;
+pub(crate) mod listeners;
+mod mail_delivery;
+mod mailbox_upkeep;
+mod monitoring;
+pub mod node;
+pub(crate) mod open_files;
+pub mod recovery;
+mod tls_files;
+
+pub mod migrate;
+pub mod telemetry;

@@ -1,0 +1,75 @@
+//! Creates the components that deliver mail: to local mailboxes, and from the queue to other servers.
+
+use sterna_gateway_delivery::mta_sts::StsPolicies;
+use sterna_gateway_delivery::outbound::Outbound;
+use sterna_gateway_delivery::queue::{Worker, WorkerParts};
+use sterna_gateway_delivery::reports::ReportSender;
+use sterna_gateway_delivery::scripts::MailFilter;
+use sterna_gateway_net::client_tls::trusting as trusting_tls;
+use sterna_gateway_net::dns::Resolver;
+use sterna_node_admin::list_pages;
+use sterna_node_cluster::stores::Stores;
+use sterna_node_config::Config;
+use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
+
+use super::context::NodeContext;
+
+/// Port on which other domains publish their MTA-STS policies.
+const HTTPS_PORT: u16 = 443;
+
+/// Creates the `MailFilter`, which runs mail filter scripts and sends this server's own messages to its
+/// users.
+pub(super) fn mail_filter(config: &Config, runtime: &NodeContext) -> MailFilter {
+    let Stores { directory, mail, .. } = runtime.stores.clone();
+    MailFilter::new(directory, mail, runtime.deliverer.clone(), config.host_name())
+}
+
+/// Creates the queue worker without starting it. Fails if the resolver or TLS cannot be set up.
+pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Result<Worker> {
+    let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+    let outbound = Outbound::new(resolver.clone(), config.outbound.outbound_config(&config.host_name()))?;
+    if config.outbound.dane {
+        outbound.follow_tlsa_records(resolver.clone());
+        let outbound = outbound.clone();
+        // Checks now whether DANE can be used, so that a warning is logged at startup and not when the first
+        // message is sent.
+        runtime.drain.spawn(async move {
+            outbound.follows_tlsa_records().await;
+        });
+    }
+    if config.reports.send {
+        outbound.observe_connections(runtime.observer.clone());
+    }
+    if config.outbound.mta_sts {
+        let cache = PolicyCache::new(runtime.stores.mail_db.clone());
+        outbound.follow_policies(StsPolicies::new(resolver, cache, trusting_tls(None)?, HTTPS_PORT));
+    }
+    let deliverer = runtime.deliverer.clone();
+    let Stores { mail_db: database, bodies, queue, directory, .. } = runtime.stores.clone();
+    let budget = runtime.budget.clone();
+    let filter = mail_filter(config, runtime);
+    let unsubscribe_url = list_pages::url(config);
+    let parts = WorkerParts {
+        database,
+        bodies,
+        queue,
+        directory,
+        deliverer,
+        outbound,
+        budget,
+        filter,
+        unsubscribe_url,
+    };
+    Ok(Worker::new(parts, &config.queue.worker_config()))
+}
+
+/// Creates the component that sends reports to other domains.
+pub(super) fn report_sender(config: &Config, runtime: &NodeContext) -> anyhow::Result<ReportSender> {
+    Ok(ReportSender {
+        observer: runtime.observer.clone(),
+        database: runtime.stores.mail_db.clone(),
+        resolver: Resolver::new(&config.dns.dns_config(&config.outbound))?,
+        directory: runtime.stores.directory.clone(),
+        deliverer: runtime.deliverer.clone(),
+    })
+}

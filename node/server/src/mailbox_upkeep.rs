@@ -1,0 +1,213 @@
+//! Daily upkeep of mailboxes. Deletes old messages in Junk and Trash, if that is configured for the domain.
+//! Also warns the owners of mailboxes that are almost full.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_gateway_delivery::scripts::MailFilter;
+use sterna_node_cluster::stores::Stores;
+use sterna_storage_kv::{Database, idempotency};
+use sterna_storage_stores::directory::{Account, Domain};
+use sterna_storage_stores::mailstore::SpecialUse;
+use sterna_storage_types::{OperationId, Result, Timestamp};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How often a node checks whether any node has begun today's upkeep of mailboxes. If none has, this node
+/// runs the upkeep.
+const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
+/// Number of accounts or domains that the upkeep reads in one batch.
+const UPKEEP_BATCH: usize = 100;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Starts the upkeep task, which runs until `stop` is cancelled. `notices` sends the quota warnings.
+pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, stop: CancellationToken) {
+    tasks.spawn(async move {
+        let work = async {
+            loop {
+                tokio::time::sleep(UPKEEP_CHECK_INTERVAL).await;
+                let done = match begin_day(&stores.mail_db).await {
+                    Ok(Some(now)) => Box::pin(look_after_all(&stores, now, Some(&notices))).await,
+                    Ok(None) => Ok(()),
+                    Err(error) => Err(error),
+                };
+                if let Err(error) = done {
+                    tracing::warn!(%error, "mailbox upkeep failed, will continue tomorrow");
+                }
+            }
+        };
+        stop.run_until_cancelled(work).await;
+    });
+}
+
+/// Claims today's upkeep. Returns the time by the store clock, or `None` if another run has already claimed
+/// the upkeep. The store clock is used so that a node with a fast clock does not delete new messages.
+async fn begin_day(database: &Database) -> Result<Option<Timestamp>> {
+    let begin = database.run(async |tx| {
+        let now = tx.now().await?;
+        let day = now.as_secs().div_euclid(DAY.as_secs().cast_signed());
+        // Do not change this string: ids that are already stored were derived from it.
+        let operation = OperationId::derived(&[b"upkeep of mailboxes", &day.to_be_bytes()]);
+        let is_first = idempotency::load_result::<()>(tx, operation).await?.is_none();
+        if is_first {
+            idempotency::store_result(tx, operation, now.plus(2 * DAY), &())?;
+        }
+        Ok(is_first.then_some(now))
+    });
+    begin.await
+}
+
+async fn look_after_all(stores: &Stores, now: Timestamp, notices: Option<&MailFilter>) -> Result<()> {
+    let mut after = None;
+    loop {
+        let page = stores.directory.domains(after.as_ref(), UPKEEP_BATCH).await?;
+        for domain in &page.items {
+            if let Err(error) = look_after(stores, domain, now, notices).await {
+                let domain = &domain.name;
+                tracing::warn!(%domain, %error, "mailbox upkeep failed, will continue tomorrow");
+            }
+        }
+        let last = page.items.last().map(|last| last.name.clone());
+        match (page.next, last) {
+            (Some(_), Some(last)) => after = Some(last),
+            _ => return Ok(()),
+        }
+    }
+}
+
+/// Runs the upkeep of a domain's accounts. Continues after an account that fails. Logs only the first such
+/// account, so that a storage outage does not flood the log.
+async fn look_after(
+    stores: &Stores,
+    domain: &Domain,
+    now: Timestamp,
+    notices: Option<&MailFilter>,
+) -> Result<()> {
+    let (mut after, mut expired) = (None, 0_usize);
+    let (mut failed, mut first_failure) = (0_u64, None);
+    let oldest = domain.trash_days.map(|days| now.minus(DAY * days));
+    loop {
+        let page = stores.directory.accounts(&domain.name, after.as_deref(), UPKEEP_BATCH).await?;
+        for account in &page.items {
+            let expiry = expire(stores, account, oldest).await.map(|messages| expired += messages);
+            let warning = warn_of_quota(stores, account, notices).await;
+            if let Err(error) = expiry.and(warning) {
+                failed += 1;
+                first_failure = first_failure.or(Some((account.address.clone(), error)));
+            }
+        }
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    if expired > 0 {
+        tracing::info!(domain = %domain.name, messages = expired, "old messages in Junk and Trash deleted");
+    }
+    if let Some((account, error)) = first_failure {
+        tracing::warn!(%account, %error, failed, "mailbox upkeep skipped accounts, will retry tomorrow");
+    }
+    Ok(())
+}
+
+/// Deletes the messages that were added to Junk or Trash before `oldest`. Returns how many were deleted.
+async fn expire(stores: &Stores, account: &Account, oldest: Option<Timestamp>) -> Result<usize> {
+    let Some(oldest) = oldest else { return Ok(0) };
+    let mut expired = 0;
+    for mailbox in stores.mail.mailboxes(account.id).await? {
+        if matches!(mailbox.special_use, Some(SpecialUse::Junk | SpecialUse::Trash)) {
+            expired += stores.mail.expire(account.id, mailbox.id, oldest).await?;
+        }
+    }
+    Ok(expired)
+}
+
+async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<&MailFilter>) -> Result<()> {
+    let (Some(notices), Some(quota)) = (notices, account.quota_octets) else { return Ok(()) };
+    notices.warn_of_quota(account, stores.mail.usage(account.id).await?.octets, quota).await
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use sterna_storage_stores::directory::{NewAccount, NewDomain};
+    use sterna_storage_stores::mailstore::{NewMessage, Quota};
+    use sterna_storage_types::{DomainName, Flags};
+
+    use super::*;
+
+    async fn append(stores: &Stores, account: &Account, mailbox: &str) {
+        let body = stores.bodies.write(account.domain, [b'x'; 300].as_slice()).await.expect("stored");
+        let message = NewMessage {
+            body: body.into(),
+            local_header: Bytes::new(),
+            summary: Bytes::new(),
+            flags: Flags::default(),
+            internal_date: Timestamp::now(),
+        };
+        let mailbox =
+            stores.mail.mailbox(account.id, &mailbox.parse().expect("a name")).await.expect("exists");
+        stores.mail.append(account.id, mailbox.id, vec![message], Quota::default()).await.expect("stored");
+    }
+
+    #[tokio::test]
+    async fn old_messages_in_junk_and_trash_are_deleted() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = Stores::in_memory(folder.path()).await;
+        let mut accounts = Vec::new();
+        for name in ["a.example", "b.example"] {
+            let name: DomainName = name.parse().expect("a name");
+            stores.directory.create_domain(NewDomain::named(name.clone())).await.expect("made");
+            let new = NewAccount::at(format!("ann@{name}").parse().expect("an address"));
+            let mailboxes = |id, domain| stores.mail.init_account(id, domain);
+            accounts.push(stores.directory.create_account(new, mailboxes).await.expect("made"));
+        }
+        let keep = |domain: &mut Domain| {
+            domain.trash_days = None;
+            Ok(())
+        };
+        let second = accounts[1].address.domain();
+        stores.directory.update_domain(second, keep).await.expect("changed");
+        for (account, mailbox) in
+            accounts.iter().flat_map(|one| [(one, "INBOX"), (one, "Trash"), (one, "Junk")])
+        {
+            append(&stores, account, mailbox).await;
+        }
+        let left = async |days: u32| {
+            look_after_all(&stores, Timestamp::now().plus(DAY * days), None).await.expect("done");
+            let mut left = Vec::new();
+            for account in &accounts {
+                left.push(stores.mail.usage(account.id).await.expect("read").messages);
+            }
+            left
+        };
+        assert_eq!(left(29).await, [3, 3]);
+        assert_eq!(left(31).await, [1, 3]);
+        assert!(begin_day(&stores.mail_db).await.expect("stored").is_some());
+        assert_eq!(begin_day(&stores.mail_db).await.expect("stored"), None, "today's run is already claimed");
+    }
+
+    #[tokio::test]
+    async fn upkeep_continues_after_a_failed_account() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = Stores::in_memory(folder.path()).await;
+        let mut accounts = Vec::new();
+        for name in ["a.example", "b.example"] {
+            let name: DomainName = name.parse().expect("a name");
+            stores.directory.create_domain(NewDomain::named(name.clone())).await.expect("made");
+            // The mail store does not have this account, so its upkeep fails.
+            let broken = NewAccount::at(format!("ann@{name}").parse().expect("an address"));
+            stores.directory.create_account(broken, |_, _| std::future::ready(Ok(()))).await.expect("made");
+            let new = NewAccount::at(format!("bob@{name}").parse().expect("an address"));
+            let mailboxes = |id, domain| stores.mail.init_account(id, domain);
+            let account = stores.directory.create_account(new, mailboxes).await.expect("made");
+            append(&stores, &account, "Trash").await;
+            accounts.push(account);
+        }
+        look_after_all(&stores, Timestamp::now().plus(DAY * 31), None).await.expect("done");
+        for account in &accounts {
+            assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, 0);
+        }
+    }
+}

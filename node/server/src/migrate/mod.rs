@@ -1,0 +1,15 @@
+//! `sterna migrate`: moves an installation to another metadata engine, or moves its bodies to another
+//! location. No server may run on the installation during the migration.
+//!
+//! Reading order: `body_storage` (where bodies are stored), `installation` (opens the metadata of an
+//! installation), `run` (the migration), `from_backup` (`sterna backup restore --all`).
+
+mod body_storage;
+mod from_backup;
+mod installation;
+pub mod run;
+
+pub use body_storage::stored_bodies;
+pub use from_backup::restore_all;
+pub(crate) use installation::Installation;
+pub use run::{Migration, MigrationProgress, MigrationResult, undo};

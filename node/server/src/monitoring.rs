@@ -1,0 +1,72 @@
+//! The monitoring port. It opens before the stores do, so that an orchestrator can distinguish a waiting node
+//! from a failed one. At shutdown it closes last.
+
+use std::time::Duration;
+
+use sterna_gateway_net::{ConnectionLimits, Drain, TlsMode};
+use sterna_node_admin::http;
+use sterna_node_admin::metrics::{MeasuredNode, MetricsExporter};
+use sterna_node_cluster::readiness::Readiness;
+use sterna_node_config::Config;
+
+use super::context::NodeContext;
+use super::listeners::{BUSY_HTTP, ListenerOptions, listen};
+use crate::listeners::{ADMIN_CONNECTIONS, ADMIN_CONNECTIONS_PER_SOURCE};
+
+/// The open monitoring ports.
+pub(super) struct MonitoringPorts {
+    drain: Drain,
+    /// `None` if no port is configured; then no metrics are recorded.
+    metrics: Option<MetricsExporter>,
+}
+
+impl MonitoringPorts {
+    /// Opens and serves the configured ports.
+    pub(super) fn open(config: &Config, health: &Readiness) -> anyhow::Result<Self> {
+        let drain = Drain::new();
+        if config.monitoring.listen.is_empty() {
+            return Ok(Self { drain, metrics: None });
+        }
+        let metrics = MetricsExporter::install(health.clone())?;
+        drain.spawn(metrics.clone().run_upkeep());
+        let options = ListenerOptions {
+            name: "monitoring",
+            mode: TlsMode::Plain,
+            permits: (ADMIN_CONNECTIONS, ADMIN_CONNECTIONS_PER_SOURCE),
+            for_users: false,
+            busy: BUSY_HTTP,
+        };
+        let permits = ConnectionLimits::new(options.permits.0, options.permits.1);
+        for address in &config.monitoring.listen {
+            let (listener, address) = listen(*address, &options, &permits)?;
+            tracing::info!(role = options.name, %address, "listening");
+            let handler = http::monitoring_handler(health.clone(), metrics.clone(), drain.clone());
+            drain.spawn(listener.serve(drain.clone(), handler));
+        }
+        Ok(Self { drain, metrics: Some(metrics) })
+    }
+
+    /// Adds the node's state to the metrics.
+    pub(super) fn measure(
+        &self,
+        config: &Config,
+        node: &NodeContext,
+        connections: Vec<(&'static str, ConnectionLimits)>,
+    ) {
+        if let Some(metrics) = &self.metrics {
+            metrics.set_node(MeasuredNode {
+                connections,
+                bodies: node.stores.bodies.clone(),
+                tls: node.tls.clone(),
+                acme: node.acme.clone(),
+                data: config.server.data.clone(),
+                cluster: node.cluster.clone(),
+            });
+        }
+    }
+
+    /// Closes the ports. Requests in progress are dropped, because the process is about to exit.
+    pub(super) async fn close(self) {
+        self.drain.shut_down(Duration::ZERO).await;
+    }
+}

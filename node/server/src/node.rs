@@ -1,0 +1,428 @@
+//! The life cycle of a node: starts its parts in order, serves, and shuts down in order.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
+use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
+use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
+use sterna_gateway_delivery::reports::Observer;
+use sterna_gateway_login::Authenticator;
+use sterna_gateway_net::Drain;
+use sterna_gateway_net::budget::Budget;
+use sterna_gateway_net::client_tls::verified as verified_tls;
+use sterna_gateway_net::dns::Resolver;
+use sterna_node_admin::acme::Acme;
+use sterna_node_admin::backups::{self, BackupService};
+use sterna_node_admin::metrics;
+use sterna_node_cluster::readiness::Readiness;
+use sterna_node_cluster::stores::{Metadata, Stores};
+use sterna_node_cluster::{ClusterNode, formation};
+use sterna_node_config::{Config, MetadataEngine, cluster_key, data_folder};
+use sterna_node_jmap::PushWorker;
+use sterna_node_jmap::web_push::PushClient;
+use sterna_node_mailbox::search::Indexer;
+use sterna_storage_stores::auxiliary::counters::SharedCounters;
+use sterna_storage_stores::auxiliary::trace::TraceStore;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::backup_region::{BackupParts, BackupRegion};
+use super::client_admission::ClientAdmission;
+use super::context::{NodeContext, SessionResources};
+use super::listeners::{self, BoundListener};
+use super::monitoring::MonitoringPorts;
+use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, recovery, tls_files};
+
+/// A running node.
+pub struct Node {
+    runtime: NodeContext,
+    /// The backup MX, if this node is in a backup region.
+    backup: Option<BackupRegion>,
+    workers: Workers,
+    signals: Signals,
+    monitoring: MonitoringPorts,
+    closing_delay: Duration,
+    grace: Duration,
+}
+
+/// A node whose stores are not open yet.
+struct NodeStart<'c> {
+    config: &'c Config,
+    cluster: Option<Arc<ClusterNode>>,
+    sessions: SessionResources,
+    clients: Arc<ClientAdmission>,
+}
+
+/// Signals from the operator. The handlers are installed before the stores open, because opening may take a
+/// long time. Without handlers, a server that is PID 1 of a container would ignore signals during that time.
+struct Signals {
+    end: ShutdownSignals,
+    hangup: Signal,
+}
+
+/// SIGTERM and SIGINT.
+struct ShutdownSignals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+/// Background tasks of the stores. Sessions need these tasks, so the tasks stop only after all sessions end.
+struct Workers {
+    tasks: TaskTracker,
+    stop: CancellationToken,
+}
+
+impl Node {
+    /// Opens the monitoring port and then the stores, binds all other ports and starts to serve. Returns
+    /// `None` if a signal ends the process before the stores are open.
+    pub async fn start(config: &Config) -> anyhow::Result<Option<Self>> {
+        core_dumps::prevent();
+        let mut signals = Signals::listen()?;
+        let health = Readiness::default();
+        let monitoring = MonitoringPorts::open(config, &health)?;
+        for warning in config.warnings() {
+            tracing::warn!("{warning}");
+        }
+        let data = &config.server.data;
+        data_folder::make_folder(data)
+            .with_context(|| format!("creating the data folder {}", data.display()))?;
+        let tls = tls_files::load_or_create(config)?;
+        let cluster = match config.metadata.engine {
+            MetadataEngine::Local | MetadataEngine::FoundationDb => None,
+            MetadataEngine::Raft => {
+                health.set_startup_phase("joining the cluster");
+                tokio::select! {
+                    formed = formation::start::ensure_member(config, &health) => formed?,
+                    () = signals.end.recv() => {
+                        tracing::info!("shutdown requested before this node had a cluster");
+                        return Ok(None);
+                    }
+                }
+                Some(ClusterNode::start(config, health.clone()).await?)
+            }
+        };
+        let budget = Budget::new(config.limits.session_octets)
+            .with_shared_sources(config.login.shared_sources.as_slice().into());
+        let drain = Drain::new();
+        let sessions = SessionResources { tls, budget, drain, health };
+        let start = NodeStart { config, cluster, sessions, clients: Arc::new(ClientAdmission::new(config)) };
+        start.run(signals, monitoring).await
+    }
+
+    /// Serves until SIGTERM or SIGINT, then shuts down in order: readiness becomes false, listeners close
+    /// after the configured delay, sessions finish their current command, background tasks stop, Raft
+    /// leadership is transferred, and the stores close. SIGHUP reloads the certificates.
+    pub async fn run(mut self) -> anyhow::Result<()> {
+        let cluster = self.runtime.cluster.clone();
+        let mut broken = std::pin::pin!(restart_required(cluster.as_ref()));
+        let outcome = loop {
+            tokio::select! {
+                () = self.signals.end.recv() => break Ok(()),
+                reason = &mut broken => break Err(reason),
+                _ = self.signals.hangup.recv() => self.reload_certificates().await,
+            }
+        };
+        self.runtime.health.shutting_down();
+        if outcome.is_ok() && !self.closing_delay.is_zero() {
+            tracing::info!(
+                delay_s = self.closing_delay.as_secs(),
+                "node marked not ready, shutdown begins after the closing delay"
+            );
+            // A second signal cuts the delay short.
+            let _ = tokio::time::timeout(self.closing_delay, self.signals.end.recv()).await;
+        }
+        self.shutdown().await;
+        outcome
+    }
+
+    /// Reads the certificate files again, and retries failed ACME orders.
+    async fn reload_certificates(&self) {
+        tls_files::reload(&self.runtime.tls).await;
+        if let Some(acme) = &self.runtime.acme {
+            acme.retry();
+        }
+    }
+
+    async fn shutdown(self) {
+        tracing::info!(grace_s = self.grace.as_secs(), "shutting down");
+        let finishing = async {
+            if !self.runtime.drain.shut_down(self.grace).await {
+                tracing::warn!("grace period expired, remaining sessions closed");
+            }
+            self.workers.shutdown().await;
+        };
+        tokio::select! {
+            () = finishing => {}
+            () = quorum_lost(self.runtime.cluster.as_ref()) => {
+                tracing::info!("quorum lost, shutting down without waiting for sessions and workers");
+            }
+        }
+        if let Some(backup) = self.backup {
+            backup.close().await;
+        }
+        match &self.runtime.cluster {
+            Some(cluster) => cluster.shutdown().await,
+            None => self.runtime.stores.mail_db.close().await,
+        }
+        self.monitoring.close().await;
+        tracing::info!("stopped");
+    }
+}
+
+impl NodeStart<'_> {
+    /// Opens the stores, binds the ports and serves. A node in a backup region starts to accept mail before
+    /// the stores are open.
+    async fn run(self, mut signals: Signals, monitoring: MonitoringPorts) -> anyhow::Result<Option<Node>> {
+        let early = match self.backup_parts() {
+            Some(parts) => {
+                let mut backup = BackupRegion::start(&parts).await?;
+                backup.iter_mut().try_for_each(|backup| backup.open_api(&parts))?;
+                backup
+            }
+            None => None,
+        };
+        let opened = tokio::select! {
+            opened = self.open_stores(early.is_none()) => Some(opened?),
+            reason = restart_required(self.cluster.as_ref()) => return Err(reason),
+            () = signals.end.recv() => None,
+        };
+        let Some((stores, late)) = opened else {
+            tracing::info!("shutdown requested before the stores were open");
+            self.shut_down(early).await;
+            return Ok(None);
+        };
+        let backup = early.or(late);
+        if let Some(cluster) = &self.cluster {
+            cluster.tell_progress(stores.directory.subscribe());
+        }
+        let (config, clients) = (self.config, Arc::clone(&self.clients));
+        let runtime = self.node_context(stores, backup.is_some()).await?;
+        let queue_runs = mail_delivery::queue_worker(config, &runtime)?;
+        let early = backup.as_ref().map(BackupRegion::opened);
+        let ports = listeners::bind(config, &runtime, &clients, early)?;
+        let mut connections: Vec<_> = ports.iter().map(BoundListener::connections).collect();
+        connections.extend(backup.iter().flat_map(BackupRegion::connections));
+        monitoring.measure(config, &runtime, connections);
+        let workers = Workers::start(config, &runtime, backup.is_some());
+        if backup.is_none() {
+            let opening = formerly_held::hand_over(config, &runtime, &workers.tasks);
+            opening.await.context("opening the holding store")?;
+        }
+        listeners::serve(ports, &runtime.drain);
+        match &backup {
+            Some(backup) => backup.connect(&runtime.stores),
+            // Only a node of the primary region works on the queue, so a backup region sends no delivery
+            // reports.
+            None => {
+                let drain = runtime.drain.clone();
+                runtime.drain.spawn(async move { queue_runs.run(drain).await });
+                let notices = mail_delivery::mail_filter(config, &runtime);
+                mailbox_upkeep::spawn(runtime.stores.clone(), notices, &workers.tasks, workers.stop.clone());
+                if config.reports.send {
+                    let (sender, drain) =
+                        (mail_delivery::report_sender(config, &runtime)?, runtime.drain.clone());
+                    runtime.drain.spawn(sender.run(drain));
+                }
+            }
+        }
+        runtime.health.serving();
+        let closing_delay = Duration::from_secs(config.server.closing_delay_seconds);
+        let grace = Duration::from_secs(config.server.shutdown_grace_seconds);
+        Ok(Some(Node { runtime, backup, workers, signals, monitoring, closing_delay, grace }))
+    }
+
+    /// Creates the context that listeners and background tasks share.
+    async fn node_context(self, stores: Stores, is_backup: bool) -> anyhow::Result<NodeContext> {
+        let Self { config, cluster, sessions, .. } = self;
+        let authenticator = Authenticator::new(stores.directory.clone(), &config.login.login_config())?;
+        let SessionResources { tls, budget, drain, health } = sessions;
+        if config.login.scram {
+            drain.spawn(authenticator.clone().follow_scram_keys(drain.clone()));
+        }
+        let acme = Acme::open(config, &stores.certificates, &tls).await;
+        let trace = config.trace.recorder();
+        trace.connect(TraceStore::new(stores.mail_db.clone()));
+        let probing = ProbingLimit::new(config.policy.unknown_recipients);
+        let backups = match is_backup {
+            true => None,
+            false => Some(backup_service(config, &stores, cluster.as_ref())?),
+        };
+        let Stores { mail_db: database, bodies, mail, queue, .. } = stores.clone();
+        let parts =
+            DelivererParts { database, bodies, mail, queue, drain: drain.clone(), trace: trace.clone() };
+        Ok(NodeContext {
+            deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits()),
+            stores,
+            authenticator,
+            tls,
+            acme,
+            budget,
+            cluster,
+            drain,
+            health,
+            trace,
+            backups,
+            probing,
+            rates: RateLimits::new(&config.policy.messages_per_hour),
+            push: config.push.enabled.then(|| push_client(config)).transpose()?,
+            observer: if config.reports.send && !is_backup { Observer::new() } else { Observer::default() },
+        })
+    }
+
+    fn backup_parts(&self) -> Option<BackupParts<'_>> {
+        let Self { config, cluster, sessions, clients } = self;
+        cluster.as_ref().map(|cluster| BackupParts { config, cluster, sessions, clients })
+    }
+
+    /// Opens the stores. Also starts the backup MX if `may_be_backup` is set and this node is in a backup
+    /// region.
+    async fn open_stores(&self, may_be_backup: bool) -> anyhow::Result<(Stores, Option<BackupRegion>)> {
+        let metadata = Metadata::open(self.config, self.cluster.as_ref()).await?;
+        self.sessions.health.set_startup_phase("opening the stores");
+        let stores = Stores::open(self.config, metadata).await?;
+        recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
+        let backup = match self.backup_parts().filter(|_| may_be_backup) {
+            Some(parts) => BackupRegion::start_first(&parts).await?,
+            None => None,
+        };
+        Ok((stores, backup))
+    }
+
+    async fn shut_down(self, backup: Option<BackupRegion>) {
+        self.sessions.health.shutting_down();
+        if let Some(backup) = backup {
+            self.sessions
+                .drain
+                .shut_down(Duration::from_secs(self.config.server.shutdown_grace_seconds))
+                .await;
+            backup.close().await;
+        }
+        if let Some(cluster) = &self.cluster {
+            cluster.shutdown().await;
+        }
+    }
+}
+
+/// Returns the client for push services.
+fn push_client(config: &Config) -> anyhow::Result<PushClient> {
+    let tls = verified_tls(config.push.authority.as_deref()).context("reading push.authority")?;
+    let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+    Ok(PushClient::new(dns, &tls, config.push.private_networks.clone())?)
+}
+
+/// Returns the service that makes backups of these stores.
+fn backup_service(
+    config: &Config,
+    stores: &Stores,
+    cluster: Option<&Arc<ClusterNode>>,
+) -> anyhow::Result<BackupService> {
+    let (cluster_key, node_id) = match cluster {
+        Some(cluster) => (cluster.registrar().cluster_key().clone(), Some(cluster.identity().node.0)),
+        None => {
+            let key = cluster_key::load(&config.server.data.join("cluster.key"));
+            (key.context("reading the cluster key")?, None)
+        }
+    };
+    let is_alone = config.metadata.engine == MetadataEngine::Local;
+    Ok(BackupService::new(config, stores.clone(), cluster_key, node_id, is_alone))
+}
+
+/// Like [`ClusterNode::restart_required`]; never completes on a single server.
+async fn restart_required(cluster: Option<&Arc<ClusterNode>>) -> anyhow::Error {
+    match cluster {
+        Some(cluster) => cluster.restart_required().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Like [`ClusterNode::quorum_lost`]; never completes on a single server.
+async fn quorum_lost(cluster: Option<&Arc<ClusterNode>>) {
+    match cluster {
+        Some(cluster) => cluster.quorum_lost().await,
+        None => std::future::pending().await,
+    }
+}
+
+impl Signals {
+    fn listen() -> std::io::Result<Self> {
+        let end = ShutdownSignals {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+        };
+        Ok(Self { end, hangup: signal(SignalKind::hangup())? })
+    }
+}
+
+impl ShutdownSignals {
+    async fn recv(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}
+
+impl Workers {
+    fn start(config: &Config, runtime: &NodeContext, is_backup: bool) -> Self {
+        let (stores, tasks, stop) = (&runtime.stores, TaskTracker::new(), CancellationToken::new());
+        stores.mail_db.spawn_clock(&tasks, stop.clone());
+        if !stores.directory_db.same_engine(&stores.mail_db) {
+            stores.directory_db.spawn_clock(&tasks, stop.clone());
+        }
+        stores.bodies.spawn_workers(&tasks, stop.clone());
+        stores.mail.spawn_workers(&tasks, stop.clone());
+        if config.search.index {
+            Indexer::new(stores.mail.clone(), config.search.document_converter()).spawn(
+                runtime.budget.clone(),
+                &tasks,
+                stop.clone(),
+            );
+        }
+        stores.queue.spawn_heartbeat(&tasks, stop.clone());
+        let kept = cleanup::Retentions { trace: config.trace.retention(), audit: config.audit.retention() };
+        cleanup::spawn(stores.clone(), kept, &tasks, stop.clone());
+        let counters = SharedCounters::new(stores.mail_db.clone());
+        tasks.spawn(runtime.rates.clone().share(counters.clone(), stop.clone()));
+        tasks.spawn(runtime.probing.clone().share(counters, stop.clone()));
+        tasks.spawn(runtime.trace.clone().run(stop.clone()));
+        tasks.spawn(runtime.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));
+        if let Some(client) = runtime.push.clone().filter(|_| !is_backup) {
+            let worker = PushWorker::new(
+                stores.mail.clone(),
+                stores.directory.clone(),
+                client,
+                runtime.budget.clone(),
+            );
+            tasks.spawn(worker.run(runtime.drain.clone()));
+        }
+        let (watching, stopped) = (tls_files::watch(runtime.tls.clone()), stop.clone());
+        tasks.spawn(async move { stopped.run_until_cancelled(watching).await });
+        if let Some(acme) = &runtime.acme {
+            acme.spawn(&tasks, &stop);
+        }
+        if let Some(cluster) = &runtime.cluster {
+            cluster.spawn_workers(&tasks, &stop);
+        }
+        if !is_backup {
+            let (watching, token) = (runtime.health.clone().watch(stores.mail_db.clone()), stop.clone());
+            tasks.spawn(async move { token.run_until_cancelled(watching).await });
+        }
+        if let Some(backups) = &runtime.backups {
+            backups::spawn(backups.clone(), &tasks, stop.clone());
+        }
+        if !config.monitoring.listen.is_empty() {
+            let (counting, token) = (metrics::watch_queue(stores.queue.clone()), stop.clone());
+            tasks.spawn(async move { token.run_until_cancelled(counting).await });
+        }
+        Self { tasks, stop }
+    }
+
+    async fn shutdown(self) {
+        self.stop.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+}

@@ -1,0 +1,79 @@
+//! The open-file limit. Each connection and each open file needs a descriptor. Connections may use only some
+//! of the descriptors that the system allows, so that the stores can always open their files.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use sterna_gateway_delivery::outbound::OUTBOUND_IDLE_CONNECTIONS;
+use sterna_node_config::Config;
+
+/// Number of file descriptors that are reserved for logs, tables, bodies, DNS lookups and the admin API.
+/// Connections cannot use these descriptors.
+const DESCRIPTORS_RESERVED: usize = 1_024;
+
+/// Raises the process's open-file limit to the system's maximum, and returns the new limit.
+fn raise() -> usize {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    if current != maximum
+        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+    {
+        tracing::warn!(%error, "cannot raise the open-file limit");
+    }
+    // `None` means unlimited.
+    let now = getrlimit(Resource::Nofile).current;
+    now.map_or(usize::MAX, |now| usize::try_from(now).unwrap_or(usize::MAX))
+}
+
+/// Returns the maximum number of client connections of all listeners together.
+pub(crate) fn connection_limit(config: &Config) -> usize {
+    let allowed = raise();
+    let connections = left_for_connections(allowed, config.outbound.connections + OUTBOUND_IDLE_CONNECTIONS);
+    let wanted = configured_connections(config);
+    if wanted > connections {
+        tracing::warn!(
+            open_files = allowed,
+            connections,
+            wanted,
+            needed = allowed.saturating_add(wanted - connections),
+            "the limit of open files allows fewer connections than are configured: raise LimitNOFILE or `ulimit -n`"
+        );
+    }
+    connections
+}
+
+/// Returns how many descriptors are left for clients after reserving some for the stores, outbound deliveries
+/// and the admin API.
+fn left_for_connections(allowed: usize, outbound: usize) -> usize {
+    // At most half of the descriptors are reserved, so that some remain for clients even if the limit is very
+    // low.
+    let reserved = DESCRIPTORS_RESERVED.saturating_add(outbound).min(allowed / 2);
+    allowed - reserved
+}
+
+/// Returns the sum of the configured connection limits.
+fn configured_connections(config: &Config) -> usize {
+    let (smtp, imap, pop3, public) = (&config.smtp, &config.imap, &config.pop3, &config.public);
+    let none = Vec::new();
+    let listeners = [
+        (smtp.connections, [&smtp.mx, &smtp.lmtp]),
+        (smtp.connections, [&smtp.submission, &smtp.submissions]),
+        (imap.connections, [&imap.imap, &imap.imaps]),
+        (pop3.connections, [&pop3.pop3, &pop3.pop3s]),
+        (public.connections, [&public.https, &public.http]),
+        (config.managesieve.connections, [&config.managesieve.listen, &none]),
+    ];
+    let of = |(each, addresses): (usize, [&Vec<_>; 2])| each * addresses.map(Vec::len).iter().sum::<usize>();
+    listeners.into_iter().map(of).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connection_limit_reserves_descriptors_for_stores() {
+        assert_eq!(left_for_connections(20_000, 200), 20_000 - 200 - DESCRIPTORS_RESERVED);
+        assert_eq!(left_for_connections(1_000, 200), 500);
+        assert_eq!(left_for_connections(usize::MAX, 10_000), usize::MAX - 10_000 - DESCRIPTORS_RESERVED);
+        let config = Config::default();
+        assert_eq!(configured_connections(&config), 3 * 2_000 + 2 * 50_000 + 2 * 5_000 + 1_000);
+    }
+}

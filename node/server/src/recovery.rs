@@ -1,0 +1,113 @@
+//! Recovery at the first start after data loss (`sterna cluster recover`, `sterna restored`). Before clients
+//! are served, the stores skip all ids that may have been used by the lost commits. In the same step,
+//! accounts that have lost their mailboxes get new ones (invariant I2 in docs/develop/architecture.md,
+//! `docs/develop/decisions/0015`).
+
+use anyhow::bail;
+use sterna_node_cluster::region_merge::CLEANUP_BATCH;
+use sterna_node_cluster::stores::Stores;
+use sterna_node_config::{Config, MetadataEngine};
+use sterna_storage_kv::record_data_loss;
+use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::mailstore::AccountAfterLoss;
+use sterna_storage_types::{Error, Result};
+
+use crate::migrate::Installation;
+
+/// Marks the metadata as restored from a backup. No server may be running.
+pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
+    if config.metadata.engine == MetadataEngine::Raft {
+        bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");
+    }
+    let installation = Installation::source(config).await?;
+    let noted = record_data_loss(&installation.databases().mail).await;
+    installation.close().await;
+    Ok(noted?)
+}
+
+/// Skips the ids that lost commits may have used, and repairs accounts. Does nothing if no loss was recorded.
+/// If the work is interrupted, it continues at the next start.
+pub(crate) async fn skip_lost_ids(stores: &Stores) -> Result<()> {
+    stores.directory.skip_lost_ids().await?;
+    if !stores.mail.has_lost_ids().await? {
+        return Ok(());
+    }
+    tracing::warn!("the most recent commits may be lost: skipping the ids that they may have used");
+    mend_accounts(stores).await?;
+    stores.queue.record_known_ids().await?;
+    stores.mail.skip_lost_ids().await?;
+    tracing::info!("recovery after data loss finished");
+    Ok(())
+}
+
+/// Reconciles accounts with mailboxes: the directory and the mail store may have lost different commits.
+async fn mend_accounts(stores: &Stores) -> Result<()> {
+    let mut last = None;
+    loop {
+        let accounts = stores.directory.accounts_by_id(last, CLEANUP_BATCH).await?;
+        let Some(account) = accounts.last() else { return Ok(()) };
+        last = Some(account.id);
+        for account in &accounts {
+            mend_account(stores, account).await?;
+        }
+    }
+}
+
+async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
+    let mended = match stores.mail.remains_of(account.id).await? {
+        AccountAfterLoss::Intact => return Ok(()),
+        AccountAfterLoss::Deleted => {
+            tracing::warn!(account = %account.address, "account was deleted before the data loss, deleting it again");
+            // The directory may also have lost the commit that released a legal hold. The stale hold would
+            // block the deletion.
+            match stores.directory.mark_held(account.id, false).await {
+                Ok(()) => stores.directory.delete_account(account.id).await,
+                failed => failed,
+            }
+        }
+        AccountAfterLoss::Missing => {
+            tracing::warn!(
+                account = %account.address,
+                "account lost its mailboxes in the data loss, creating the default mailboxes"
+            );
+            stores.mail.init_account(account.id, account.domain).await
+        }
+    };
+    match mended {
+        // Another node has already repaired this account.
+        Err(Error::Exists(_) | Error::NotFound(_)) => Ok(()),
+        mended => mended,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_stores::directory::{NewAccount, NewDomain};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn recovery_reconciles_accounts_with_mailboxes() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = Stores::in_memory(folder.path()).await;
+        let name = "a.example".parse().expect("name");
+        stores.directory.create_domain(NewDomain::named(name)).await.expect("made");
+        let new = |at: &str| NewAccount::at(at.parse().expect("address"));
+        let made = |id, domain| stores.mail.init_account(id, domain);
+        let ann = stores.directory.create_account(new("ann@a.example"), made).await.expect("made");
+        let bob = stores.directory.create_account(new("bob@a.example"), async |_, _| Ok(())).await;
+        let bob = bob.expect("made").id;
+        let cai = stores.directory.create_account(new("cai@a.example"), made).await.expect("made").id;
+        stores.directory.mark_held(cai, true).await.expect("marked");
+        stores.mail.delete_account(cai).await.expect("deleted");
+        skip_lost_ids(&stores).await.expect("nothing was lost");
+        assert!(stores.mail.mailboxes(bob).await.is_err());
+        record_data_loss(&stores.mail_db).await.expect("recorded");
+        let before = stores.mail.mailboxes(ann.id).await.expect("lists");
+        skip_lost_ids(&stores).await.expect("recovers");
+        assert_eq!(stores.mail.mailboxes(ann.id).await.expect("lists"), before);
+        assert_eq!(stores.mail.mailboxes(bob).await.expect("lists").len(), before.len());
+        assert!(stores.directory.account(cai).await.expect("reads").is_none());
+        assert!(!stores.mail.has_lost_ids().await.expect("reads"));
+    }
+}

@@ -1,0 +1,74 @@
+//! The server's TLS certificates and keys: loads them at startup, and again when their files change.
+
+use anyhow::{Context, bail};
+use sterna_gateway_net::{CertificateFiles, LoadedFiles, ServerTls};
+use sterna_node_admin::acme::CERTIFICATES_INTERVAL;
+use sterna_node_config::{Config, data_folder};
+
+/// Loads the configured certificates. The default certificate is `tls.certificate`. If that is not set, a
+/// self-signed certificate is created at the first start and used instead. An invalid default certificate is
+/// an error. An invalid certificate of a domain is only logged.
+pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
+    let data = &config.server.data;
+    let files = match (&config.tls.certificate, &config.tls.key) {
+        (Some(chain), Some(key)) => CertificateFiles { chain: chain.clone(), key: key.clone() },
+        (None, None) => {
+            let files =
+                CertificateFiles { chain: data.join("self-signed.pem"), key: data.join("self-signed.key") };
+            if !files.chain.exists() {
+                let names = vec![config.host_name().to_string(), "localhost".to_owned()];
+                let made = rcgen::generate_simple_self_signed(names)
+                    .context("creating a self-signed certificate")?;
+                data_folder::create(&files.key, made.signing_key.serialize_pem().as_bytes())?;
+                data_folder::create_public(&files.chain, made.cert.pem().as_bytes())?;
+            }
+            if !config.acme.enabled {
+                tracing::warn!(
+                    certificate = %files.chain.display(),
+                    "tls.certificate is not set: using a self-signed certificate"
+                );
+            }
+            files
+        }
+        _ => bail!("set both tls.certificate and tls.key, or neither"),
+    };
+    let tls = ServerTls::from_files(files, config.tls.domain_files())?;
+    report(tls.refresh());
+    Ok(tls)
+}
+
+/// Periodically reloads the certificates that have changed.
+pub(super) async fn watch(tls: ServerTls) {
+    loop {
+        tokio::time::sleep(CERTIFICATES_INTERVAL).await;
+        load(&tls, ServerTls::refresh).await;
+    }
+}
+
+/// Loads all certificates again.
+pub(super) async fn reload(tls: &ServerTls) {
+    load(tls, ServerTls::reload).await;
+}
+
+/// Reads the files in the blocking pool, because they may be on a network file system.
+async fn load(tls: &ServerTls, load: fn(&ServerTls) -> Vec<LoadedFiles>) {
+    let tls = tls.clone();
+    // An error means that the runtime is shutting down.
+    let _ = tokio::task::spawn_blocking(move || report(load(&tls))).await;
+}
+
+fn report(loaded: Vec<LoadedFiles>) {
+    for (files, outcome) in loaded {
+        let certificate = files.chain.display();
+        match outcome {
+            Ok(()) => tracing::info!(%certificate, "certificate loaded"),
+            Err(error) => {
+                tracing::error!(
+                    %certificate,
+                    %error,
+                    "cannot load the certificate, keeping the previous one if there is one"
+                );
+            }
+        }
+    }
+}

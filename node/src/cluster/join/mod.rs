@@ -1,9 +1,0 @@
-//! Adds nodes to a cluster: the join request, the admission of a new node, and the creation of the first
-//! node.
-
-pub mod admission;
-pub mod bootstrap;
-pub(in crate::cluster) mod candidate;
-pub mod client;
-pub(in crate::cluster) mod server;
-mod unused_folder;

@@ -1,7 +1,0 @@
-//! Certificates of the cluster: the CA, node certificates, their renewal, and TLS configurations.
-
-pub mod certificate;
-pub mod credentials;
-pub mod identity;
-pub mod renewal;
-pub(in crate::cluster) mod tls;

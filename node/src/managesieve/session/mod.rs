@@ -1,8 +1,0 @@
-//! The session: a state machine without I/O.
-
-mod state;
-mod step;
-
-pub(in crate::managesieve) use state::State;
-pub use state::{ConnectionInfo, Session};
-pub use step::{LoginRefusal, ScriptRequest, ScriptResult, Step};

@@ -1,0 +1,12 @@
+//! The store clock: each database has one stored timestamp that decides when its data expires. It is
+//! independent of the nodes' wall clocks (`docs/develop/decisions/0014`).
+
+pub(super) mod reading;
+mod sync;
+
+pub use reading::Clock;
+pub use sync::read;
+pub use sync::write;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,151 @@
+//! Data formats. During an upgrade, consecutive releases run side by side. A new form of stored data is
+//! therefore not written until every node can read it
+//! ([`Transaction::may_write`](super::Transaction::may_write)).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use serde::{Deserialize, Serialize};
+
+/// Number of a data format. It rises with each release that writes a new form of stored data. A release reads
+/// its own format and all earlier ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct DataFormat(u8);
+
+impl DataFormat {
+    /// Format of the first release. Nodes of that release do not announce a format, so a node that announces
+    /// none is assumed to read only this format.
+    pub const FIRST: Self = Self(1);
+    /// Unreferenced objects are indexed by time, instead of being listed among the pending objects.
+    pub const UNREFERENCED_BY_TIME: Self = Self(2);
+    /// DKIM keys are encrypted with the cluster key.
+    pub const DKIM_ENCRYPTED: Self = Self(3);
+    /// Mailboxes can have a search index. The index is stored in bodies, so it adds a new kind of reference
+    /// to a body.
+    pub const SEARCH_INDEX: Self = Self(4);
+    /// Domains can relay their mail to another server.
+    pub const RELAY_DOMAINS: Self = Self(4);
+    /// Addresses can belong to groups.
+    pub const GROUPS: Self = Self(4);
+    /// Accounts can have a second factor, and domains can require one.
+    pub const SECOND_FACTOR: Self = Self(4);
+    /// Domains can have mail filter scripts.
+    pub const DOMAIN_SCRIPTS: Self = Self(4);
+    /// Queued mail can require TLS on all further hops.
+    pub const SENDER_TLS: Self = Self(4);
+    /// Accounts can have a legal hold, which stops the purge of their expunged messages.
+    pub const LEGAL_HOLD: Self = Self(5);
+    /// Highest format that this release reads.
+    pub const CURRENT: Self = Self::LEGAL_HOLD;
+
+    /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
+    pub fn octet(self) -> u8 {
+        self.0
+    }
+
+    /// Decodes the octet with which a node has announced its format. Without an octet, returns the first
+    /// format.
+    pub fn stated(octet: Option<&u8>) -> Self {
+        octet.copied().map_or(Self::FIRST, Self)
+    }
+}
+
+/// The first format, for nodes that announce no format.
+impl Default for DataFormat {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+/// The highest format that all nodes read. Clones share the value.
+#[derive(Debug, Clone)]
+pub struct CommonFormat(Arc<Lowest>);
+
+/// The lowest announced format from each of two sources: the node list and the heartbeats. Both sources are
+/// needed, since a node can be missing from either source.
+#[derive(Debug)]
+struct Lowest {
+    /// Lowest format of the nodes in the node list, including stopped ones.
+    listed: AtomicU8,
+    /// Lowest format of the running processes, according to their heartbeats.
+    running: AtomicU8,
+}
+
+impl CommonFormat {
+    /// Creates the value for a database that only this process uses.
+    pub fn single_node() -> Self {
+        Self::new(DataFormat::CURRENT, DataFormat::CURRENT)
+    }
+
+    /// Creates the value for a database that other nodes use too. Allows only the first format until both the
+    /// node list and the heartbeats have been read.
+    pub fn of_cluster() -> Self {
+        Self::new(DataFormat::FIRST, DataFormat::FIRST)
+    }
+
+    /// Like [`Self::of_cluster`], for a database without a node list, as with FoundationDB. Only running
+    /// nodes count.
+    pub fn without_node_list() -> Self {
+        Self::new(DataFormat::CURRENT, DataFormat::FIRST)
+    }
+
+    fn new(listed: DataFormat, running: DataFormat) -> Self {
+        Self(Arc::new(Lowest { listed: AtomicU8::new(listed.0), running: AtomicU8::new(running.0) }))
+    }
+
+    /// Records the formats of all nodes in the node list, except nodes that were removed from the cluster.
+    pub fn set_listed(&self, formats: impl IntoIterator<Item = DataFormat>) {
+        self.set(&self.0.listed, formats);
+    }
+
+    /// Records the formats of all running processes.
+    pub fn set_running(&self, formats: impl IntoIterator<Item = DataFormat>) {
+        self.set(&self.0.running, formats);
+    }
+
+    fn set(&self, lowest: &AtomicU8, formats: impl IntoIterator<Item = DataFormat>) {
+        let before = self.highest();
+        lowest.store(formats.into_iter().min().unwrap_or_default().0, Ordering::Relaxed);
+        let DataFormat(data_format) = self.highest();
+        if data_format != before.0 {
+            tracing::info!(data_format, "the highest data format that all nodes read has changed");
+        }
+    }
+
+    /// Returns whether all nodes read this format.
+    pub(super) fn includes(&self, format: DataFormat) -> bool {
+        format <= self.highest()
+    }
+
+    fn highest(&self) -> DataFormat {
+        let Lowest { listed, running } = &*self.0;
+        DataFormat(listed.load(Ordering::Relaxed).min(running.load(Ordering::Relaxed)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_format_waits_for_every_node() {
+        const NEW: DataFormat = DataFormat::CURRENT;
+        assert!(CommonFormat::single_node().includes(NEW));
+        let common = CommonFormat::of_cluster();
+        assert!(
+            common.includes(DataFormat::FIRST) && !common.includes(NEW),
+            "the formats of the other nodes are unknown"
+        );
+        common.set_listed([NEW, NEW]);
+        assert!(!common.includes(NEW), "a listed node may still run an older process");
+        common.set_running([NEW]);
+        assert!(common.includes(NEW));
+        common.set_listed([NEW, DataFormat::stated(None)]);
+        assert!(!common.includes(NEW), "a stopped node has an older release");
+        let common = CommonFormat::without_node_list();
+        common.set_running([DataFormat::stated(Some(&9)), NEW]);
+        assert!(common.includes(NEW));
+        common.set_running([]);
+        assert!(!common.includes(NEW), "without any heartbeat, only the first format is allowed");
+    }
+}

@@ -1,0 +1,152 @@
+//! Counts data losses. After a loss, the store may have no record of ids that were already assigned, so each
+//! id allocator skips ahead once before it assigns another id (`docs/develop/decisions/0015`). Each allocator decides
+//! which of its ids to skip, and how many.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `l` | number of data losses |
+//! | `l allocator` | the losses that the allocator has handled, and its progress with the current loss |
+//!
+//! In the same subspace, the mail store and the queue record what they still contained after each loss
+//! (`l u`, `l q`).
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::Result;
+
+use super::database::Database;
+use super::engine::Mutation;
+use super::key::{KeyWriter, subspace};
+use super::record::Record;
+use super::transaction::Transaction;
+
+const COUNT: &[u8] = &[subspace::DATA_LOSS];
+
+/// An allocator of ids.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum IdAllocator {
+    /// Mail store: UIDs, MODSEQs, UIDVALIDITY, mailbox ids.
+    Mail = b'm',
+    /// Directory: ids of domains and accounts.
+    Directory = b'd',
+    /// Cluster: node ids.
+    Cluster = b'n',
+}
+
+/// Returns the mutation that records a data loss.
+pub fn data_loss_mutation() -> Mutation {
+    Mutation::Add(Bytes::from_static(COUNT), 1)
+}
+
+/// Records that the latest acknowledged commits may be lost, for example after restoring a backup. No other
+/// process may have the database open.
+pub async fn record_data_loss(database: &Database) -> Result<()> {
+    let note = async |tx: &mut Transaction| {
+        tx.add(COUNT, 1);
+        Ok(())
+    };
+    database.run_idempotent(note).await
+}
+
+/// Progress of one allocator.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SkipProgress {
+    // Sequence number of the last loss that the allocator has started to handle. If `next` is set, the
+    // allocator has not finished handling that loss.
+    losses: u64,
+    next: Option<Vec<u8>>,
+}
+
+impl Record for SkipProgress {
+    const VERSION: u8 = 1;
+}
+
+/// The work that an allocator still has to do after a data loss. It may take several transactions.
+#[derive(Debug)]
+pub struct PendingSkip {
+    key: Bytes,
+    losses: u64,
+    /// Where to continue; empty at the beginning.
+    pub next: Vec<u8>,
+}
+
+/// Returns the number of data losses.
+pub async fn count(tx: &mut Transaction) -> Result<u64> {
+    let count = tx.get(COUNT).await?;
+    Ok(count.and_then(|value| value.first_chunk().map(|octets| u64::from_le_bytes(*octets))).unwrap_or(0))
+}
+
+impl PendingSkip {
+    /// Returns the allocator's pending work, or `None` if it has handled all losses.
+    pub async fn of(tx: &mut Transaction, who: IdAllocator) -> Result<Option<Self>> {
+        let losses = count(tx).await?;
+        if losses == 0 {
+            return Ok(None);
+        }
+        let key = KeyWriter::new(subspace::DATA_LOSS).u8(who as u8).finish();
+        let passed =
+            tx.get(&key).await?.map(|value| SkipProgress::decode(&value)).transpose()?.unwrap_or_default();
+        let next = match passed {
+            SkipProgress { losses: known, next: None } if known == losses => return Ok(None),
+            SkipProgress { losses: known, next: Some(next) } if known == losses => next,
+            _ => Vec::new(),
+        };
+        Ok(Some(Self { key, losses, next }))
+    }
+
+    /// Returns the number of the loss that is being handled. Losses are counted from 1.
+    pub fn loss(&self) -> u64 {
+        self.losses
+    }
+
+    /// Saves the progress, in the same transaction as the work. `next` is where to continue, or `None` if the
+    /// work is finished.
+    pub fn save_progress(self, tx: &mut Transaction, next: Option<Vec<u8>>) {
+        tx.set(self.key, SkipProgress { losses: self.losses, next }.encode());
+    }
+}
+
+/// Checks for fuzzing.
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub const CHECKS: &[crate::fuzzing::Check] = &[crate::fuzzing::record::<SkipProgress>];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MemoryEngine;
+
+    async fn next(database: &Database, who: IdAllocator) -> Option<Vec<u8>> {
+        let pending = database.run(async |tx| PendingSkip::of(tx, who).await).await;
+        pending.expect("reads").map(|pending| pending.next)
+    }
+
+    async fn goes_on(database: &Database, who: IdAllocator, next: Option<&[u8]>) {
+        let go_on = async |tx: &mut Transaction| {
+            let pending = PendingSkip::of(tx, who).await?.expect("a skip is pending");
+            pending.save_progress(tx, next.map(<[u8]>::to_vec));
+            Ok(())
+        };
+        database.run(go_on).await.expect("commits");
+    }
+
+    #[tokio::test]
+    async fn loss_recovery_resumes_per_component() {
+        let database = Database::new(MemoryEngine::new());
+        assert_eq!(next(&database, IdAllocator::Mail).await, None);
+        record_data_loss(&database).await.expect("commits");
+        assert_eq!(next(&database, IdAllocator::Mail).await.as_deref(), Some(&b""[..]));
+        goes_on(&database, IdAllocator::Mail, Some(b"half")).await;
+        assert_eq!(next(&database, IdAllocator::Mail).await.as_deref(), Some(&b"half"[..]));
+        assert_eq!(next(&database, IdAllocator::Directory).await.as_deref(), Some(&b""[..]));
+        record_data_loss(&database).await.expect("commits");
+        assert_eq!(
+            next(&database, IdAllocator::Mail).await.as_deref(),
+            Some(&b""[..]),
+            "the next loss starts from the beginning"
+        );
+        goes_on(&database, IdAllocator::Mail, None).await;
+        assert_eq!(next(&database, IdAllocator::Mail).await, None);
+        assert!(next(&database, IdAllocator::Cluster).await.is_some());
+    }
+}

@@ -1,0 +1,335 @@
+//! Runs closures as transactions: retries them after conflicts, and ensures that an operation with an id is
+//! applied only once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use sterna_storage_types::{OperationId, Result, Timestamp};
+
+use super::clock::reading::LazyClock;
+use super::commit_activity::CommitActivity;
+use super::data_format::CommonFormat;
+use super::engine::{Committed, Engine, LocalReplica, PairScan};
+use super::idempotency;
+use super::key::{KeyWriter, subspace};
+use super::range::{KeyRange, RangeOptions, key_after};
+use super::retry::RetryPolicy;
+use super::transaction::Transaction;
+use crate::engine::RANGE_CHUNK_PAIRS;
+
+/// Retention of an operation's result under its id: longer than any caller keeps retrying. An operation
+/// repeated later takes effect again.
+pub const OPERATION_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Handle of an engine; cheap to clone.
+#[derive(Clone)]
+pub struct Database {
+    engine: Arc<dyn Engine>,
+    clock: LazyClock,
+    commits: Arc<CommitActivity>,
+    formats: CommonFormat,
+}
+
+/// Transaction closure for [`Database::run`]: `async |tx: &mut Transaction| …`. It may borrow from its
+/// environment (so it is written without `move`), and its future is `Send`. Do not implement this trait by
+/// hand.
+pub trait TransactionFn<'t, T>: Send + Sync {
+    /// The closure's future.
+    type Future: Future<Output = Result<T>> + Send;
+
+    /// Runs the closure on a new transaction.
+    fn call(&self, transaction: &'t mut Transaction) -> Self::Future;
+}
+
+impl<'t, T, F, Fut> TransactionFn<'t, T> for F
+where
+    F: Fn(&'t mut Transaction) -> Fut + Send + Sync,
+    Fut: Future<Output = Result<T>> + Send,
+{
+    type Future = Fut;
+
+    fn call(&self, transaction: &'t mut Transaction) -> Fut {
+        self(transaction)
+    }
+}
+
+impl Database {
+    /// Creates a handle of an engine that no other process uses.
+    pub fn new(engine: Arc<dyn Engine>) -> Self {
+        Self::shared(engine, CommonFormat::single_node())
+    }
+
+    /// Creates a handle of an engine that other nodes use too. `formats` says which data formats all those
+    /// nodes can read.
+    pub fn shared(engine: Arc<dyn Engine>, formats: CommonFormat) -> Self {
+        let (clock, commits) = (LazyClock::new(engine.clone()), Arc::new(CommitActivity::new()));
+        Self { engine, clock, commits, formats }
+    }
+
+    /// Returns the highest data format that all nodes can read.
+    pub fn formats(&self) -> &CommonFormat {
+        &self.formats
+    }
+
+    /// Whether both handles refer to the same engine.
+    pub fn same_engine(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.engine, &other.engine)
+    }
+
+    /// Returns this node's local replica, which may be stale; see [`LocalReplica`].
+    pub fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
+        self.engine.local_replica()
+    }
+
+    /// Returns the tracker that records when the engine last answered a commit. This handle and its clones
+    /// share the tracker.
+    pub fn commit_activity(&self) -> Arc<CommitActivity> {
+        self.commits.clone()
+    }
+
+    pub(super) fn unread_clock(&self) -> &LazyClock {
+        &self.clock
+    }
+
+    /// Begins a transaction without automatic retries. Most callers want [`Database::run`].
+    pub fn begin(&self) -> Transaction {
+        let (clock, commits) = (self.clock.clone(), self.commits.clone());
+        Transaction::new(self.engine.clone(), clock, commits, self.formats.clone())
+    }
+
+    /// Runs the closure and commits. `Conflict` and `TooOld` are retried with jittered backoff; after
+    /// `TRANSACTION_ATTEMPTS` runs the call fails with `Overloaded`. The closure must have no
+    /// effects outside the transaction. `CommitUnknown` is returned to the caller; if the caller cannot
+    /// handle it, use [`Database::run_idempotent`] or [`Database::run_once`].
+    pub fn run<'a, T, F>(&'a self, body: F) -> BoxFuture<'a, Result<T>>
+    where
+        T: Send + 'a,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
+    {
+        let run = self.run_with_version(body);
+        Box::pin(async move { Ok(run.await?.0) })
+    }
+
+    /// Like [`Database::run`], but also returns version and versionstamp of the commit. The versionstamp is
+    /// zero if the closure wrote nothing.
+    pub fn run_with_version<'a, T, F>(&'a self, body: F) -> BoxFuture<'a, Result<(T, Committed)>>
+    where
+        T: Send + 'a,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
+    {
+        self.run_with_retry(RetryPolicy::default(), body)
+    }
+
+    /// Like [`Database::run`], but also retries `CommitUnknown` until the result is known. Use this only for
+    /// closures that are safe to run again after an earlier run has committed. Such a closure either writes
+    /// the same values again, or stores the results of its operations and skips those that already have a
+    /// result ([`idempotency`]). Fails with `CommitUnknown` only if the result is still unknown after
+    /// `COMMIT_UNKNOWN_TIMEOUT` or when the engine shuts down.
+    pub fn run_idempotent<'a, T, F>(&'a self, body: F) -> BoxFuture<'a, Result<T>>
+    where
+        T: Send + 'a,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
+    {
+        let run = self.run_with_retry(RetryPolicy::idempotent(), body);
+        Box::pin(async move { Ok(run.await?.0) })
+    }
+
+    fn run_with_retry<'a, T, F>(
+        &'a self,
+        mut reruns: RetryPolicy,
+        body: F,
+    ) -> BoxFuture<'a, Result<(T, Committed)>>
+    where
+        T: Send + 'a,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
+    {
+        Box::pin(async move {
+            loop {
+                let mut transaction = self.begin();
+                let outcome = match body.call(&mut transaction).await {
+                    Ok(value) => transaction.commit().await.map(|committed| (value, committed)),
+                    Err(error) => Err(error),
+                };
+                match outcome {
+                    Ok(done) => return Ok(done),
+                    Err(error) => reruns.wait_or_fail(error).await?,
+                }
+            }
+        })
+    }
+
+    /// Like [`Database::run_idempotent`], but the closure need not be idempotent. The transaction also stores
+    /// the closure's result under the operation id. Later calls with the same id return the stored result
+    /// without running the closure, even on other nodes. The result is retained for
+    /// `OPERATION_RETENTION`.
+    pub fn run_once<'a, T, F>(&'a self, operation: OperationId, body: F) -> BoxFuture<'a, Result<T>>
+    where
+        T: Serialize + DeserializeOwned + Send + 'a,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
+    {
+        self.run_once_with_retention(operation, OPERATION_RETENTION, body)
+    }
+
+    /// Like [`Database::run_once`], but retains the result for the duration `kept`. Choose `kept` so that
+    /// every caller has stopped retrying before the result expires.
+    pub fn run_once_with_retention<'a, T, F>(
+        &'a self,
+        operation: OperationId,
+        kept: Duration,
+        body: F,
+    ) -> BoxFuture<'a, Result<T>>
+    where
+        T: Serialize + DeserializeOwned + Send + 'a,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
+    {
+        Box::pin(async move {
+            let once = async |tx: &mut Transaction| -> Result<T> {
+                let until = tx.now().await?.plus(kept);
+                if let Some(result) = idempotency::load_result(tx, operation).await? {
+                    return Ok(result);
+                }
+                let value = body.call(tx).await?;
+                idempotency::store_result(tx, operation, until, &value)?;
+                Ok(value)
+            };
+            self.run_idempotent(once).await
+        })
+    }
+
+    /// Deletes operation results that have expired at `now`, and returns the count. Meant to be called by
+    /// a background worker.
+    pub async fn delete_expired_results(&self, now: Timestamp) -> Result<usize> {
+        let mut removed = 0;
+        for mut range in idempotency::expired_ranges(now) {
+            loop {
+                let from = range.clone();
+                let (last, count) =
+                    self.run(async |tx| idempotency::delete_expired_batch(tx, &from).await).await?;
+                removed += count;
+                match last {
+                    Some(last) => range.begin = key_after(&last),
+                    None => break,
+                }
+            }
+        }
+        Ok(removed)
+    }
+
+    /// Clears a range of any size. One transaction clears at most `CLEAR_RANGE_KEYS` keys, so this
+    /// may take several transactions. Meant for background workers. Keys that are added to the range during
+    /// the call may remain.
+    pub async fn clear_range_in_batches(&self, mut range: KeyRange) -> Result<()> {
+        loop {
+            let from = range.clone();
+            match self.run(async |tx| clear_some(tx, &from).await).await? {
+                Some(end) => range.begin = end,
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Commits a transaction that changes nothing, to find out whether commits work. The engine writes it to
+    /// its log and syncs it to disk like any other commit.
+    pub async fn probe_commit(&self) -> Result<()> {
+        let mut transaction = self.begin();
+        // No transaction reads this key, so the probe causes no conflicts.
+        let unused = KeyWriter::new(subspace::CLOCK).u8(0).finish();
+        transaction.add_write_conflict(KeyRange::key(&unused));
+        transaction.commit().await.map(drop)
+    }
+
+    /// Scans all pairs at one version; see [`Engine::full_scan`].
+    pub async fn full_scan(&self) -> Result<Option<PairScan>> {
+        self.engine.full_scan().await
+    }
+
+    /// Stops the engine's background work after finishing the commits in flight.
+    pub async fn close(&self) {
+        self.engine.close().await;
+    }
+}
+
+/// Clears the first keys of the range. Returns the key at which to continue, if more keys may remain.
+async fn clear_some(tx: &mut Transaction, range: &KeyRange) -> Result<Option<Bytes>> {
+    let limit = RANGE_CHUNK_PAIRS;
+    let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
+    let pairs = tx.range(range.clone(), options).collect().await?;
+    let Some((last, _)) = pairs.last() else { return Ok(None) };
+    let end = key_after(last);
+    tx.clear_range(KeyRange::new(range.begin.clone(), end.clone()));
+    Ok((pairs.len() == limit).then_some(end))
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_types::Error;
+
+    use super::*;
+    use crate::MemoryEngine;
+    use crate::retry::TRANSACTION_ATTEMPTS;
+
+    #[tokio::test]
+    async fn transaction_retries_are_limited() {
+        let database = Database::new(MemoryEngine::new());
+        let runs = std::sync::atomic::AtomicU32::new(0);
+        let conflicting = async |_: &mut Transaction| -> Result<()> {
+            runs.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            Err(Error::Conflict)
+        };
+        let outcome = database.run(conflicting).await;
+        assert!(matches!(outcome, Err(Error::Overloaded(_))));
+        assert_eq!(runs.into_inner(), TRANSACTION_ATTEMPTS);
+    }
+
+    #[tokio::test]
+    async fn transaction_closure_can_borrow_in_spawned_task() {
+        let database = Database::new(MemoryEngine::new());
+        let task = tokio::spawn(async move {
+            let key = b"key".to_vec();
+            let borrowed = &key;
+            let write = async |tx: &mut Transaction| {
+                let mut pairs = tx.range(KeyRange::prefix(b"k"), RangeOptions::default());
+                while let Some((key, _)) = pairs.next().await? {
+                    assert_ne!(key, borrowed);
+                }
+                drop(pairs);
+                tx.set(borrowed.clone(), "value");
+                tx.get(borrowed).await
+            };
+            let seen = database.run(write).await?;
+            let length = database.run_once(OperationId::random(), async |tx| {
+                let value = tx.get(borrowed).await?;
+                Ok(value.map_or(0, |value| value.len()))
+            });
+            Ok::<_, Error>((seen, length.await?))
+        });
+        let (seen, length) = task.await.expect("joins").expect("commits");
+        assert_eq!((seen.as_deref(), length), (Some(&b"value"[..]), 5));
+    }
+
+    #[tokio::test]
+    async fn conflict_reruns_transaction_closure() {
+        let database = Database::new(MemoryEngine::new());
+        let tasks = (0..8).map(|_| {
+            let database = database.clone();
+            tokio::spawn(async move {
+                let increment = async |tx: &mut Transaction| {
+                    let count = tx.get(b"count").await?.map_or(0, |value| value[0]);
+                    tokio::task::yield_now().await;
+                    tx.set("count", vec![count + 1]);
+                    Ok(())
+                };
+                database.run(increment).await
+            })
+        });
+        for task in tasks.collect::<Vec<_>>() {
+            task.await.expect("joins").expect("commits");
+        }
+        let count = database.run(async |tx| tx.get(b"count").await).await.expect("reads");
+        assert_eq!(count.as_deref(), Some(&[8][..]));
+    }
+}

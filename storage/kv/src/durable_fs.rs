@@ -1,0 +1,78 @@
+//! Creates and syncs folders so that they survive a power loss, and locks folders. Code that creates a file
+//! must itself sync the folder that contains the file.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+use rustix::fs::{FallocateFlags, StatVfs};
+use rustix::io::Errno;
+use sterna_storage_types::{Error, Result};
+
+/// Creates a folder with its missing parents, durably. If the folder already exists, its parent is synced
+/// anyway, because the process that created the folder may have been killed before syncing.
+pub fn create_folder(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return sync_folder(parent(path));
+    }
+    match parent(path) {
+        parent if parent == Path::new(".") => {}
+        parent => create_folder(parent)?,
+    }
+    match fs::create_dir(path) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+        _ => {}
+    }
+    sync_folder(parent(path))
+}
+
+/// Syncs a folder, so that the names in it are durable.
+pub fn sync_folder(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+/// Returns the parent folder of a path; `.` if it has none.
+pub fn parent(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Locks the folder against other processes for as long as the returned file is open. Fails with
+/// `Unavailable` if another process holds the lock.
+pub fn lock_folder(path: &Path) -> Result<File> {
+    let lock = fs::OpenOptions::new().create(true).truncate(false).write(true).open(path.join("lock"))?;
+    match lock.try_lock() {
+        Ok(()) => Ok(lock),
+        Err(fs::TryLockError::WouldBlock) => {
+            Err(Error::Unavailable(format!("{} is open in another process", path.display()).into()))
+        }
+        Err(fs::TryLockError::Error(error)) => Err(error.into()),
+    }
+}
+
+/// Returns whether the folder's disk has at least `octets` free, ignoring quotas.
+pub fn disk_has_free(path: &Path, octets: u64) -> bool {
+    let is_root = rustix::process::geteuid().is_root();
+    let is_enough = |disk: StatVfs| {
+        // Some blocks are reserved for root.
+        let blocks = if is_root { disk.f_bfree } else { disk.f_bavail };
+        blocks * disk.f_frsize >= octets
+    };
+    rustix::fs::statvfs(path).is_ok_and(is_enough)
+}
+
+/// Whether this many octets can be written to the folder now, according to the disk's free space and all
+/// quotas.
+pub fn has_free_space(path: &Path, octets: u64) -> bool {
+    // Free space is checked first, because a failing `fallocate` may use up all the space that is left.
+    if !disk_has_free(path, octets) {
+        return false;
+    }
+    let probe = path.join("room");
+    let allocate = |file: File| match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, octets) {
+        Err(Errno::OPNOTSUPP) => Ok(()),
+        allocated => allocated.map_err(io::Error::from),
+    };
+    let allocated = File::create(&probe).and_then(allocate);
+    // If the probe file cannot be removed, the folder does not count as writable.
+    allocated.is_ok() & fs::remove_file(&probe).is_ok()
+}

@@ -1,0 +1,216 @@
+//! Interface of a storage engine. Everything else (read-your-writes, limits, retries, operation ids) is
+//! implemented on top of this interface and shared by all engines.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use sterna_storage_types::Result;
+
+use super::range::KeyRange;
+
+/// Maximum time from a transaction's read version to its commit. FoundationDB's own limit.
+pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
+/// Maximum pairs fetched in one step of a range read. Keeps a step short enough to run inline, and wastes
+/// little if the caller stops early.
+pub const RANGE_CHUNK_PAIRS: usize = 512;
+/// Size at which a step of a range read ends, in octets of keys and values.
+pub const RANGE_CHUNK_OCTETS: usize = 128 * 1024;
+
+/// Position in the commit history. Our own engines give each commit its own version; FoundationDB may give
+/// several commits the same version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Version(pub u64);
+
+/// Versionstamp of a commit: the version, then two octets that order the commits of one version. Ten octets,
+/// big-endian, as in FoundationDB.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Versionstamp(pub [u8; 10]);
+
+impl Versionstamp {
+    /// Builds the versionstamp of the commit at position `order` within `version`.
+    pub fn new(version: Version, order: u16) -> Self {
+        let mut stamp = [0; 10];
+        stamp[..8].copy_from_slice(&version.0.to_be_bytes());
+        stamp[8..].copy_from_slice(&order.to_be_bytes());
+        Self(stamp)
+    }
+
+    /// Returns the version.
+    pub fn version(self) -> Version {
+        let [a, b, c, d, e, f, g, h, ..] = self.0;
+        Version(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
+    }
+
+    /// Returns a copy of `octets` in which this versionstamp replaces the ten octets at `offset`. Those ten
+    /// octets must exist.
+    pub(crate) fn fill_placeholder(self, octets: &[u8], offset: usize) -> Bytes {
+        let mut octets = octets.to_vec();
+        octets[offset..offset + self.0.len()].copy_from_slice(&self.0);
+        octets.into()
+    }
+}
+
+/// A single write.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Mutation {
+    /// Sets a key to a value.
+    Set(Bytes, Bytes),
+    /// Deletes a key.
+    Clear(Bytes),
+    /// Deletes all keys of a range.
+    ClearRange(KeyRange),
+    /// Little-endian 64-bit wrapping addition; an absent key counts as 0.
+    Add(Bytes, i64),
+    /// Unsigned little-endian 64-bit maximum; an absent key is set to the operand.
+    Max(Bytes, u64),
+    /// Unsigned little-endian 64-bit minimum; an absent key is set to the operand.
+    Min(Bytes, u64),
+    /// Sets a key that contains a placeholder, which the commit replaces by its versionstamp.
+    SetVersionstampedKey {
+        /// The key, with a placeholder of ten octets.
+        key: Bytes,
+        /// Offset of the placeholder in the key.
+        offset: usize,
+        /// The value.
+        value: Bytes,
+    },
+    /// Sets a value that contains a placeholder, which the commit replaces by its versionstamp.
+    SetVersionstampedValue {
+        /// The key.
+        key: Bytes,
+        /// The value, with a placeholder of ten octets.
+        value: Bytes,
+        /// Offset of the placeholder in the value.
+        offset: usize,
+    },
+}
+
+impl Mutation {
+    /// Returns the key range that the mutation writes, for conflict checks. Returns `None` for a
+    /// versionstamped key: that key is not known until the commit.
+    pub fn write_range(&self) -> Option<KeyRange> {
+        match self {
+            Self::Set(key, _) | Self::Clear(key) => Some(KeyRange::key(key)),
+            Self::Add(key, _) | Self::Max(key, _) | Self::Min(key, _) => Some(KeyRange::key(key)),
+            Self::SetVersionstampedValue { key, .. } => Some(KeyRange::key(key)),
+            Self::ClearRange(range) => Some(range.clone()),
+            Self::SetVersionstampedKey { .. } => None,
+        }
+    }
+}
+
+/// A transaction submitted for commit.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct CommitRequest {
+    /// The transaction's read version. `None` if the transaction read nothing.
+    pub read_version: Option<Version>,
+    /// The commit fails with `Conflict` if any of these ranges was written after `read_version`.
+    pub read_conflicts: Vec<KeyRange>,
+    /// Additional ranges that count as written for later conflict checks.
+    pub write_conflicts: Vec<KeyRange>,
+    /// The writes, in order.
+    pub mutations: Vec<Mutation>,
+}
+
+/// Position of a commit in the history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Committed {
+    /// Reads at this version or a later one see the commit.
+    pub version: Version,
+    /// The versionstamp that replaced the placeholders in the commit's mutations.
+    pub versionstamp: Versionstamp,
+}
+
+/// Result of one step of a range read.
+#[derive(Debug, Clone, Default)]
+pub struct Chunk {
+    /// Keys and values in the requested order.
+    pub pairs: Vec<(Bytes, Bytes)>,
+    /// Whether the range may contain more after the last pair.
+    pub more: bool,
+}
+
+/// Limits and direction of one step of a range read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ChunkLimit {
+    /// Maximum number of pairs.
+    pub pairs: usize,
+    /// The step ends once it has read this many octets of keys and values, but it always returns at least one
+    /// pair.
+    pub octets: usize,
+    /// Whether to read backwards from the end of the range.
+    pub reverse: bool,
+}
+
+impl ChunkLimit {
+    /// Caps the limits at the values that this node uses for its own range reads. Used for requests from
+    /// other nodes.
+    pub fn bounded(self) -> Self {
+        let pairs = self.pairs.clamp(1, RANGE_CHUNK_PAIRS);
+        Self { pairs, octets: self.octets.min(RANGE_CHUNK_OCTETS), ..self }
+    }
+}
+
+/// All pairs of a store at one version, in key order. The iterator blocks the thread while it reads, and has
+/// no time limit.
+pub type PairScan = Box<dyn Iterator<Item = Result<(Bytes, Bytes)>> + Send>;
+
+/// Completes once the key may have changed since the watch's version. This is only a hint, so callers must
+/// read the key again. Dropping the future cancels the watch.
+pub type Watch = futures::future::BoxFuture<'static, Result<()>>;
+
+/// Read-only local replica of a store. It shows a state that the store had at some moment. That state may be
+/// very old, but is never older than a state read from this replica before. Transactions cannot use the
+/// replica, because commits based on stale reads would be wrong.
+#[async_trait]
+pub trait LocalReplica: Send + Sync {
+    /// Returns the value of a key. Fails with `Unavailable` or `Closed` if the replica can no longer be used.
+    async fn get(&self, key: &[u8]) -> Result<Option<Bytes>>;
+
+    /// Returns the next pairs of the range, all from one state. Fails like [`LocalReplica::get`].
+    async fn range(&self, range: KeyRange, limit: ChunkLimit) -> Result<Chunk>;
+}
+
+/// Transactional store. Every engine must pass the suite in `kv/conformance`.
+#[async_trait]
+pub trait Engine: Send + Sync + 'static {
+    /// Returns a version that includes every commit acknowledged before this call, on any node.
+    async fn read_version(&self) -> Result<Version>;
+
+    /// Returns the value at a version. Fails with `TooOld` if the engine no longer keeps that version.
+    async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>>;
+
+    /// Returns the next pairs of the range at a version.
+    async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk>;
+
+    /// Commits durably. When the call returns, the commit is visible to reads at the returned version. If the
+    /// call fails with `Conflict`, `TooOld`, `Overloaded`, `DiskFull` or `Unavailable`, nothing was changed.
+    /// If it fails with `CommitUnknown`, the commit may have been applied.
+    async fn commit(&self, commit: CommitRequest) -> Result<Committed>;
+
+    /// Watches a key for changes after version `at`.
+    fn watch(&self, key: Bytes, at: Version) -> Watch;
+
+    /// How long a read version can be used for reads and commits.
+    fn transaction_lifetime(&self) -> Duration {
+        TRANSACTION_LIFETIME
+    }
+
+    /// Returns this node's local replica, for callers that accept stale data. Returns `None` if the node has
+    /// no readable replica.
+    fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
+        None
+    }
+
+    /// Scans all pairs at a version that includes every commit acknowledged before this call. Returns `None`
+    /// if this engine or node cannot keep a version for the duration of a scan. The caller must then read the
+    /// pairs with ordinary transactions.
+    async fn full_scan(&self) -> Result<Option<PairScan>> {
+        Ok(None)
+    }
+
+    /// Stops background work after finishing the commits in flight.
+    async fn close(&self);
+}

@@ -1,0 +1,28 @@
+//! Helpers for the fuzz checks of each module.
+
+use bytes::Bytes;
+use sterna_storage_types::{Error, Result};
+
+use crate::record::Record;
+
+/// A check decodes arbitrary octets. It either returns an error or asserts the invariants of the decoded
+/// value.
+pub type Check = fn(&Bytes) -> Result<()>;
+
+/// Runs one check. The only error that invalid octets may cause is `Corrupt`.
+pub fn check(check: Check, octets: &Bytes) {
+    let outcome = check(octets);
+    assert!(matches!(outcome, Ok(()) | Err(Error::Corrupt(_))), "{outcome:?}");
+}
+
+/// Asserts that decoding and encoding round-trip. `again` decodes octets and encodes the result.
+pub fn assert_round_trip(octets: &Bytes, again: impl Fn(&Bytes) -> Result<Bytes>) -> Result<()> {
+    let stored = again(octets)?;
+    assert_eq!(again(&stored).expect("the re-encoded value decodes"), stored);
+    Ok(())
+}
+
+/// Like [`assert_round_trip`], for a [`Record`].
+pub fn record<R: Record>(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| Ok(R::decode(octets)?.encode()))
+}

@@ -1,0 +1,77 @@
+//! Transaction interface: ordered byte keys, strict serializability, optimistic transactions that read their
+//! own writes. Modelled on FoundationDB, so that code written against it runs on every engine.
+//!
+//! Read the modules in this order:
+//!
+//! 1. [`key`], [`record`] and [`range`] encode keys, values and key ranges.
+//! 2. [`engine`] is the interface of an engine, and `validation` checks the limits of a transaction.
+//! 3. [`transaction`], `overlay` and [`range_reader`] are what callers use.
+//! 4. [`clock`] decides when stored data expires, and `data_loss` skips ids after a data loss.
+//! 5. [`idempotency`] stores results under operation ids.
+//! 6. [`data_format`] says which formats of stored data all nodes can read.
+//! 7. [`database`] and `retry` run transaction closures. `commit_activity` tracks whether commits succeed.
+//! 8. [`lease`] elects a node for background work.
+//! 9. The engines implement [`engine`].
+//! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
+
+pub mod key;
+pub mod range;
+pub mod record;
+mod record_fields;
+pub mod testing;
+
+pub mod atomic;
+pub mod data_loss;
+pub mod liveness;
+pub mod lsm;
+mod overlay;
+pub(crate) mod replica_database;
+pub mod replica_observer;
+mod retry;
+pub mod validation;
+pub mod watches;
+
+pub mod clock;
+mod commit_activity;
+#[cfg(any(test, feature = "testing"))]
+pub mod conformance;
+pub mod data_format;
+pub mod database;
+pub mod engine;
+pub mod foundationdb;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+pub mod idempotency;
+pub mod lease;
+pub mod local;
+pub mod memory;
+pub mod metrics;
+pub mod range_reader;
+pub mod transaction;
+
+pub mod durable_fs;
+pub mod simulation;
+pub mod wal;
+
+pub use clock::Clock;
+pub use commit_activity::CommitActivity;
+pub use data_format::{CommonFormat, DataFormat};
+pub use data_loss::record_data_loss;
+pub use database::Database;
+pub use engine::{Committed, Engine, LocalReplica, PairScan, Version, Versionstamp, Watch};
+pub use foundationdb::FoundationDbConfig;
+#[cfg(feature = "foundationdb")]
+pub use foundationdb::FoundationDbEngine;
+pub use key::{KeyReader, KeyWriter};
+pub use lease::Lease;
+pub use local::{LocalConfig, LocalEngine};
+pub use lsm::commit_queue::WRITE_BATCH_OCTETS;
+pub use lsm::read::CLEAR_RANGE_KEYS;
+pub use lsm::store::VALUE_SEPARATION_OCTETS;
+pub use memory::MemoryEngine;
+pub use range::{KeyRange, RangeOptions};
+pub use range_reader::RangeReader;
+pub use replica_database::read_replica;
+pub use retry::COMMIT_UNKNOWN_TIMEOUT;
+pub use transaction::Transaction;
+pub use validation::{TRANSACTION_OCTETS, VALUE_OCTETS};

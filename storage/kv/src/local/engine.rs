@@ -1,0 +1,209 @@
+//! The local engine: opens the folder, recovers, and dispatches commits and reads.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use sterna_storage_types::{Error, Result};
+
+use super::pipeline::{AppendResult, CommitPipeline};
+use crate::durable_fs;
+use crate::engine::{
+    Chunk, ChunkLimit, CommitRequest, Committed, Engine, PairScan, TRANSACTION_LIFETIME, Version, Watch,
+};
+use crate::lsm::commit_queue::{CommitError, CommitQueue, PendingCommit};
+use crate::lsm::store::LsmStore;
+use crate::lsm::workers::{TreeWorkers, WorkerConfig, join, spawn};
+use crate::range::KeyRange;
+use crate::wal::log::LOG_SEGMENT_OCTETS;
+use crate::wal::{self, Log};
+use crate::watches::{WatchRegistry, watch_key};
+
+/// Free space needed to reopen a group after its disk was full, in log segments.
+pub const REOPEN_FREE_SEGMENTS: u64 = 4;
+
+/// Settings of the local engine.
+#[derive(Debug, Clone)]
+pub struct LocalConfig {
+    /// Folder, created if missing. Only one process can open it.
+    pub path: PathBuf,
+    /// Size of the cache for the tree's files.
+    pub cache_octets: u64,
+    /// Size at which a memtable is flushed. Under load, memtables take a few times this much memory in total.
+    pub memtable_octets: u64,
+    /// Preallocated size of a log segment.
+    pub log_segment_octets: u64,
+    /// How long a read version can be used.
+    pub transaction_life: Duration,
+    /// Large values stay in the log, so a log segment is kept until none of its values is live. Once the
+    /// tree's files contain all entries of a segment, the engine waits for this interval and then scans the
+    /// segment for live values. The interval doubles with each scan.
+    pub value_look: Duration,
+}
+
+impl Default for LocalConfig {
+    fn default() -> Self {
+        Self {
+            path: PathBuf::from("data"),
+            cache_octets: 24 * 1024 * 1024,
+            memtable_octets: 16 * 1024 * 1024,
+            log_segment_octets: LOG_SEGMENT_OCTETS,
+            transaction_life: TRANSACTION_LIFETIME,
+            value_look: Duration::from_secs(60),
+        }
+    }
+}
+
+/// The local engine. Dropping it without [`Engine::close`] loses no acknowledged commit.
+pub struct LocalEngine {
+    parts: Inner,
+    life: Duration,
+    // The lock on the folder, held as long as the engine exists.
+    _lock: fs::File,
+}
+
+#[derive(Clone)]
+struct Inner {
+    keeper: Arc<TreeWorkers>,
+    inbox: Arc<CommitQueue<AppendResult>>,
+    watches: Arc<WatchRegistry>,
+    pipeline: Arc<Mutex<Option<JoinHandle<()>>>>,
+}
+
+impl LocalEngine {
+    /// Opens the folder and recovers: reads the tree, then replays the log entries that the tree lacks.
+    /// Fails with `Unavailable` if another process has the folder open, and with `Corrupt` if acknowledged
+    /// data is missing.
+    pub async fn open(config: LocalConfig) -> Result<Arc<Self>> {
+        let opened = tokio::task::spawn_blocking(move || Self::open_blocking(config)).await;
+        opened.map_err(|error| Error::Unavailable(format!("opening the store: {error}").into()))?
+    }
+
+    fn open_blocking(config: LocalConfig) -> Result<Arc<Self>> {
+        let log = wal::Config {
+            segment_octets: config.log_segment_octets,
+            ..wal::Config::new(config.path.join("log"))
+        };
+        Self::open_with(config, log)
+    }
+
+    /// Like [`LocalEngine::open`], but with the given log configuration, so that tests can inject faults into
+    /// the log.
+    pub(super) fn open_with(config: LocalConfig, log: wal::Config) -> Result<Arc<Self>> {
+        durable_fs::create_folder(&config.path)?;
+        let lock = durable_fs::lock_folder(&config.path)?;
+        let tree = LsmStore::open_tree(&config.path.join("tree"), config.cache_octets)?;
+        let first_needed = tree.applied.index + 1;
+        let on_fatal = log.on_fatal.clone();
+        let log = Arc::new(Log::open(wal::Config { first_required: first_needed, ..log })?);
+        let store = Arc::new(LsmStore::new(tree, log, on_fatal, config.memtable_octets));
+        let (inbox, watches) = (Arc::<CommitQueue<AppendResult>>::default(), Arc::<WatchRegistry>::default());
+        let care = WorkerConfig {
+            life: config.transaction_life,
+            value_scan_interval: config.value_look,
+            replays: true,
+        };
+        let keeper = Arc::new(TreeWorkers::start(store.clone(), inbox.clone(), care)?);
+        let bell = keeper.bell.clone();
+        let wake = Box::new(move || bell.wake_flush());
+        let pipeline = CommitPipeline::new(inbox.clone(), store, watches.clone(), wake);
+        let pipeline = Arc::new(Mutex::new(Some(spawn("kv-commit", move || pipeline.run())?)));
+        let parts = Inner { keeper, inbox, watches, pipeline };
+        Ok(Arc::new(Self { parts, life: config.transaction_life, _lock: lock }))
+    }
+
+    /// Rotates the memtable, and wakes the flush thread.
+    #[cfg(test)]
+    pub(super) fn seal(&self) {
+        self.parts.keeper.store.rotate_now();
+        self.parts.keeper.bell.wake_flush();
+    }
+
+    #[cfg(test)]
+    pub(crate) fn store(&self) -> Arc<LsmStore> {
+        self.parts.keeper.store.clone()
+    }
+
+    #[cfg(test)]
+    pub(super) fn log_files(&self) -> usize {
+        self.parts.keeper.store.log.segments().len()
+    }
+
+    #[cfg(test)]
+    pub(super) fn persisted_tables(&self) -> usize {
+        lsm_tree::AbstractTree::table_count(&self.parts.keeper.store.tree)
+    }
+}
+
+impl Inner {
+    /// Stops the threads and blocks until they have ended. The commit thread stops first, because its commits
+    /// may wait for a flush.
+    fn stop(&self) {
+        self.inbox.close();
+        if let Some(pipeline) = self.pipeline.lock().take() {
+            join(pipeline);
+        }
+        self.keeper.stop();
+        self.keeper.store.log.close();
+        self.watches.wake_all();
+    }
+}
+
+impl Drop for LocalEngine {
+    fn drop(&mut self) {
+        self.parts.stop();
+    }
+}
+
+#[async_trait]
+impl Engine for LocalEngine {
+    async fn read_version(&self) -> Result<Version> {
+        Ok(Version(self.parts.keeper.store.latest_version()))
+    }
+
+    async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
+        self.parts.keeper.store.get(at, key)
+    }
+
+    async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        self.parts.keeper.store.range(at, &range, limit)
+    }
+
+    async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
+        self.parts.keeper.store.check_clears(&commit)?;
+        let (pending, outcome) = PendingCommit::new(commit);
+        self.parts.inbox.push(pending)?;
+        match outcome.await {
+            Ok(Ok(committed)) => Ok(committed),
+            Ok(Err(CommitError::Error(error))) => Err(error),
+            Ok(Err(CommitError::NotLeader)) | Err(_) => Err(Error::CommitUnknown),
+        }
+    }
+
+    fn watch(&self, key: Bytes, at: Version) -> Watch {
+        let keeper = self.parts.keeper.clone();
+        watch_key(&self.parts.watches, move || keeper.store.clone(), key, at)
+    }
+
+    fn transaction_lifetime(&self) -> Duration {
+        self.life
+    }
+
+    async fn full_scan(&self) -> Result<Option<PairScan>> {
+        let store = &self.parts.keeper.store;
+        let reserve = LOG_SEGMENT_OCTETS * REOPEN_FREE_SEGMENTS;
+        Ok(Some(Box::new(store.full_scan()?.with_reserve(reserve))))
+    }
+
+    async fn close(&self) {
+        let parts = self.parts.clone();
+        if tokio::task::spawn_blocking(move || parts.stop()).await.is_err() {
+            tracing::error!("closing the store panicked");
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! Reads the tree at a given version: single values, parts of ranges, and full scans.
+
+use std::ops::Bound;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use lsm_tree::{AbstractTree, Guard};
+use sterna_storage_types::{Error, Result};
+
+use super::store::{LsmStore, snapshot_seqno, tree_error};
+use super::values::{self, StoredValue, ValuePointer};
+use crate::durable_fs;
+use crate::engine::{Chunk, ChunkLimit, CommitRequest, Mutation, Version};
+use crate::key::subspace;
+use crate::range::KeyRange;
+
+/// Maximum keys that one `clear_range` deletes. The keys are deleted while the commit is applied, which must
+/// not delay other commits. The limit exceeds the number of pieces of the longest body, because all pieces of
+/// a body are cleared at once. Callers clear larger ranges in several transactions.
+pub const CLEAR_RANGE_KEYS: usize = 16_384;
+
+impl LsmStore {
+    /// Returns the value of a key at a version.
+    pub fn get(&self, Version(at): Version, key: &[u8]) -> Result<Option<Bytes>> {
+        match self.stored(at, key)? {
+            None => Ok(None),
+            Some(StoredValue::Inline(value)) => Ok(Some(value)),
+            Some(StoredValue::Place(place)) => self.value_read_at(at, place).map(Some),
+        }
+    }
+
+    /// Returns what the tree holds for a key at a version: the value, or a pointer to it.
+    pub(crate) fn stored(&self, at: u64, key: &[u8]) -> Result<Option<StoredValue>> {
+        let floor = self.oldest_version.read();
+        if at < *floor {
+            return Err(Error::TooOld);
+        }
+        // The cache relies on all writes up to `at` being applied.
+        if at > self.latest_version() { self.load(at, key) } else { self.cached(at, key) }
+    }
+
+    fn cached(&self, at: u64, key: &[u8]) -> Result<Option<StoredValue>> {
+        self.cache.get(at, key, || self.load(at, key))
+    }
+
+    fn load(&self, at: u64, key: &[u8]) -> Result<Option<StoredValue>> {
+        let value = self.tree.get(key, snapshot_seqno(at)).map_err(tree_error)?;
+        value.map(|value| values::decode(&value)).transpose()
+    }
+
+    /// Returns the next pairs of a range at a version.
+    pub fn range(&self, Version(at): Version, range: &KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        let mut chunk = Chunk::default();
+        let mut octets = 0;
+        let mut pairs = self.pairs(at, range)?;
+        loop {
+            let next = if limit.reverse { pairs.next_back() } else { pairs.next() };
+            let Some(pair) = next else { return Ok(chunk) };
+            if chunk.pairs.len() >= limit.pairs || (octets >= limit.octets && octets > 0) {
+                chunk.more = true;
+                return Ok(chunk);
+            }
+            let (key, stored) = pair.into_inner().map_err(tree_error)?;
+            let value = match values::decode(&stored)? {
+                StoredValue::Inline(value) => value,
+                StoredValue::Place(place) => self.value_read_at(at, place)?,
+            };
+            octets += key.len() + value.len();
+            chunk.pairs.push((Bytes::copy_from_slice(&key), value));
+        }
+    }
+
+    /// Counts the keys in a range, up to `most`.
+    pub(crate) fn count(&self, range: &KeyRange, most: usize) -> Result<usize> {
+        Ok(self.pairs(self.latest_version(), range)?.take(most).count())
+    }
+
+    /// Fails if a `clear_range` would delete more than `CLEAR_RANGE_KEYS` keys.
+    pub fn check_clears(&self, commit: &CommitRequest) -> Result<()> {
+        for mutation in &commit.mutations {
+            let Mutation::ClearRange(range) = mutation else { continue };
+            if self.count(range, CLEAR_RANGE_KEYS + 1)? > CLEAR_RANGE_KEYS {
+                let text = format!("clear_range of more than {} keys", CLEAR_RANGE_KEYS);
+                return Err(Error::TooLarge(text.into()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Scans all pairs except the engine's internal ones, at the newest version and in key order. No log
+    /// segment is deleted during the scan, however long the scan takes.
+    pub fn full_scan(self: &Arc<Self>) -> Result<FullScan> {
+        self.full_scans.fetch_add(1, Ordering::AcqRel);
+        let held = ScanGuard(self.clone());
+        let at = self.latest_version();
+        let whole = KeyRange::new(Bytes::new(), Bytes::from_static(&[subspace::ENGINE]));
+        let (reserve_octets, read) = (0, 0);
+        Ok(FullScan { pairs: self.pairs(at, &whole)?, version: Version(at), held, reserve_octets, read })
+    }
+
+    /// Returns the value of an internal key.
+    pub fn get_internal(&self, key: &[u8]) -> Result<Option<Bytes>> {
+        // Not cached, because writes of most internal keys bypass the cache.
+        self.value_of(self.load(self.latest_version(), key)?)
+    }
+
+    /// Iterates over a range, with values as the tree holds them.
+    pub(crate) fn pairs(
+        &self,
+        at: u64,
+        range: &KeyRange,
+    ) -> Result<Box<dyn DoubleEndedIterator<Item = lsm_tree::IterGuardImpl> + Send>> {
+        if range.is_empty() {
+            return Ok(Box::new(std::iter::empty()));
+        }
+        let floor = self.oldest_version.read();
+        if at < *floor {
+            return Err(Error::TooOld);
+        }
+        let bounds = (Bound::Included(&range.begin[..]), Bound::Excluded(&range.end[..]));
+        Ok(self.tree.range::<&[u8], _>(bounds, snapshot_seqno(at), None))
+    }
+
+    /// Reads a value from the log, following a pointer that the tree held at version `at`. Once that version
+    /// has expired, the value's log segment may be gone, and the read then fails with `TooOld`.
+    pub(crate) fn value_read_at(&self, at: u64, place: ValuePointer) -> Result<Bytes> {
+        self.value_at(place).map_err(|error| if at < self.oldest_version() { Error::TooOld } else { error })
+    }
+
+    /// Reads a value from the log, following its pointer, and verifies its checksum.
+    pub(crate) fn value_at(&self, place: ValuePointer) -> Result<Bytes> {
+        let value = self.log.read_at(place.position, place.length as usize)?;
+        if crc32c::crc32c(&value) != place.crc {
+            return Err(Error::Corrupt(
+                format!("checksum mismatch in the value at {:?}", place.position).into(),
+            ));
+        }
+        Ok(value)
+    }
+
+    pub(super) fn stored_unchecked(&self, version: u64, key: &[u8]) -> Result<Option<Bytes>> {
+        self.value_of(self.cached(version, key)?)
+    }
+
+    fn value_of(&self, stored: Option<StoredValue>) -> Result<Option<Bytes>> {
+        match stored {
+            None => Ok(None),
+            Some(StoredValue::Inline(value)) => Ok(Some(value)),
+            Some(StoredValue::Place(place)) => self.value_at(place).map(Some),
+        }
+    }
+
+    pub(super) fn pairs_unchecked(
+        &self,
+        version: u64,
+        range: &KeyRange,
+    ) -> Box<dyn DoubleEndedIterator<Item = lsm_tree::IterGuardImpl> + Send> {
+        if range.is_empty() {
+            return Box::new(std::iter::empty());
+        }
+        let bounds = (Bound::Included(&range.begin[..]), Bound::Excluded(&range.end[..]));
+        self.tree.range::<&[u8], _>(bounds, snapshot_seqno(version), None)
+    }
+}
+
+/// Scan of all pairs at one version, except the engine's internal ones.
+pub struct FullScan {
+    pairs: Box<dyn DoubleEndedIterator<Item = lsm_tree::IterGuardImpl> + Send>,
+    /// Version at which all pairs are read.
+    pub version: Version,
+    held: ScanGuard,
+    // The scan ends when the free disk space falls below this many octets.
+    reserve_octets: u64,
+    // Number of pairs read.
+    read: u64,
+}
+
+/// Number of pairs that are read between two checks of the free disk space.
+const SPACE_CHECK_PAIRS: u64 = 1024;
+
+impl FullScan {
+    /// Makes the scan end with `DiskFull` when less than `reserve_octets` of disk space is free. The disk
+    /// could otherwise fill up, because no log segment is deleted during the scan.
+    pub fn with_reserve(self, reserve_octets: u64) -> Self {
+        Self { reserve_octets, ..self }
+    }
+
+    /// Returns the folder of the store that is read.
+    pub fn folder(&self) -> &Path {
+        &self.held.0.tree.tree_config().path
+    }
+}
+
+struct ScanGuard(Arc<LsmStore>);
+
+impl Drop for ScanGuard {
+    fn drop(&mut self) {
+        self.0.full_scans.fetch_sub(1, Ordering::AcqRel);
+    }
+}
+
+impl Iterator for FullScan {
+    type Item = Result<(Bytes, Bytes)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let pair = self.pairs.next()?;
+        if self.reserve_octets > 0
+            && self.read.is_multiple_of(SPACE_CHECK_PAIRS)
+            && !durable_fs::disk_has_free(self.folder(), self.reserve_octets)
+        {
+            return Some(Err(Error::DiskFull("too little space for a scan of the metadata".into())));
+        }
+        self.read += 1;
+        let read = || {
+            let (key, stored) = pair.into_inner().map_err(tree_error)?;
+            let value = match values::decode(&stored)? {
+                StoredValue::Inline(value) => value,
+                StoredValue::Place(place) => self.held.0.value_at(place)?,
+            };
+            Ok((Bytes::copy_from_slice(&key), value))
+        };
+        Some(read())
+    }
+}

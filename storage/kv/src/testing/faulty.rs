@@ -1,0 +1,159 @@
+//! In-memory engine with seeded faults, for tests of higher layers. Each call may yield, so that concurrent
+//! calls interleave. A commit may end with `CommitUnknown`, and the engine may be unavailable afterwards.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use sterna_storage_types::{Error, Result};
+
+use crate::engine::{Chunk, ChunkLimit, CommitRequest};
+use crate::{Committed, Engine, KeyRange, MemoryEngine, Version, Watch};
+
+/// An engine in memory that injects faults.
+pub struct FaultyEngine {
+    engine: Arc<MemoryEngine>,
+    whims: Mutex<FaultPlan>,
+}
+
+struct FaultPlan {
+    random: StdRng,
+    // Maximum number of yields per call.
+    turns: u32,
+    // Percentage of commits that end with `CommitUnknown`.
+    unknown_percent: u32,
+    // Of the commits that end with `CommitUnknown`, the percentage that is not carried out.
+    lost_percent: u32,
+    // Scripted outcomes of the next commits. Once the script is used up, outcomes are random.
+    next: VecDeque<CommitFault>,
+    // Number of transactions that fail to begin after each scripted commit. `failing` counts the failures
+    // that remain in the current outage.
+    away: u32,
+    failing: u32,
+}
+
+/// What the caller of a commit learns.
+#[derive(Clone, Copy)]
+pub enum CommitFault {
+    /// The commit reports its true result.
+    Told,
+    /// The commit ends with `CommitUnknown`.
+    Unknown {
+        /// Whether the commit was carried out.
+        done: bool,
+    },
+}
+
+impl FaultyEngine {
+    /// Creates an engine without faults.
+    pub fn new(seed: u64) -> Arc<Self> {
+        let (random, next) = (StdRng::seed_from_u64(seed), VecDeque::new());
+        let whims =
+            FaultPlan { random, turns: 0, unknown_percent: 0, lost_percent: 0, next, away: 0, failing: 0 };
+        Arc::new(Self { engine: MemoryEngine::new(), whims: Mutex::new(whims) })
+    }
+
+    /// From now on each call yields up to `turns` times.
+    pub fn set_max_yields(&self, turns: u32) {
+        self.whims.lock().turns = turns;
+    }
+
+    /// From now on `in_a_hundred` percent of all commits end with `CommitUnknown`, and `lost_in_a_hundred`
+    /// percent of these commits are not carried out.
+    pub fn set_unknown_rate(&self, in_a_hundred: u32, lost_in_a_hundred: u32) {
+        let mut whims = self.whims.lock();
+        (whims.unknown_percent, whims.lost_percent) = (in_a_hundred, lost_in_a_hundred);
+    }
+
+    /// Scripts the outcomes of the next commits. After each scripted commit, the next `away` transactions
+    /// fail with `Unavailable`. Also ends any current outage.
+    pub fn script_commits(&self, ends: impl IntoIterator<Item = CommitFault>, away: u32) {
+        let mut whims = self.whims.lock();
+        whims.next = ends.into_iter().collect();
+        (whims.away, whims.failing) = (away, 0);
+    }
+
+    /// Returns how many scripted outcomes are left.
+    pub fn ends_left(&self) -> usize {
+        self.whims.lock().next.len()
+    }
+
+    fn check(&self) -> Result<()> {
+        let mut whims = self.whims.lock();
+        if whims.failing == 0 {
+            return Ok(());
+        }
+        whims.failing -= 1;
+        Err(Error::Unavailable("the engine".into()))
+    }
+
+    async fn pause(&self) {
+        let turns = {
+            let mut whims = self.whims.lock();
+            let most = whims.turns;
+            whims.random.random_range(0..=most)
+        };
+        for _ in 0..turns {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    fn end(&self) -> CommitFault {
+        let mut whims = self.whims.lock();
+        if let Some(end) = whims.next.pop_front() {
+            whims.failing = whims.away;
+            return end;
+        }
+        let [first, second]: [u32; 2] = std::array::from_fn(|_| whims.random.random_range(0..100));
+        if first < whims.unknown_percent {
+            CommitFault::Unknown { done: second >= whims.lost_percent }
+        } else {
+            CommitFault::Told
+        }
+    }
+}
+
+#[async_trait]
+impl Engine for FaultyEngine {
+    async fn read_version(&self) -> Result<Version> {
+        self.pause().await;
+        self.check()?;
+        self.engine.read_version().await
+    }
+
+    async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
+        self.pause().await;
+        self.engine.get(at, key).await
+    }
+
+    async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        self.pause().await;
+        self.engine.range(at, range, limit).await
+    }
+
+    async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
+        self.pause().await;
+        let end = self.end();
+        if let CommitFault::Unknown { done: false } = end {
+            return Err(Error::CommitUnknown);
+        }
+        let outcome = self.engine.commit(commit).await;
+        self.pause().await;
+        match end {
+            CommitFault::Told => outcome,
+            CommitFault::Unknown { .. } => outcome.and(Err(Error::CommitUnknown)),
+        }
+    }
+
+    fn watch(&self, key: Bytes, at: Version) -> Watch {
+        self.engine.watch(key, at)
+    }
+
+    async fn close(&self) {
+        self.engine.close().await;
+    }
+}

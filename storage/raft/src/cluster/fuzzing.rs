@@ -1,0 +1,20 @@
+//! Fuzz checks of all stored forms of the cluster roster.
+
+use bytes::Bytes;
+use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
+use sterna_storage_types::Result;
+
+use super::records::{self, ClusterRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
+
+/// Checks of this module's decoders.
+pub const CHECKS: &[Check] = &[
+    record::<ClusterRecord>,
+    record::<NodeRecord>,
+    record::<TokenRecord>,
+    last_node,
+    record::<PrimaryRegionRecord>,
+];
+
+fn last_node(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| Ok(Bytes::copy_from_slice(&records::node_id(octets)?.0.to_be_bytes())))
+}

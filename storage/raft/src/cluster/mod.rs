@@ -1,0 +1,18 @@
+//! Membership of a cluster, stored in the Raft group that all nodes share: the cluster's id and certificate
+//! authority (CA), its nodes, and the tokens with which new nodes join. Signing certificates and the network
+//! protocol are in higher layers.
+//!
+//! Reading order: [`model`] (ids, addresses, tokens), `records` (stored forms), `ca_key` (encrypts the CA
+//! key), [`roster`] (changes and queries).
+
+mod ca_key;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+pub mod model;
+mod records;
+pub mod roster;
+#[cfg(test)]
+mod tests;
+
+pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
+pub use roster::{ClusterBootstrap, NewNode, Roster, TrustedNode};

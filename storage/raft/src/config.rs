@@ -1,0 +1,116 @@
+//! Settings of a group on one node.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::SnapshotPolicy;
+use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
+use sterna_storage_kv::wal::log::LOG_SEGMENT_OCTETS;
+use sterna_storage_types::{Error, Result};
+
+use super::rpc::transport::NodeId;
+
+/// Maximum entries in an AppendEntries request.
+pub(super) const RAFT_REQUEST_ENTRIES: u64 = 256;
+/// Maximum entries appended to the write-ahead log at once.
+const RAFT_WAL_BATCH_ENTRIES: u64 = 16;
+/// Default size of the log kept for lagging voters, in octets.
+const RAFT_LOG_RETENTION_OCTETS: u64 = 256 << 20;
+/// How long a commit waits for a leader and its majority. If the commit was already submitted when this
+/// timeout expires, it fails with `CommitUnknown`.
+pub(super) const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Settings of a group on one node.
+#[derive(Debug, Clone)]
+pub struct GroupConfig {
+    /// The group's name, the same on every node.
+    pub name: String,
+    /// Folder of the group on this node, created if missing. One process at a time can open it.
+    pub path: PathBuf,
+    /// Id of this node.
+    pub node: NodeId,
+    /// Size of the cache for blocks of the tree's files.
+    pub cache_octets: u64,
+    /// Size of one memtable. Under load several exist at once.
+    pub memtable_octets: u64,
+    /// Size at which each log segment is preallocated.
+    pub log_segment_octets: u64,
+    /// Size of the log that is kept for lagging voters. A voter that lags further receives a snapshot.
+    pub log_retention_octets: u64,
+    /// Maximum age of a read version.
+    pub transaction_life: Duration,
+    /// Initial interval between scans of a log segment for values that are still in use. A segment is scanned
+    /// only if it is kept just for its separated values (large values that stay in the log).
+    pub value_look: Duration,
+    /// Heartbeat and election timeouts.
+    pub timing: ElectionTiming,
+}
+
+/// Heartbeat and election timeouts. Must be the same on every node.
+#[derive(Debug, Clone, Copy)]
+pub struct ElectionTiming {
+    /// Interval of the leader's heartbeats.
+    pub heartbeat: Duration,
+    /// Lower bound of the random part of the election timeout; `election_max` is the upper bound. A follower
+    /// starts an election after it has received no heartbeat for `election_max` plus the random part.
+    /// `election_min` must exceed the longest stall of a disk.
+    pub election_min: Duration,
+    /// See [`ElectionTiming::election_min`].
+    pub election_max: Duration,
+}
+
+impl Default for ElectionTiming {
+    fn default() -> Self {
+        Self {
+            heartbeat: Duration::from_millis(150),
+            election_min: Duration::from_millis(700),
+            election_max: Duration::from_millis(1000),
+        }
+    }
+}
+
+impl GroupConfig {
+    /// Returns the default settings for a server.
+    pub fn new(name: impl Into<String>, path: impl Into<PathBuf>, node: NodeId) -> Self {
+        Self {
+            name: name.into(),
+            path: path.into(),
+            node,
+            cache_octets: 24 * 1024 * 1024,
+            memtable_octets: 16 * 1024 * 1024,
+            log_segment_octets: LOG_SEGMENT_OCTETS,
+            log_retention_octets: RAFT_LOG_RETENTION_OCTETS,
+            transaction_life: TRANSACTION_LIFETIME,
+            value_look: Duration::from_secs(60),
+            timing: ElectionTiming::default(),
+        }
+    }
+
+    /// Returns openraft's settings.
+    pub(super) fn consensus(&self) -> Result<Arc<openraft::Config>> {
+        let millis = |duration: Duration| duration.as_millis() as u64;
+        let config = openraft::Config {
+            cluster_name: self.name.clone(),
+            heartbeat_interval: millis(self.timing.heartbeat),
+            election_timeout_min: millis(self.timing.election_min),
+            election_timeout_max: millis(self.timing.election_max),
+            enable_pre_vote: Some(true),
+            // `watch_membership` enables elections once this replica is a member of the group.
+            enable_elect: false,
+            // A restarted leader does not know which entries were committed, so it must be elected again.
+            enable_leader_restore: Some(false),
+            // The tree itself serves as the snapshot, so openraft never needs to build one on its own.
+            // `LogRetention` decides which log entries are purged. A voter gets a snapshot only if entries
+            // that it needs have been purged.
+            snapshot_policy: SnapshotPolicy::Never,
+            max_in_snapshot_log_to_keep: u64::MAX,
+            replication_lag_threshold: u64::MAX,
+            max_payload_entries: RAFT_REQUEST_ENTRIES,
+            max_append_entries: Some(RAFT_WAL_BATCH_ENTRIES),
+            ..openraft::Config::default()
+        };
+        let checked = config.validate().map_err(|error| Error::Invalid(error.to_string().into()))?;
+        Ok(Arc::new(checked))
+    }
+}

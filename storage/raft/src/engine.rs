@@ -1,0 +1,194 @@
+//! Implements the transaction interface on a member of a Raft group. Reads are served locally, at versions
+//! that the leader has confirmed, and commits go to the leader. While this member cannot serve requests
+//! itself, it sends them to the other voters, just as a node without a replica does.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use sterna_storage_kv::engine::{
+    Chunk, ChunkLimit, CommitRequest, Committed, Engine, LocalReplica, PairScan, Version, Watch,
+};
+use sterna_storage_kv::range::KeyRange;
+use sterna_storage_kv::watches::watch_key;
+use sterna_storage_types::{Error, Result};
+
+use super::group::Group;
+use super::rpc::message::{Request, Response, unexpected_response};
+use super::storage::state_machine::AppliedProgress;
+use crate::config::COMMIT_TIMEOUT;
+use crate::remote::READ_TIMEOUT;
+
+/// How long a read waits for the local voter to catch up before it goes to other voters.
+const LAG_TIMEOUT: Duration = Duration::from_secs(1);
+/// After [`LAG_TIMEOUT`] has expired, further reads go directly to other voters for this long.
+const LAG_REDIRECT_TIME: Duration = Duration::from_secs(5);
+
+impl Group {
+    pub(super) fn check_open(&self) -> Result<()> {
+        if self.is_closed.load(Ordering::Acquire) { Err(Error::Closed) } else { Ok(()) }
+    }
+
+    /// Returns whether this member lagged recently. If so, reads go to other voters.
+    pub(super) fn lags(&self) -> bool {
+        self.redirect_until.lock().is_some_and(|until| until > Instant::now())
+    }
+
+    /// Waits until this member's applied progress satisfies `is_enough`. Returns `None` after a timeout,
+    /// which means that this member lags. Reads then go to other voters for `LAG_REDIRECT_TIME`.
+    pub(super) async fn wait_applied(
+        &self,
+        is_enough: impl FnMut(&AppliedProgress) -> bool,
+    ) -> Option<AppliedProgress> {
+        let mut progress = self.state.progress.subscribe();
+        let has_others = self.remote.knows_voters();
+        let patience = if has_others { LAG_TIMEOUT } else { READ_TIMEOUT };
+        let reached = tokio::time::timeout(patience, progress.wait_for(is_enough)).await;
+        let reached = reached.ok().and_then(|reached| reached.ok().map(|progress| *progress));
+        let lags_until = (reached.is_none() && has_others).then(|| Instant::now() + LAG_REDIRECT_TIME);
+        *self.redirect_until.lock() = lags_until;
+        reached
+    }
+
+    /// Waits until the version is applied here; false if this member lags.
+    async fn wait_for_version(&self, Version(version): Version) -> bool {
+        self.state.store().latest_version() >= version
+            || self.wait_applied(|progress| progress.version >= version).await.is_some()
+    }
+
+    /// Reads a key on this member only. Returns `None` if it lags.
+    pub(super) async fn get_local(&self, at: Version, key: &[u8]) -> Result<Option<Option<Bytes>>> {
+        if self.wait_for_version(at).await { self.state.store().get(at, key).map(Some) } else { Ok(None) }
+    }
+
+    /// Reads a range on this member only. Returns `None` if it lags.
+    pub(super) async fn range_local(
+        &self,
+        at: Version,
+        range: &KeyRange,
+        limit: ChunkLimit,
+    ) -> Result<Option<Chunk>> {
+        if self.wait_for_version(at).await {
+            self.state.store().range(at, range, limit).map(Some)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Gets the read index from the leader, waits until this member has applied the log up to that index, and
+    /// returns the resulting read version. Returns `None` if this member lags.
+    pub(super) fn read_version_local(&self) -> BoxFuture<'_, Result<Option<Version>>> {
+        let route = self.route.clone();
+        let round = move || {
+            let route = route.clone();
+            async move {
+                match route.call_leader(&Request::ReadIndex(()), READ_TIMEOUT).await? {
+                    Response::ReadIndex(next) => Ok(next),
+                    _ => Err(unexpected_response()),
+                }
+            }
+        };
+        Box::pin(async move {
+            let next = self.reads.call(round).await;
+            if matches!(next, Err(Error::Unavailable(_))) && self.remote.knows_voters() {
+                // There may be a new leader that the other voters know of but this node does not.
+                *self.redirect_until.lock() = Some(Instant::now() + LAG_REDIRECT_TIME);
+            }
+            let next = next?;
+            let reached = self.wait_applied(|progress| progress.next >= next).await;
+            Ok(reached.map(|progress| Version(progress.version)))
+        })
+    }
+}
+
+#[async_trait]
+impl Engine for Group {
+    async fn read_version(&self) -> Result<Version> {
+        self.check_open()?;
+        if self.is_serving()
+            && !self.lags()
+            && let Some(version) = self.read_version_local().await?
+        {
+            return Ok(version);
+        }
+        self.remote.read_version().await
+    }
+
+    async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
+        self.check_open()?;
+        if self.is_serving()
+            && !self.lags()
+            && let Some(value) = self.get_local(at, key).await?
+        {
+            return Ok(value);
+        }
+        self.remote.get(at, key).await
+    }
+
+    async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        self.check_open()?;
+        if self.is_serving()
+            && !self.lags()
+            && let Some(chunk) = self.range_local(at, &range, limit).await?
+        {
+            return Ok(chunk);
+        }
+        self.remote.range(at, range, limit).await
+    }
+
+    async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
+        self.check_open()?;
+        if !self.is_serving() {
+            return self.remote.commit(commit).await;
+        }
+        match self.route.call_leader(&Request::Commit(commit), COMMIT_TIMEOUT).await? {
+            Response::Committed(committed) => {
+                // Wait until the commit is applied here, so that watches and local reads on this node see it.
+                if !self.wait_for_version(committed.version).await {
+                    tracing::debug!("a commit is not visible here yet");
+                }
+                Ok(committed)
+            }
+            _ => Err(unexpected_response()),
+        }
+    }
+
+    fn watch(&self, key: Bytes, at: Version) -> Watch {
+        if !self.is_serving() {
+            return self.remote.watch(key, at);
+        }
+        let (state, mut is_over) = (self.state.clone(), self.state.has_stopped.subscribe());
+        let watch = watch_key(&self.state.watches, move || state.store(), key, at);
+        Box::pin(async move {
+            tokio::select! {
+                outcome = watch => outcome,
+                _ = is_over.wait_for(|is_over| *is_over) => Ok(()),
+            }
+        })
+    }
+
+    fn transaction_lifetime(&self) -> Duration {
+        self.config.transaction_life
+    }
+
+    fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
+        let here = self.this.upgrade()?;
+        if here.check_readable().is_ok() { Some(here) } else { None }
+    }
+
+    async fn full_scan(&self) -> Result<Option<PairScan>> {
+        self.check_open()?;
+        if !self.is_serving() || self.lags() || self.read_version_local().await?.is_none() {
+            return Ok(None);
+        }
+        let reserve = self.state.trees.reserve_octets;
+        Ok(Some(Box::new(self.state.store().full_scan()?.with_reserve(reserve))))
+    }
+
+    async fn close(&self) {
+        Group::close(self).await;
+    }
+}

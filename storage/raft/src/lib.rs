@@ -1,0 +1,68 @@
+//! Replicated groups: the transaction interface on several nodes. A group survives the loss of any minority
+//! of its voters.
+//!
+//! # Use
+//!
+//! - [`Group::open`] opens a [`Group`] from a folder, with the [`Transport`] that reaches the other nodes. A
+//!   process may open several groups, each in its own folder.
+//! - Add each opened group to the node's [`GroupRegistry`]. The registry is the [`RequestHandler`] that
+//!   receives requests from the transport's server.
+//! - [`Group::bootstrap`] creates the group, once, from nodes that have opened it with empty folders. Later
+//!   members open it with an empty folder, under an id that was never used. They then join through
+//!   [`Group::add_learner`] or [`Group::add_voter`]. Both methods can be called on any member, and so can
+//!   [`Group::remove`], [`Group::transfer`] and [`Group::status`].
+//! - A [`Group`] is the [`sterna_storage_kv::Engine`] of a member. Nodes without a replica use [`RemoteEngine`].
+//!   [`sterna_storage_kv::LocalReplica`] reads a member's own state without other nodes.
+//! - [`Group::close`] transfers the leadership and shuts down gracefully. A group that stopped (disk full,
+//!   log damaged) gives the reason in its status, and its engine sends requests to the other voters. Close
+//!   such a group, and open it again once the cause is fixed.
+//! - After the permanent loss of a majority, `inspect` and `force_single_voter` let the group continue with
+//!   one survivor.
+//! - If a node has acknowledged data that its folder no longer contains, the folder is called an old copy.
+//!   [`ReplicaFolder`] replaces an old copy with an empty folder before the group is opened.
+//!   [`Group::add_voter`] then removes the node from the group and adds it again.
+//!
+//! # Reading order
+//!
+//! - Requests between nodes: `Transport`, the binary encoding `Wire`, `GroupRequest`, `GroupClient`,
+//!   `GroupRegistry` (server side), `Router`, `Coalescer`.
+//! - Storage for openraft: `type_config`, `HardStateFile`, `ReplicaIdentity`, `LogStore` with `EntryCache`,
+//!   `StateMachine` with `TreeOpener` and `MemberHistory`.
+//! - Snapshots: `SnapshotPart`, `SnapshotPayload`, `SnapshotTransfers`, sender, `SnapshotReceiver`.
+//! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,
+//!   which runs on every member.
+//! - The engines of `Group` and `RemoteEngine`, membership changes, status and quorum loss.
+//! - `Group`, which combines all of these and is closed through `Gate` and `OpenFolder`.
+
+mod codec;
+mod config;
+mod engine;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+mod group;
+mod leader;
+mod leader_contact;
+mod local_replica;
+pub mod membership;
+mod open;
+mod remote;
+mod rpc;
+mod snapshot;
+mod status;
+mod storage;
+mod type_config;
+
+pub mod cluster;
+
+pub use config::{ElectionTiming, GroupConfig};
+pub use group::Group;
+pub use remote::RemoteEngine;
+pub use rpc::server::GroupRegistry;
+pub use rpc::transport::{CallError, CallTimeouts, Channel, NodeId, RequestHandler, Transport};
+pub use status::{MemberStatus, Role, Status};
+pub use storage::replica_folder::ReplicaFolder;
+
+#[cfg(test)]
+mod tests;
+
+pub use rpc::client::CALL_OCTETS;

@@ -1,0 +1,86 @@
+//! Reads this member's own state without contacting other nodes, so the result may be stale.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use openraft::RaftMetrics;
+use sterna_storage_kv::engine::{Chunk, ChunkLimit, LocalReplica, Version};
+use sterna_storage_kv::lsm::store::LsmStore;
+use sterna_storage_kv::range::KeyRange;
+use sterna_storage_kv::replica_observer::ReplicaObserver;
+use sterna_storage_types::{Error, Result};
+
+use super::group::Group;
+use super::type_config::Types;
+use crate::remote::READ_TIMEOUT;
+
+impl Group {
+    /// Fails unless this member's state may be read.
+    pub(super) fn check_readable(&self) -> Result<()> {
+        self.check_open()?;
+        match self.is_serving() {
+            true => Ok(()),
+            false => Err(Error::Unavailable(
+                format!(
+                    "the local replica of group {} is not serving: this node is not a current member, or the \
+                     group has stopped here",
+                    self.name()
+                )
+                .into(),
+            )),
+        }
+    }
+
+    /// Waits until a member that was just opened has loaded a membership that includes itself. Returns
+    /// whether its local replica can be read.
+    pub async fn wait_readable(&self) -> bool {
+        if self.log.last().is_none() {
+            // The log is empty, so this member never received anything from its group.
+            return false;
+        }
+        let is_member =
+            |metrics: &RaftMetrics<Types>| metrics.membership_config.get_node(&self.config.node.0).is_some();
+        let known = self.raft.wait(Some(READ_TIMEOUT)).metrics(is_member, "this member").await;
+        known.is_ok() && self.check_readable().is_ok()
+    }
+
+    /// Passes all writes that this member applies from now on to `observer`. Only the first call has an
+    /// effect.
+    pub fn observe(&self, observer: Arc<dyn ReplicaObserver>) {
+        let _ = self.state.observer.set(observer);
+    }
+
+    /// Starts flushing the state that this member has applied, so that it reaches the tree's files. After a
+    /// restart the local replica contains at least this state; later entries are in the log, and are applied
+    /// once other members answer.
+    pub fn persist_replica(&self) {
+        if self.check_readable().is_ok() {
+            self.state.seal();
+        }
+    }
+
+    /// Reads at this member's latest version. If that version expires during the read, retries at a newer
+    /// version.
+    fn read_newest<T>(&self, read: impl Fn(&LsmStore, Version) -> Result<T>) -> Result<T> {
+        self.check_readable()?;
+        loop {
+            let store = self.state.store();
+            match read(&store, Version(store.latest_version())) {
+                Err(Error::TooOld) => {}
+                outcome => return outcome,
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl LocalReplica for Group {
+    async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
+        self.read_newest(|store, at| store.get(at, key))
+    }
+
+    async fn range(&self, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        self.read_newest(|store, at| store.range(at, &range, limit))
+    }
+}

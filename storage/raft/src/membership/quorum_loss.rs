@@ -1,0 +1,130 @@
+//! Recovery after the permanent loss of a majority of voters: one survivor continues alone. Any commit that
+//! the survivor never received is lost, even if the other voters acknowledged it. So an operator must confirm
+//! the recovery.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use openraft::EntryPayload;
+use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, StorageHelper};
+use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteBatchBuilder};
+use sterna_storage_kv::{Version, data_loss};
+use sterna_storage_types::{Error, Result};
+
+use super::history::era_of;
+use super::offline_group::OfflineGroup;
+use crate::config::GroupConfig;
+use crate::rpc::transport::NodeId;
+use crate::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
+
+/// Versions (of 2^56) that a group skips when it continues with a single surviving node. None of the lost
+/// nodes can have been this many versions ahead of that node.
+pub(crate) const SKIPPED_VERSIONS: u64 = 1 << 40;
+
+/// The state that the survivor holds. A recovery loses all commits after this state, even if a majority
+/// acknowledged them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SurvivorState {
+    /// Number of entries in the survivor's log. A recovery keeps even the entries that were never
+    /// acknowledged.
+    pub log_entries: u64,
+    /// Term of the last entry.
+    pub last_term: u64,
+    /// Latest version that the tree's files contain. Later log entries are applied at the next start.
+    pub version: Version,
+    /// Voters of the group.
+    pub voters: Vec<NodeId>,
+}
+
+/// Returns the state that this node holds. The group must be closed on this node.
+pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
+    let mut closed = OfflineGroup::open(config).await?;
+    let remains = closed.remains().await;
+    closed.ending.end().await;
+    remains
+}
+
+/// Makes this node the only voter. `accepted` must be the unchanged result of `inspect`, as proof that the
+/// caller has seen what may be lost. The other voters must never start again with their existing folders,
+/// since they would form a second group. All other voters and learners are removed; they can rejoin only with
+/// an empty folder under a new id. The group must be closed on this node.
+pub async fn force_single_voter(config: &GroupConfig, accepted: &SurvivorState) -> Result<()> {
+    let mut closed = OfflineGroup::open(config).await?;
+    let kept = closed.force_single_voter(config.node, accepted).await;
+    closed.ending.end().await;
+    kept
+}
+
+impl OfflineGroup {
+    async fn remains(&mut self) -> Result<SurvivorState> {
+        let last = self.log.get_log_state().await?.last_log_id;
+        let members = self.members().await?;
+        Ok(SurvivorState {
+            log_entries: last.map_or(0, |last| last.index + 1),
+            last_term: last.map_or(0, |last| last.leader_id.term),
+            version: Version(self.state.store().latest_version()),
+            voters: members.voter_ids().map(NodeId).collect(),
+        })
+    }
+
+    async fn force_single_voter(&mut self, node: NodeId, accepted: &SurvivorState) -> Result<()> {
+        if self.remains().await? != *accepted {
+            return Err(Error::Invalid(
+                "the survivor's state has changed since it was inspected: inspect it again".into(),
+            ));
+        }
+        self.append_recovery(node).await
+    }
+
+    async fn members(&mut self) -> Result<GroupMembership> {
+        let mut helper = StorageHelper::new(&mut self.log, &mut self.machine);
+        let members = helper.get_membership().await;
+        let members = members.map_err(|error| Error::Corrupt(error.to_string().into()))?;
+        Ok(members.effective().membership().clone())
+    }
+
+    /// Appends two entries in a new term: a record of the data loss, then a membership with only this node.
+    /// If a crash leaves only the first entry, the recovery must be repeated before any other voter starts.
+    /// After such a crash, this node's log has the highest term. The node could therefore win an election
+    /// among the old voters, although it may lack entries that they acknowledged.
+    async fn append_recovery(&mut self, NodeId(node): NodeId) -> Result<()> {
+        let last = self.log.get_log_state().await?.last_log_id;
+        let voted = self.log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);
+        let term = voted.max(last.map_or(0, |last| last.leader_id.term)) + 1;
+        let era = era_of(&self.members().await?) + 1;
+        let voter = MemberInfo { incarnation: self.incarnation, era };
+        let members = GroupMembership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, voter)]));
+        let members = members.map_err(|error| Error::Invalid(error.to_string().into()))?;
+        let payloads = [EntryPayload::Normal(self.noted_loss(term)?), EntryPayload::Membership(members)];
+        let next = last.map_or(0, |last| last.index + 1);
+        let entries =
+            (next..).zip(payloads).map(|(index, payload)| LogEntry { log_id: log_id(term, index), payload });
+        self.log.save_vote(&Vote::new(term, node)).await?;
+        let appended = self.log.blocking_append(entries.collect::<Vec<_>>()).await;
+        appended.map_err(|error| Error::Unavailable(error.to_string().into()))
+    }
+
+    /// Returns a proposal that records the data loss, at a version that no client has seen.
+    fn noted_loss(&self, term: u64) -> Result<Proposal> {
+        let version = Version(self.last_version()? + SKIPPED_VERSIONS);
+        let mut builder = WriteBatchBuilder::new(&Proposal::head(term), version);
+        builder.push(&[data_loss::data_loss_mutation()], version, false);
+        Ok(Proposal(builder.finish()))
+    }
+
+    /// Returns the version of the last transaction in the log, or the tree's version if the tree's files
+    /// contain all transactions.
+    fn last_version(&self) -> Result<u64> {
+        let store = self.state.store();
+        let end = self.log.last().map_or(0, |last| last.index + 1);
+        for index in (store.applied().index..end).rev() {
+            for LogEntry { log_id, payload } in self.log.read(index, index + 1, 1)? {
+                let EntryPayload::Normal(proposal) = payload else { continue };
+                let (term, batch) = proposal.parts()?;
+                if term == log_id.leader_id.term {
+                    return Ok(WriteBatch::decode(&batch)?.last().0.max(store.latest_version()));
+                }
+            }
+        }
+        Ok(store.latest_version())
+    }
+}

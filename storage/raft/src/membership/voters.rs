@@ -1,0 +1,35 @@
+//! Follows the membership of the group. Updates the list of voters to which this node sends requests, and
+//! lets this node start elections once it is a member.
+
+use std::sync::Weak;
+
+use openraft::async_runtime::WatchReceiver;
+
+use crate::group::Group;
+use crate::rpc::transport::NodeId;
+
+/// Reports the current voters to the router and the remote engine. The task ends when the group does.
+///
+/// Allows elections only once this folder is a member. This matters for a folder that replaces an old copy
+/// (an outdated folder with the same node id). The new folder receives the group's log before it becomes a
+/// member, and at some point in that log the old copy may have been the only voter. If elections were already
+/// allowed, the node would elect itself as soon as it reached that point.
+pub(crate) async fn watch_membership(group: Weak<Group>) {
+    let Some(mut metrics) = group.upgrade().map(|group| group.raft.server_metrics()) else { return };
+    loop {
+        let Some(here) = group.upgrade() else { return };
+        let members = metrics.borrow_watched().membership_config.clone();
+        if here.is_in(&members) {
+            here.raft.runtime_config().elect(true);
+        }
+        let voters: Vec<NodeId> = members.voter_ids().map(NodeId).collect();
+        // A node that is not a member yet knows no voters and keeps sending requests to its seed nodes.
+        if !voters.is_empty() {
+            here.set_voters(voters);
+        }
+        drop(here);
+        if metrics.changed().await.is_err() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Opens a group's folder and starts its threads and tasks.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use futures::future::BoxFuture;
+use openraft::Raft;
+use parking_lot::Mutex;
+use sterna_storage_kv::local::REOPEN_FREE_SEGMENTS;
+use sterna_storage_kv::lsm::workers::WorkerConfig;
+use sterna_storage_kv::{durable_fs, wal};
+use sterna_storage_types::{Error, Result};
+use tokio::runtime::Handle;
+
+use super::config::GroupConfig;
+use super::group::{Group, shut_down};
+use super::leader::health::check_leader_health;
+use super::leader::leadership::watch_leadership;
+use super::leader::proposer::Proposer;
+use super::membership::voters::watch_membership;
+use super::remote::RemoteEngine;
+use super::rpc::client::GroupClient;
+use super::rpc::openraft_network::PeerFactory;
+use super::rpc::router::Router;
+use super::rpc::transport::Transport;
+use super::snapshot::receiver::SnapshotReceiver;
+use super::snapshot::transfers::SnapshotTransfers;
+use super::storage::identity::{self, ReplicaIdentity};
+use super::storage::log_retention::LogRetention;
+use super::storage::log_store::LogStore;
+use super::storage::open_folder::OpenFolder;
+use super::storage::state_machine::{ReplicaState, StateMachine};
+use super::storage::trees::TreeOpener;
+
+impl Group {
+    /// Opens the folder. The node takes part in the group once the members contact it.
+    ///
+    /// Fails with `Unavailable` if another process has opened the folder, and with `Invalid` if the folder
+    /// belongs to another group or node. Fails with `Corrupt` if durable data is lost. After `Corrupt` the
+    /// node must not vote again, and has to rejoin with an empty folder under a new id.
+    // The future is boxed so that openraft is compiled here. Otherwise each calling crate would compile it.
+    pub fn open(config: GroupConfig, transport: Arc<dyn Transport>) -> BoxFuture<'static, Result<Arc<Self>>> {
+        let log = wal::Config::new(config.path.join("log"));
+        Box::pin(Self::open_with(config, transport, log))
+    }
+
+    /// As [`Group::open`], with the given log settings, for tests with disk faults.
+    pub(super) async fn open_with(
+        config: GroupConfig,
+        transport: Arc<dyn Transport>,
+        log: wal::Config,
+    ) -> Result<Arc<Self>> {
+        let opening = config.clone();
+        let opened = tokio::task::spawn_blocking(move || OpenedGroup::open(&opening, log)).await;
+        let opened =
+            opened.map_err(|error| Error::Unavailable(format!("opening a group: {error}").into()))??;
+        match Self::start(config, transport, &opened).await {
+            Ok(group) => {
+                *group.ending.lock() = Some(opened.ending);
+                Ok(group)
+            }
+            Err(error) => {
+                opened.ending.end().await;
+                Err(error)
+            }
+        }
+    }
+
+    async fn start(
+        config: GroupConfig,
+        transport: Arc<dyn Transport>,
+        opened: &OpenedGroup,
+    ) -> Result<Arc<Self>> {
+        let (identity, state, log) = (opened.identity.clone(), opened.state.clone(), opened.log.clone());
+        let exchange = Arc::new(GroupClient {
+            transport,
+            group: config.name.clone(),
+            node: config.node,
+            incarnation: identity.incarnation,
+        });
+        let (machine, sending) =
+            (StateMachine::new(state.clone(), log.clone()), Arc::<SnapshotTransfers>::default());
+        let links = PeerFactory { exchange: exchange.clone(), sending: sending.clone() };
+        let raft = Raft::new(config.node.0, config.consensus()?, links, log.clone(), machine).await;
+        let raft = raft.map_err(|error| Error::Corrupt(format!("group {}: {error}", config.name).into()))?;
+        let runtime = Handle::current();
+        let pipeline = match Proposer::start(state.clone(), raft.clone(), runtime.clone()) {
+            Ok(pipeline) => pipeline,
+            Err(error) => {
+                shut_down(&raft).await;
+                return Err(error);
+            }
+        };
+        let tending = LogRetention {
+            raft: raft.clone(),
+            state: state.clone(),
+            log: log.clone(),
+            sending,
+            kept_octets: config.log_retention_octets,
+        };
+        let tasks =
+            vec![tokio::spawn(watch_leadership(raft.clone(), state.clone())), tokio::spawn(tending.run())];
+        let group = Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            route: Arc::new(Router::new(exchange.clone(), Vec::new())),
+            remote: Arc::new(RemoteEngine::over(exchange, config.transaction_life)),
+            identity,
+            reception: SnapshotReceiver::new(raft.clone(), log.clone(), state.trees.clone()),
+            raft,
+            state,
+            log,
+            reads: Arc::default(),
+            is_superseded: AtomicBool::new(false),
+            disk_silent_since: Mutex::default(),
+            redirect_until: Mutex::default(),
+            leader_heard: tokio::sync::watch::Sender::new(tokio::time::Instant::now()),
+            is_closed: AtomicBool::new(false),
+            membership_lock: Arc::default(),
+            closing: tokio::sync::Mutex::default(),
+            pipeline: Mutex::new(Some(pipeline)),
+            tasks: Mutex::new(tasks),
+            runtime,
+            ending: Mutex::default(),
+            config,
+        });
+        group.route.set_local(group.this.clone());
+        let behind = [
+            tokio::spawn(watch_membership(group.this.clone())),
+            tokio::spawn(check_leader_health(group.this.clone())),
+        ];
+        group.tasks.lock().extend(behind);
+        Ok(group)
+    }
+}
+
+/// Result of opening a group's folder.
+pub(super) struct OpenedGroup {
+    pub(super) identity: ReplicaIdentity,
+    pub(super) log: LogStore,
+    pub(super) state: Arc<ReplicaState>,
+    pub(super) ending: OpenFolder,
+}
+
+impl OpenedGroup {
+    /// Opens the folder. This call blocks.
+    pub(super) fn open(config: &GroupConfig, log: wal::Config) -> Result<Self> {
+        durable_fs::create_folder(&config.path)?;
+        let lock = durable_fs::lock_folder(&config.path)?;
+        let identity = identity::open(&config.path, &config.name, config.node)?;
+        let log = wal::Config { segment_octets: config.log_segment_octets, ..log };
+        let log = LogStore::open(&config.path, log)?;
+        let care = WorkerConfig {
+            life: config.transaction_life,
+            value_scan_interval: config.value_look,
+            replays: false,
+        };
+        let trees = TreeOpener {
+            folder: config.path.clone(),
+            cache_octets: config.cache_octets,
+            memtable_octets: config.memtable_octets,
+            reserve_octets: config.log_segment_octets * REOPEN_FREE_SEGMENTS,
+            care,
+        };
+        let state = ReplicaState::open(trees, &log)?;
+        let ending = OpenFolder::new(state.clone(), log.clone(), lock);
+        Ok(Self { identity, log, state, ending })
+    }
+}

@@ -1,0 +1,164 @@
+//! The transaction interface on a node without a replica: each read and commit is a request to a voter.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version, Watch};
+use sterna_storage_kv::foundationdb::WATCHED_KEYS;
+use sterna_storage_kv::range::KeyRange;
+use sterna_storage_types::{Error, Result};
+
+use super::rpc::client::GroupClient;
+use super::rpc::coalescer::Coalescer;
+use super::rpc::message::{Get, GetRange, Request, Response, unexpected_response};
+use super::rpc::router::Router;
+use super::rpc::transport::{NodeId, Transport};
+use crate::config::COMMIT_TIMEOUT;
+use crate::rpc::router::WATCH_POLL_TIMEOUT;
+
+/// How long a read waits for a leader or another voter.
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// If no voter has accepted a watch, the watch waits this long and then completes spuriously.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Engine of a node that is not a member of the group.
+pub struct RemoteEngine {
+    route: Arc<Router>,
+    reads: Arc<Coalescer<Version>>,
+    watched: Arc<AtomicUsize>,
+    life: Duration,
+    is_closed: AtomicBool,
+}
+
+impl RemoteEngine {
+    /// Creates the engine from the group's name, this node's id and the group's voters.
+    pub fn new(
+        group: impl Into<String>,
+        node: NodeId,
+        voters: Vec<NodeId>,
+        transport: Arc<dyn Transport>,
+        transaction_life: Duration,
+    ) -> Self {
+        let exchange = GroupClient { transport, group: group.into(), node, incarnation: 0 };
+        let remote = Self::over(Arc::new(exchange), transaction_life);
+        remote.set_voters(voters);
+        remote
+    }
+
+    pub(super) fn over(exchange: Arc<GroupClient>, life: Duration) -> Self {
+        Self {
+            route: Arc::new(Router::new(exchange, Vec::new())),
+            reads: Arc::default(),
+            watched: Arc::default(),
+            life,
+            is_closed: AtomicBool::new(false),
+        }
+    }
+
+    /// Replaces the list of voters.
+    pub fn set_voters(&self, voters: Vec<NodeId>) {
+        self.route.set_voters(voters);
+    }
+
+    /// Returns whether any voter is known.
+    pub(super) fn knows_voters(&self) -> bool {
+        self.route.knows_voters()
+    }
+
+    fn check_open(&self) -> Result<()> {
+        if self.is_closed.load(Ordering::Acquire) { Err(Error::Closed) } else { Ok(()) }
+    }
+}
+
+/// Guard that keeps a watch in the count of active watches until the guard is dropped.
+struct Watching(Arc<AtomicUsize>);
+
+impl Drop for Watching {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::AcqRel);
+    }
+}
+
+#[async_trait]
+impl Engine for RemoteEngine {
+    async fn read_version(&self) -> Result<Version> {
+        self.check_open()?;
+        let route = self.route.clone();
+        let round = move || {
+            let route = route.clone();
+            async move {
+                match route.call_any(&Request::ReadVersion(()), READ_TIMEOUT).await? {
+                    Response::Version(version) => Ok(version),
+                    _ => Err(unexpected_response()),
+                }
+            }
+        };
+        self.reads.call(round).await
+    }
+
+    async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
+        self.check_open()?;
+        let call = Request::Get(Get { at, key: Bytes::copy_from_slice(key) });
+        match self.route.call_any(&call, READ_TIMEOUT).await? {
+            Response::Value(value) => Ok(value),
+            _ => Err(unexpected_response()),
+        }
+    }
+
+    async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        self.check_open()?;
+        let call = Request::Range(GetRange { at, range, limit });
+        match self.route.call_any(&call, READ_TIMEOUT).await? {
+            Response::Chunk(chunk) => Ok(chunk),
+            _ => Err(unexpected_response()),
+        }
+    }
+
+    async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
+        self.check_open()?;
+        match self.route.call_leader(&Request::Commit(commit), COMMIT_TIMEOUT).await? {
+            Response::Committed(committed) => Ok(committed),
+            _ => Err(unexpected_response()),
+        }
+    }
+
+    fn watch(&self, key: Bytes, at: Version) -> Watch {
+        let watching = Watching(self.watched.clone());
+        let count = self.watched.fetch_add(1, Ordering::AcqRel);
+        let route = self.route.clone();
+        Box::pin(async move {
+            let _watching = watching;
+            if count >= WATCHED_KEYS {
+                return Err(Error::Overloaded(
+                    format!("limit of {} watched keys reached", WATCHED_KEYS).into(),
+                ));
+            }
+            let call = Request::Watch(Get { at, key });
+            loop {
+                let patience = WATCH_POLL_TIMEOUT + READ_TIMEOUT;
+                match route.call_any(&call, patience).await {
+                    Ok(Response::Watched(false)) => {}
+                    Ok(_) => return Ok(()),
+                    Err(_) => {
+                        // The key may have changed unnoticed, so complete the watch. A false alarm costs one
+                        // read.
+                        tokio::time::sleep(PAUSE).await;
+                        return Ok(());
+                    }
+                }
+            }
+        })
+    }
+
+    fn transaction_lifetime(&self) -> Duration {
+        self.life
+    }
+
+    async fn close(&self) {
+        self.is_closed.store(true, Ordering::Release);
+    }
+}

@@ -1,0 +1,220 @@
+//! Requests and responses between the nodes of a group.
+
+use bytes::Bytes;
+use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
+use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Version};
+use sterna_storage_kv::range::KeyRange;
+use sterna_storage_types::{Error, Result};
+
+use super::transport::{Channel, NodeId};
+use crate::codec::kv::take_key;
+use crate::codec::wire::{self, Reader, Wire, Writer, wire_fields, wire_variants};
+use crate::snapshot::message::{PartReply, SnapshotPart};
+use crate::type_config::{
+    AppendRequest, AppendResponse, LogId, RaftVoteRequest, RaftVoteResponse, Types, Vote,
+};
+
+const FORMAT: u8 = 1;
+
+/// A request with its group and the incarnations of the sender's and the receiver's folders.
+#[derive(Debug)]
+pub(crate) struct GroupRequest {
+    /// Name of the group.
+    pub(crate) group: String,
+    /// Incarnation that the receiver's folder must have; 0 accepts any incarnation.
+    pub(crate) to: u64,
+    /// Incarnation of the sender's folder; 0 for a node without a replica.
+    pub(crate) from: u64,
+    pub(crate) call: Request,
+}
+
+wire_fields!(GroupRequest { group, to, from, call });
+
+impl GroupRequest {
+    pub(crate) fn encode(&self) -> Bytes {
+        wire::encode(FORMAT, self)
+    }
+
+    pub(crate) fn decode(octets: &Bytes) -> Result<Self> {
+        wire::decode(FORMAT, octets)
+    }
+}
+
+/// A request.
+#[derive(Debug, Clone)]
+pub(crate) enum Request {
+    /// Log entries to append. A request without entries is a heartbeat.
+    Append(AppendRequest),
+    Vote(RaftVoteRequest),
+    PreVote(RaftVoteRequest),
+    Lead(LeaderTransfer),
+    /// Part of a snapshot.
+    Part(SnapshotPart),
+    /// Asks for the folder's incarnation and whether it is empty.
+    Introduce(()),
+    /// Asks for the commit index, confirmed by a majority.
+    ReadIndex(()),
+    /// Asks for a version that includes every commit acknowledged before the request.
+    ReadVersion(()),
+    Get(Get),
+    Range(GetRange),
+    Commit(CommitRequest),
+    /// Waits until the key may have changed, but at most for `WATCH_POLL_TIMEOUT`.
+    Watch(Get),
+    Manage(AdminCommand),
+}
+
+wire_variants!(Request {
+    0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
+    8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage,
+});
+
+impl Request {
+    /// Returns the channel that carries this request.
+    pub(crate) fn lane(&self) -> Channel {
+        match self {
+            Self::Append(append) if !append.entries.is_empty() => Channel::Log,
+            // `Introduce` uses the `Votes` channel because it also goes to nodes that do not know the sender
+            // yet.
+            Self::Append(_) | Self::Vote(_) | Self::PreVote(_) | Self::Lead(_) | Self::Introduce(()) => {
+                Channel::Votes
+            }
+            Self::Part(_) => Channel::Snapshots,
+            Self::Watch(_) => Channel::Watches,
+            _ => Channel::Transactions,
+        }
+    }
+}
+
+/// A response.
+#[derive(Debug, Clone)]
+pub(crate) enum Response {
+    Appended(AppendResponse),
+    Balloted(RaftVoteResponse),
+    /// Whether the node accepts the leadership transfer.
+    Led(bool),
+    Received(PartReply),
+    Introduced(ReplicaInfo),
+    ReadIndex(u64),
+    Version(Version),
+    Value(Option<Bytes>),
+    Chunk(Chunk),
+    Committed(Committed),
+    /// Whether the key may have changed.
+    Watched(bool),
+    Managed(()),
+    /// The node is not the leader, or not ready to lead, so nothing was changed. Contains the leader's id, if
+    /// known.
+    NotLeader(Option<u64>),
+    /// The request was rejected because the sender's or the receiver's incarnation is not the expected one.
+    Stranger(()),
+    Failed(Error),
+}
+
+wire_variants!(Response {
+    0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
+    8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
+});
+
+impl Response {
+    pub(crate) fn encode(&self) -> Bytes {
+        wire::encode(FORMAT, self)
+    }
+
+    pub(crate) fn decode(octets: &Bytes) -> Result<Self> {
+        wire::decode(FORMAT, octets)
+    }
+}
+
+/// A leader's request to another voter to take over.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct LeaderTransfer {
+    pub(crate) from_leader: Vote,
+    pub(crate) to: u64,
+    pub(crate) last_log_id: Option<LogId>,
+}
+
+wire_fields!(LeaderTransfer { from_leader, to, last_log_id });
+
+impl LeaderTransfer {
+    pub(crate) fn new(request: &TransferLeaderRequest<Types>) -> Self {
+        Self {
+            from_leader: *request.from_leader(),
+            to: *request.to_node_id(),
+            last_log_id: request.last_log_id().copied(),
+        }
+    }
+
+    pub(crate) fn request(self) -> TransferLeaderRequest<Types> {
+        TransferLeaderRequest::new(self.from_leader, self.to, self.last_log_id)
+    }
+
+    /// Returns the error that openraft expects for a declined transfer.
+    pub(crate) fn refusal(&self) -> TransferLeaderError<Types> {
+        TransferLeaderError::LogNotFlushed { expected: self.last_log_id, actual: None }
+    }
+}
+
+/// Reads one key at a version.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Get {
+    pub(crate) at: Version,
+    pub(crate) key: Bytes,
+}
+
+impl Wire for Get {
+    fn put(&self, out: &mut Writer) {
+        self.at.put(out);
+        self.key.put(out);
+    }
+
+    fn take(input: &mut Reader) -> Result<Self> {
+        Ok(Self { at: Version::take(input)?, key: take_key(input)? })
+    }
+}
+
+/// Reads part of a range at a version.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct GetRange {
+    pub(crate) at: Version,
+    pub(crate) range: KeyRange,
+    pub(crate) limit: ChunkLimit,
+}
+
+wire_fields!(GetRange { at, range, limit });
+
+/// Describes a node's folder of the group.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ReplicaInfo {
+    pub(crate) incarnation: u64,
+    /// Whether the folder has no data of the group yet.
+    pub(crate) is_new: bool,
+}
+
+wire_fields!(ReplicaInfo { incarnation, is_new });
+
+/// A membership change or leadership transfer, executed by the leader.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum AdminCommand {
+    AddLearner(u64),
+    AddVoter(u64),
+    Remove(u64),
+    Transfer(u64),
+}
+
+wire_variants!(AdminCommand { 0 => AddLearner, 1 => AddVoter, 2 => Remove, 3 => Transfer });
+
+impl Wire for NodeId {
+    fn put(&self, out: &mut Writer) {
+        self.0.put(out);
+    }
+
+    fn take(input: &mut Reader) -> Result<Self> {
+        u64::take(input).map(Self)
+    }
+}
+
+/// The error for a response of the wrong type.
+pub(crate) fn unexpected_response() -> Error {
+    Error::Corrupt("unexpected response".into())
+}

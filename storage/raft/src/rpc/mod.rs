@@ -1,0 +1,9 @@
+//! Calls between members: messages, client, server, and the router that finds the leader.
+
+pub(crate) mod client;
+pub(crate) mod coalescer;
+pub(crate) mod message;
+pub(crate) mod openraft_network;
+pub(crate) mod router;
+pub(crate) mod server;
+pub(crate) mod transport;

@@ -1,0 +1,291 @@
+//! Server side of requests: finds the group, checks the incarnations, and handles the request.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use openraft::ReadPolicy;
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{LinearizableReadError, RaftError};
+use parking_lot::RwLock;
+use sterna_storage_kv::engine::{CommitRequest, Engine, RANGE_CHUNK_OCTETS};
+use sterna_storage_kv::lsm::commit_queue::{CommitError, PendingCommit};
+use sterna_storage_kv::validation::check_key;
+use sterna_storage_types::{Error, Result};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::client::CALL_OCTETS;
+use super::message::{Get, GetRange, GroupRequest, Request, Response};
+use super::router::{LocalMember, WATCH_POLL_TIMEOUT};
+use super::transport::{Channel, NodeId, RequestHandler};
+use crate::config::COMMIT_TIMEOUT;
+use crate::group::Group;
+use crate::membership::history::MemberHistory;
+use crate::snapshot::message::{PartReply, SnapshotPart};
+use crate::storage::identity::has_replaced;
+
+/// Maximum concurrent reads and commits handled for other nodes.
+const CONCURRENT_CALLS: usize = 4096;
+/// Maximum total octets held for concurrent requests from other nodes. This counts requests longer than
+/// 4 KiB, and the responses to range reads.
+const CONCURRENT_CALLS_OCTETS: usize = 256 << 20;
+/// Maximum concurrent watches held for other nodes.
+const CONCURRENT_WATCHES: usize = 65_536;
+const _: () = assert!(CONCURRENT_CALLS_OCTETS >= CALL_OCTETS);
+
+/// This node's groups by name. Handles the requests of other nodes.
+pub struct GroupRegistry {
+    groups: RwLock<HashMap<String, Arc<Group>>>,
+    calls: Semaphore,
+    // Memory for long requests and for range responses.
+    octets: Semaphore,
+    watches: Semaphore,
+}
+
+/// Requests up to this size are exempt from the memory limit. They still count towards the limit on the
+/// number of requests.
+const SHORT_OCTETS: usize = 4096;
+
+impl Default for GroupRegistry {
+    fn default() -> Self {
+        Self {
+            groups: RwLock::default(),
+            calls: Semaphore::new(CONCURRENT_CALLS),
+            octets: Semaphore::new(CONCURRENT_CALLS_OCTETS),
+            watches: Semaphore::new(CONCURRENT_WATCHES),
+        }
+    }
+}
+
+impl GroupRegistry {
+    /// Adds a group: it receives requests from now on.
+    pub fn add(&self, group: Arc<Group>) {
+        self.groups.write().insert(group.name().to_owned(), group);
+    }
+
+    /// Removes a group: it receives no more requests.
+    pub fn remove(&self, name: &str) -> Option<Arc<Group>> {
+        self.groups.write().remove(name)
+    }
+
+    async fn answer_envelope(&self, from: NodeId, envelope: GroupRequest) -> Response {
+        let group = self.groups.read().get(&envelope.group).cloned();
+        let Some(group) = group else {
+            return Response::Failed(Error::Unavailable(
+                format!("group {} is not open on this node", envelope.group).into(),
+            ));
+        };
+        let permits = match &envelope.call {
+            Request::Watch(_) => &self.watches,
+            Request::ReadVersion(()) | Request::Get(_) | Request::Range(_) | Request::Commit(_) => {
+                &self.calls
+            }
+            _ => return group.answer_member(from, envelope).await,
+        };
+        let given = if matches!(envelope.call, Request::Range(_)) { RANGE_CHUNK_OCTETS } else { 0 };
+        match (permits.try_acquire(), self.room(given)) {
+            (Ok(_permit), Ok(_room)) => group.answer_local(envelope.call).await,
+            _ => Response::Failed(overloaded()),
+        }
+    }
+
+    fn room(&self, octets: usize) -> Result<SemaphorePermit<'_>> {
+        let octets = u32::try_from(octets).map_err(|_| overloaded())?;
+        self.octets.try_acquire_many(octets).map_err(|_| overloaded())
+    }
+
+    async fn answer_octets(&self, from: NodeId, lane: Channel, request: &Bytes) -> Result<Response> {
+        // The other channels need no memory limit, because their senders send one request at a time.
+        let is_long = lane == Channel::Transactions && request.len() > SHORT_OCTETS;
+        let _room = self.room(if is_long { request.len() } else { 0 })?;
+        let invalid = |error: Error| Error::Invalid(format!("request from node {from}: {error}").into());
+        let envelope = GroupRequest::decode(request).map_err(invalid)?;
+        if envelope.call.lane() != lane {
+            return Err(Error::Invalid(format!("request from node {from} on the wrong channel").into()));
+        }
+        Ok(self.answer_envelope(from, envelope).await)
+    }
+}
+
+fn overloaded() -> Error {
+    Error::Overloaded("too many requests from other nodes".into())
+}
+
+#[async_trait]
+impl RequestHandler for GroupRegistry {
+    async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes {
+        self.answer_octets(from, lane, &request).await.unwrap_or_else(Response::Failed).encode()
+    }
+
+    async fn peer_lost(&self, node: NodeId) {
+        let groups: Vec<_> = self.groups.read().values().cloned().collect();
+        futures::future::join_all(groups.iter().map(|group| group.misses(node))).await;
+    }
+}
+
+#[async_trait]
+impl LocalMember for Group {
+    fn known_leader(&self) -> Option<NodeId> {
+        if self.is_serving() { self.current_leader() } else { None }
+    }
+
+    async fn answer(&self, call: Request) -> Response {
+        self.answer_local(call).await
+    }
+}
+
+impl Group {
+    /// Handles a member's request. Consensus requests must name the expected incarnations of the sender's and
+    /// the receiver's folders.
+    async fn answer_member(&self, from: NodeId, envelope: GroupRequest) -> Response {
+        let is_consensus = matches!(
+            envelope.call,
+            Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Part(_)
+        );
+        if is_consensus && !self.check_incarnations(from, &envelope) {
+            return Response::Stranger(());
+        }
+        if matches!(envelope.call, Request::Append(_) | Request::Part(_)) {
+            self.leader_heard.send_replace(tokio::time::Instant::now());
+        }
+        self.answer_local(envelope.call).await
+    }
+
+    fn check_incarnations(&self, from: NodeId, envelope: &GroupRequest) -> bool {
+        let roster = self.roster();
+        if roster.check(from.0, envelope.from).is_err() {
+            tracing::warn!(node = %from, "request rejected: the node's folder is not the group member's");
+            return false;
+        }
+        if envelope.to == self.identity.incarnation {
+            return true;
+        }
+        if has_replaced(envelope.to, self.identity.incarnation) {
+            // The sender does not know yet that this folder has replaced an old copy.
+            return false;
+        }
+        // The sender claims that the group expects a different folder on this node. Trust that claim only if
+        // the sender is a member. A new folder knows no members yet and trusts every node.
+        let is_told = roster.known.is_empty() || roster.known.contains_key(&from.0);
+        if is_told && !self.is_superseded.swap(true, Ordering::AcqRel) {
+            tracing::error!(
+                group = self.name(),
+                "this node's id is registered in the group with a different data folder, so this folder \
+                 cannot be used: start with an empty folder under a new id"
+            );
+        }
+        false
+    }
+
+    /// Returns the membership history as this node knows it. After a recovery from quorum loss, the history
+    /// reflects the recovery even before its log entry is applied. This makes the surviving node reject the
+    /// other nodes' folders from the start.
+    pub(crate) fn roster(&self) -> MemberHistory {
+        let mut roster = self.state.roster();
+        roster.invalidate_others(self.raft.metrics().borrow_watched().membership_config.membership());
+        roster
+    }
+
+    /// Handles a request for this group on this node.
+    pub(crate) async fn answer_local(&self, call: Request) -> Response {
+        match call {
+            Request::Append(request) => match self.raft.append_entries(request).await {
+                Ok(appended) => Response::Appended(appended),
+                Err(error) => unavailable(error),
+            },
+            Request::Vote(request) => match self.raft.vote(request).await {
+                Ok(balloted) => Response::Balloted(balloted),
+                Err(error) => unavailable(error),
+            },
+            Request::PreVote(request) => match self.raft.pre_vote(request).await {
+                Ok(balloted) => Response::Balloted(balloted),
+                Err(error) => unavailable(error),
+            },
+            Request::Lead(succession) => match self.raft.handle_transfer_leader(succession.request()).await {
+                Ok(accepted) => Response::Led(accepted.is_ok()),
+                Err(error) => unavailable(error),
+            },
+            Request::Part(part) => answer(self.receive(part).await, Response::Received),
+            Request::Introduce(()) => answer(self.replica_info(), Response::Introduced),
+            Request::ReadIndex(()) => self.read_index_local().await,
+            Request::Manage(manage) => self.run_as_leader(manage).await,
+            Request::Commit(commit) => self.commit_local(commit).await,
+            Request::ReadVersion(()) | Request::Get(_) | Request::Range(_) | Request::Watch(_)
+                if !self.is_serving() || self.is_closed.load(Ordering::Acquire) =>
+            {
+                Response::Failed(Error::Unavailable("this replica is not serving requests".into()))
+            }
+            Request::ReadVersion(()) => answer(here(self.read_version_local().await), Response::Version),
+            Request::Get(Get { key, .. }) | Request::Watch(Get { key, .. }) if check_key(&key).is_err() => {
+                Response::Failed(Error::Invalid("key is empty, reserved or too long".into()))
+            }
+            Request::Get(Get { at, key }) => answer(here(self.get_local(at, &key).await), Response::Value),
+            Request::Range(GetRange { at, range, limit }) => {
+                let limit = limit.bounded();
+                answer(here(self.range_local(at, &range, limit).await), Response::Chunk)
+            }
+            Request::Watch(Get { at, key }) => {
+                match tokio::time::timeout(WATCH_POLL_TIMEOUT, self.watch(key, at)).await {
+                    Ok(outcome) => answer(outcome, |()| Response::Watched(true)),
+                    Err(_) => Response::Watched(false),
+                }
+            }
+        }
+    }
+
+    /// Stores a snapshot part, unless the group has stopped and therefore could not install the snapshot.
+    async fn receive(&self, part: SnapshotPart) -> Result<PartReply> {
+        self.check_running()?;
+        self.reception.receive(part).await
+    }
+
+    /// Asks a majority to confirm that this node leads, and returns the read index plus one. A member must
+    /// have applied all entries below the returned index before it reads.
+    pub(crate) async fn read_index_local(&self) -> Response {
+        match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+            Ok(linearizer) => Response::ReadIndex(linearizer.read_log_id().index() + 1),
+            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
+                Response::NotLeader(forward.leader_id)
+            }
+            Err(_) => Response::NotLeader(None),
+        }
+    }
+
+    async fn commit_local(&self, commit: CommitRequest) -> Response {
+        if self.raft.server_metrics().borrow_watched().current_leader != Some(self.config.node.0) {
+            return Response::NotLeader(self.current_leader().map(|leader| leader.0));
+        }
+        answer(self.resolve(commit).await, |committed| {
+            committed.map_or(Response::NotLeader(None), Response::Committed)
+        })
+    }
+
+    /// Submits a transaction to the proposer. Returns `None` if this node is not the leader.
+    async fn resolve(&self, commit: CommitRequest) -> Result<Option<sterna_storage_kv::Committed>> {
+        commit.check()?;
+        self.state.store().check_clears(&commit)?;
+        let (pending, outcome) = PendingCommit::new(commit);
+        self.state.inbox.push(pending)?;
+        match tokio::time::timeout(COMMIT_TIMEOUT, outcome).await {
+            Ok(Ok(Ok(committed))) => Ok(Some(committed)),
+            Ok(Ok(Err(CommitError::NotLeader))) => Ok(None),
+            Ok(Ok(Err(CommitError::Error(error)))) => Err(error),
+            Ok(Err(_)) | Err(_) => Err(Error::CommitUnknown),
+        }
+    }
+}
+
+/// Converts `None` (this voter lags) into `Unavailable`, so that the caller tries another voter.
+fn here<T>(outcome: Result<Option<T>>) -> Result<T> {
+    outcome?.ok_or_else(|| Error::Unavailable("this voter lags behind the group".into()))
+}
+
+fn answer<T>(outcome: Result<T>, good: impl FnOnce(T) -> Response) -> Response {
+    outcome.map_or_else(Response::Failed, good)
+}
+
+fn unavailable(error: impl std::fmt::Display) -> Response {
+    Response::Failed(Error::Unavailable(error.to_string().into()))
+}

@@ -1,0 +1,186 @@
+//! Receives a snapshot part by part. Storing a part runs to completion even if its sender stops waiting.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use openraft::alias::SnapshotOf;
+use openraft::async_runtime::WatchReceiver;
+use openraft::{Raft, SnapshotMeta};
+use sterna_storage_kv::engine::Version;
+use sterna_storage_kv::lsm::bulk_load::BulkLoader;
+use sterna_storage_kv::{durable_fs, validation};
+use sterna_storage_types::{Error, Result};
+use tokio::sync::OwnedMutexGuard;
+
+use super::message::{PartReply, SnapshotPart, SnapshotTrailer};
+use super::payload::{ReceivedSnapshot, SnapshotPayload};
+use crate::membership::history;
+use crate::storage::log_store::LogStore;
+use crate::storage::state_machine::StateMachine;
+use crate::storage::trees::{TreeOpener, remove_folder};
+use crate::type_config::{Types, Vote, wal_index};
+
+/// Receives snapshots for a group on this node.
+pub(crate) struct SnapshotReceiver {
+    raft: Raft<Types, StateMachine>,
+    log: LogStore,
+    trees: TreeOpener,
+    receiving: Arc<tokio::sync::Mutex<Receiving>>,
+}
+
+/// The partial snapshot, and the id of the last installed transfer. The id is kept because the sender repeats
+/// the last part if the last reply was lost.
+#[derive(Default)]
+struct Receiving {
+    incoming: Option<PartialSnapshot>,
+    installed: Option<u64>,
+}
+
+/// Stores one part, and holds the receiver's lock while doing so.
+struct PartHandler {
+    raft: Raft<Types, StateMachine>,
+    log: LogStore,
+    trees: TreeOpener,
+    receiving: OwnedMutexGuard<Receiving>,
+}
+
+impl SnapshotReceiver {
+    pub(crate) fn new(raft: Raft<Types, StateMachine>, log: LogStore, trees: TreeOpener) -> Self {
+        Self { raft, log, trees, receiving: Arc::default() }
+    }
+
+    /// Stores a part, and installs the snapshot after the last part.
+    pub(crate) async fn receive(&self, part: SnapshotPart) -> Result<PartReply> {
+        // The lock admits one part at a time. If a second sender starts a transfer, the parts of the first
+        // sender are discarded.
+        let handler = PartHandler {
+            receiving: self.receiving.clone().lock_owned().await,
+            raft: self.raft.clone(),
+            log: self.log.clone(),
+            trees: self.trees.clone(),
+        };
+        // Run in a separate task, so that the part is stored even if the caller stops waiting.
+        let received = tokio::spawn(handler.receive(part)).await.unwrap_or(Err(Error::Closed));
+        received.inspect_err(|error| tracing::warn!(%error, "cannot receive a snapshot part"))
+    }
+}
+
+impl PartHandler {
+    async fn receive(mut self, part: SnapshotPart) -> Result<PartReply> {
+        let mine = self.raft.metrics().borrow_watched().vote;
+        let order = part.vote.partial_cmp(&mine);
+        if order.is_none_or(std::cmp::Ordering::is_lt) {
+            return Ok(PartReply::Outvoted(mine));
+        }
+        if self.receiving.installed == Some(part.transfer) {
+            return Ok(PartReply::Installed(mine));
+        }
+        let (transfer, vote) = (part.transfer, part.vote);
+        match self.take(part).await? {
+            PartOutcome::More(incoming, parts) => {
+                self.receiving.incoming = Some(incoming);
+                Ok(PartReply::Parts(parts))
+            }
+            PartOutcome::Refused => Ok(PartReply::Unknown(())),
+            PartOutcome::Whole(complete) => {
+                let vote = self.install(vote, complete).await?;
+                self.receiving.installed = Some(transfer);
+                Ok(PartReply::Installed(vote))
+            }
+        }
+    }
+
+    async fn take(&mut self, part: SnapshotPart) -> Result<PartOutcome> {
+        let (trees, tree) = (self.trees.clone(), self.log.held().tree + 1);
+        let (before, pass) = (self.receiving.incoming.take(), self.log.enter()?);
+        let taken = tokio::task::spawn_blocking(move || {
+            let _pass = pass;
+            let path = trees.path(tree);
+            let taken = match durable_fs::disk_has_free(&trees.folder, trees.reserve_octets) {
+                true => PartialSnapshot::take(before, part, || (tree, path.clone()), trees.memtable_octets),
+                false => {
+                    drop(before);
+                    Err(Error::DiskFull("no space for a snapshot next to the current state".into()))
+                }
+            };
+            if taken.is_err() {
+                // Remove the partial snapshot to free its space at once. If the removal fails, the next
+                // transfer tries it again.
+                let _ = remove_folder(&path);
+            }
+            taken
+        });
+        taken.await.unwrap_or(Err(Error::Closed))
+    }
+
+    async fn install(&self, vote: Vote, complete: ReceivedSnapshot) -> Result<Vote> {
+        let meta = SnapshotMeta {
+            last_log_id: Some(complete.last),
+            last_membership: complete.roster.members.clone(),
+        };
+        let snapshot =
+            SnapshotOf::<Types, SnapshotPayload> { meta, snapshot: SnapshotPayload::Incoming(complete) };
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        let installed = installed.map_err(|error| Error::Unavailable(error.to_string().into()))?;
+        Ok(installed.vote)
+    }
+}
+
+/// A partly received snapshot.
+struct PartialSnapshot {
+    transfer: u64,
+    parts: u64,
+    version: Version,
+    import: BulkLoader,
+    tree: u64,
+}
+
+/// Effect of a part.
+enum PartOutcome {
+    More(PartialSnapshot, u64),
+    Whole(ReceivedSnapshot),
+    /// The part does not continue the parts received so far.
+    Refused,
+}
+
+impl PartialSnapshot {
+    /// Adds a part. The first part of a transfer discards an earlier partial snapshot and starts a new tree.
+    /// This call blocks.
+    fn take(
+        before: Option<Self>,
+        part: SnapshotPart,
+        place: impl FnOnce() -> (u64, PathBuf),
+        memtable_octets: u64,
+    ) -> Result<PartOutcome> {
+        let mut incoming = match before {
+            Some(before) if before.transfer == part.transfer => before,
+            _ if part.number > 0 => return Ok(PartOutcome::Refused),
+            before => {
+                drop(before);
+                let (tree, path) = place();
+                remove_folder(&path)?;
+                let import = BulkLoader::begin(&path, memtable_octets, part.version)?;
+                Self { transfer: part.transfer, parts: 0, version: part.version, import, tree }
+            }
+        };
+        if part.number < incoming.parts {
+            let parts = incoming.parts;
+            return Ok(PartOutcome::More(incoming, parts));
+        }
+        if part.number > incoming.parts || part.version != incoming.version {
+            return Ok(PartOutcome::Refused);
+        }
+        if part.pairs.iter().any(|(key, _)| validation::check_key(key).is_err()) {
+            return Err(Error::Corrupt("the snapshot contains an invalid key".into()));
+        }
+        incoming.import.add(&part.pairs)?;
+        incoming.parts += 1;
+        let Some(SnapshotTrailer { last, roster }) = part.ending else {
+            let parts = incoming.parts;
+            return Ok(PartOutcome::More(incoming, parts));
+        };
+        let Self { version, import, tree, .. } = incoming;
+        import.finish(wal_index(&last), last.leader_id.term, (history::KEY, &roster.encode()))?;
+        Ok(PartOutcome::Whole(ReceivedSnapshot { tree, version, last, roster }))
+    }
+}

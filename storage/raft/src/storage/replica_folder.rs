@@ -1,0 +1,169 @@
+//! Works on a group's folder while the group is closed: reads and writes the generation of the folder's data,
+//! and replaces an old copy.
+//!
+//! The generation is a counter that a node raises regularly, both in this folder and in a place outside its
+//! disk. If the folder's generation is lower than the one stored outside, the folder is an old copy. An old
+//! copy lacks entries and votes that the node has confirmed. It is replaced with an empty folder, which then
+//! receives the group's state from the other members. Meanwhile the old copy stays next to the new folder:
+//!
+//! | folder | content |
+//! | --- | --- |
+//! | `mail` | the replica |
+//! | `mail.old-copy` | an old copy; exists until the node is a member again |
+//! | `mail.unfinished` | an empty replica that is about to take the place of an old copy |
+//! | `mail.deleted` | an old copy that is being deleted |
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use sterna_storage_kv::durable_fs;
+use sterna_storage_types::{Error, Result};
+
+use super::identity::ReplicaIdentity;
+use super::small_file;
+use crate::config::GroupConfig;
+
+const GENERATION: &str = "generation";
+
+/// A group's folder. Only [`ReplicaFolder::set_generation`] and [`ReplicaFolder::delete_old_copy`] may be
+/// called while a process has the group open.
+#[derive(Debug, Clone)]
+pub struct ReplicaFolder(PathBuf);
+
+impl ReplicaFolder {
+    /// A special generation value. A folder with this value counts as up to date until the next generation is
+    /// written to it. The value marks an empty replica, or a replica that an operator has chosen to keep
+    /// using.
+    pub const CURRENT: u64 = u64::MAX;
+
+    /// Returns the folder of this group.
+    pub fn of(config: &GroupConfig) -> Self {
+        Self(config.path.clone())
+    }
+
+    /// Completes an operation that was interrupted between two renames. Must be called before any other
+    /// method.
+    pub fn resume(&self) -> Result<()> {
+        remove(&self.beside("deleted"))?;
+        let next = [self.beside("unfinished"), self.old_copy()].into_iter().find(|next| next.exists());
+        match next {
+            Some(next) if !self.0.exists() => self.rename(&next, &self.0),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether there is a replica.
+    pub fn exists(&self) -> bool {
+        self.0.join("identity").exists()
+    }
+
+    /// Returns the generation of the data, or `None` if no generation has been written yet.
+    pub fn generation(&self) -> Result<Option<u64>> {
+        small_file::read(&self.0, GENERATION)
+    }
+
+    /// Saves the generation. It is durable when this returns.
+    pub fn set_generation(&self, generation: u64) -> Result<()> {
+        small_file::write(&self.0, GENERATION, &generation)
+    }
+
+    /// Moves an old copy aside and puts an empty replica in its place. The new replica has the generation
+    /// [`Self::CURRENT`]. After a crash at any point, either the old copy is still in place, or
+    /// [`ReplicaFolder::resume`] completes the replacement.
+    pub fn replace(&self) -> Result<()> {
+        let Some(identity) = ReplicaIdentity::load(&self.0)? else {
+            return Err(Error::Corrupt(format!("{} has no file \"identity\"", self.0.display()).into()));
+        };
+        let unfinished = Self(self.beside("unfinished"));
+        remove(&unfinished.0)?;
+        durable_fs::create_folder(&unfinished.0)?;
+        unfinished.set_generation(Self::CURRENT)?;
+        identity.successor().save(&unfinished.0)?;
+        // An old copy from an earlier replacement is no longer needed, because the folder that replaced it
+        // had already begun to receive the group's state.
+        self.delete_old_copy()?;
+        self.rename(&self.0, &self.old_copy())?;
+        self.rename(&unfinished.0, &self.0)
+    }
+
+    /// Returns the folder of an old copy.
+    pub fn old_copy(&self) -> PathBuf {
+        self.beside("old-copy")
+    }
+
+    /// Deletes the old copy, if there is one.
+    pub fn delete_old_copy(&self) -> Result<()> {
+        let (old, deleted) = (self.old_copy(), self.beside("deleted"));
+        if old.exists() {
+            remove(&deleted)?;
+            self.rename(&old, &deleted)?;
+        }
+        Ok(remove(&deleted)?)
+    }
+
+    /// Puts the old copy back in place of the replica.
+    pub fn restore_old_copy(&self) -> Result<()> {
+        // Remove the unfinished replica first. Otherwise, after a crash between the two renames below,
+        // `resume` would install the unfinished replica instead of the old copy.
+        remove(&self.beside("unfinished"))?;
+        let deleted = self.beside("deleted");
+        remove(&deleted)?;
+        if self.0.exists() {
+            self.rename(&self.0, &deleted)?;
+        }
+        self.rename(&self.old_copy(), &self.0)?;
+        Ok(remove(&deleted)?)
+    }
+
+    fn beside(&self, what: &str) -> PathBuf {
+        let mut name = self.0.as_os_str().to_owned();
+        name.push(".");
+        name.push(what);
+        name.into()
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> Result<()> {
+        fs::rename(from, to)?;
+        Ok(durable_fs::sync_folder(durable_fs::parent(&self.0))?)
+    }
+}
+
+fn remove(folder: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rpc::transport::NodeId;
+    use crate::storage::identity;
+
+    #[test]
+    fn empty_successor_takes_place_of_old_copy() {
+        let data = tempfile::tempdir().expect("a folder");
+        let config = GroupConfig::new("mail", data.path().join("mail"), NodeId(3));
+        let folder = ReplicaFolder::of(&config);
+        assert!(!folder.exists() && folder.generation().expect("reads").is_none());
+        fs::create_dir(&config.path).expect("makes");
+        let first = identity::open(&config.path, "mail", NodeId(3)).expect("makes").incarnation;
+        fs::write(config.path.join("log"), "entries").expect("writes");
+        folder.set_generation(4).expect("writes");
+        folder.replace().expect("replaces");
+        assert_eq!(folder.generation().expect("reads"), Some(ReplicaFolder::CURRENT));
+        assert!(!config.path.join("log").exists() && folder.old_copy().join("log").exists());
+        let second = identity::open(&config.path, "mail", NodeId(3)).expect("reads").incarnation;
+        assert!(identity::has_replaced(first, second));
+        // Simulate a crash between the two renames.
+        fs::rename(&config.path, folder.beside("unfinished")).expect("moves");
+        folder.resume().expect("continues");
+        assert_eq!(folder.generation().expect("reads"), Some(ReplicaFolder::CURRENT));
+        fs::create_dir(folder.beside("deleted")).expect("makes");
+        folder.restore_old_copy().expect("restores");
+        assert_eq!(folder.generation().expect("reads"), Some(4));
+        assert!(config.path.join("log").exists() && !folder.old_copy().exists());
+    }
+}

@@ -1,0 +1,51 @@
+//! Tests that a disconnected leader is replaced before the election timeout, but only if a majority has lost
+//! contact with it.
+
+use futures::future::join_all;
+use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
+
+use super::*;
+
+/// Timeouts so long that no regular election happens during a test.
+const NOT_DUE: ElectionTiming = ElectionTiming {
+    heartbeat: Duration::from_millis(60),
+    election_min: Duration::from_secs(2 * PATIENCE.as_secs()),
+    election_max: Duration::from_secs(3 * PATIENCE.as_secs()),
+};
+
+/// Creates a group of three voters that have all heard from their leader.
+async fn three() -> Cluster {
+    let mut cluster = Cluster::new(1, TRANSACTION_LIFETIME);
+    cluster.timing = NOT_DUE;
+    let cluster = cluster.with_voters(3).await;
+    count_surely(&cluster.database(cluster.leader().await), 1).await;
+    cluster.assert_equal().await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn missing_leader_is_replaced_before_election_timeout() {
+    let mut cluster = three().await;
+    let first = cluster.leader().await;
+    cluster.kill(first);
+    let left: Vec<_> = cluster.groups.values().cloned().collect();
+    join_all(left.iter().map(|group| group.misses(first))).await;
+    let second = cluster.leader().await;
+    count_surely(&cluster.database(cluster.others(second)[0]), 2).await;
+    assert_eq!(counted(&cluster.database(second)).await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_reachable_by_majority_stays_leader() {
+    let cluster = three().await;
+    let leader = cluster.leader().await;
+    let term = cluster.groups[&leader].status().term;
+    let alone = cluster.groups[&cluster.follower().await].clone();
+    let asks_thrice = wait_until(|| cluster.net.pre_votes() >= 3);
+    tokio::select! {
+        () = alone.misses(leader) => panic!("the leader was replaced"),
+        () = asks_thrice => {}
+    }
+    count_surely(&cluster.database(leader), 2).await;
+    assert_eq!((cluster.leader().await, cluster.groups[&leader].status().term), (leader, term));
+}

@@ -1,9 +1,0 @@
-//! Test support: an engine with a hook before each call, an engine with seeded faults, and a way to set the
-//! store clock ahead.
-
-#[cfg(any(test, feature = "faults"))]
-mod advance_clock;
-#[cfg(test)]
-pub(crate) mod faulty;
-#[cfg(any(test, feature = "faults"))]
-pub mod intercepted;

@@ -1,0 +1,170 @@
+//! Reads and changes the stored certificates and the state of their orders.
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, Lease, RangeOptions, Transaction, Watch};
+use sterna_storage_types::{Result, Secret, Timestamp, sealed};
+
+use super::model::{CertificateId, Challenge, ChallengeAnswer, FailedOrder, IssuedCertificate};
+use super::records::{self, AccountRecord, CertificateRecord, ChallengeRecord, FailedOrderRecord};
+
+/// Longest token or server name of a challenge, in octets: a host name, or a token of at least 128 bits.
+const CHALLENGE_OCTETS: usize = 255;
+
+/// Associated data for encryption: `KEY_CONTEXT` for the private keys of certificates, and `ACCOUNT_CONTEXT`
+/// for the credentials of ACME accounts.
+const KEY_CONTEXT: &[u8] = b"sterna certificate key";
+const ACCOUNT_CONTEXT: &[u8] = b"sterna certificate account";
+
+/// Handle of the stored certificates; cheap to clone.
+#[derive(Clone)]
+pub struct CertificateStore {
+    database: Database,
+    cluster_key: Secret<[u8; 32]>,
+    /// Id of this node, which stays the same after a restart.
+    node_id: Option<u64>,
+    /// Whether no other process uses the database.
+    single_node: bool,
+}
+
+impl CertificateStore {
+    /// Creates a handle. For `node_id` and `single_node` see [`Lease::new`].
+    pub fn new(
+        database: Database,
+        cluster_key: Secret<[u8; 32]>,
+        node_id: Option<u64>,
+        single_node: bool,
+    ) -> Self {
+        Self { database, cluster_key, node_id, single_node }
+    }
+
+    /// Returns the lease of the node that orders certificates. Only the holder of the lease changes the
+    /// stored data.
+    pub fn lease(&self) -> Lease {
+        Lease::new(self.database.clone(), records::lease_key(), self.node_id, self.single_node)
+    }
+
+    /// Returns the time of the store clock.
+    pub async fn now(&self) -> Result<Timestamp> {
+        self.database.now().await
+    }
+
+    /// Returns all certificates, and a watch that completes once the certificates may have changed. A
+    /// certificate is left out if its key was encrypted with another cluster key.
+    pub async fn certificates(&self) -> Result<(Vec<IssuedCertificate>, Watch)> {
+        let read = async |tx: &mut Transaction| {
+            let pairs = tx.range(records::certificates(), RangeOptions::default()).collect().await?;
+            Ok((pairs, tx.watch(&records::changed_key()).await?))
+        };
+        let (pairs, changed) = self.database.run(read).await?;
+        let mut certificates = Vec::with_capacity(pairs.len());
+        for (_, value) in pairs {
+            let CertificateRecord { names, chain, sealed_key, expires } = CertificateRecord::decode(&value)?;
+            match sealed::open(&self.cluster_key, KEY_CONTEXT, &sealed_key) {
+                Some(key) => certificates.push(IssuedCertificate { names, chain, key, expires }),
+                None => tracing::warn!(
+                    ?names,
+                    "certificate ignored: its private key cannot be decrypted with this cluster key"
+                ),
+            }
+        }
+        Ok((certificates, changed))
+    }
+
+    /// Stores a certificate, replacing any certificate for the same names. Also deletes the record of failed
+    /// orders for these names, and deletes all certificates that have expired by `now` (wall clock).
+    pub async fn put_certificate(&self, new: &IssuedCertificate, now: Timestamp) -> Result<()> {
+        let id = new.id();
+        let sealed_key = sealed::seal(&self.cluster_key, KEY_CONTEXT, new.key.expose());
+        let IssuedCertificate { names, chain, key: _, expires } = new.clone();
+        let record = CertificateRecord { names, chain, sealed_key, expires }.encode();
+        let put = async |tx: &mut Transaction| {
+            let known = tx.range(records::certificates(), RangeOptions::default()).collect().await?;
+            for (key, value) in known {
+                if CertificateRecord::decode(&value).is_ok_and(|known| known.expires < now) {
+                    tx.clear(key);
+                }
+            }
+            tx.set(records::certificate_key(id), record.clone());
+            tx.clear(records::failed_order_key(id));
+            tx.add(records::changed_key(), 1);
+            Ok(())
+        };
+        self.database.run_idempotent(put).await
+    }
+
+    /// Returns the credentials of an ACME account. `directory` is the URL of the authority's ACME directory.
+    /// Returns `None` if no credentials are stored, or if this cluster key cannot decrypt them.
+    pub async fn account(&self, directory: &str) -> Result<Option<Secret<Vec<u8>>>> {
+        let key = records::account_key(directory);
+        let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };
+        let AccountRecord { sealed_credentials } = AccountRecord::decode(&value)?;
+        Ok(sealed::open(&self.cluster_key, ACCOUNT_CONTEXT, &sealed_credentials))
+    }
+
+    /// Stores the credentials of the account at an authority; `None` deletes them.
+    pub async fn set_account(&self, directory: &str, credentials: Option<&Secret<Vec<u8>>>) -> Result<()> {
+        let record = credentials.map(|credentials| {
+            let sealed = sealed::seal(&self.cluster_key, ACCOUNT_CONTEXT, credentials.expose());
+            AccountRecord { sealed_credentials: sealed }.encode()
+        });
+        let key = records::account_key(directory);
+        let set = async |tx: &mut Transaction| {
+            match record.clone() {
+                Some(record) => tx.set(key.clone(), record),
+                None => tx.clear(key.clone()),
+            }
+            Ok(())
+        };
+        self.database.run_idempotent(set).await
+    }
+
+    /// Returns the failure of the last order for a certificate, or `None` if that order did not fail.
+    pub async fn failed_order(&self, id: CertificateId) -> Result<Option<FailedOrder>> {
+        let value = self.database.run(async |tx| tx.get(&records::failed_order_key(id)).await).await?;
+        value.map(|value| Ok(FailedOrderRecord::decode(&value)?.into())).transpose()
+    }
+
+    /// Records that an order failed.
+    pub async fn set_failed_order(&self, id: CertificateId, failed: FailedOrder) -> Result<()> {
+        let record = FailedOrderRecord::from(failed).encode();
+        let set = async |tx: &mut Transaction| {
+            tx.set(records::failed_order_key(id), record.clone());
+            Ok(())
+        };
+        self.database.run_idempotent(set).await
+    }
+
+    /// Returns the answer to a challenge, or `None` if there is no such challenge.
+    pub async fn challenge(&self, challenge: Challenge<'_>) -> Result<Option<ChallengeAnswer>> {
+        let (Challenge::Http(text) | Challenge::Tls(text)) = challenge;
+        if text.len() > CHALLENGE_OCTETS {
+            return Ok(None);
+        }
+        let key = records::challenge_key(challenge);
+        let value = self.database.run(async |tx| tx.get(&key).await).await?;
+        let Some(value) = value else { return Ok(None) };
+        let ChallengeRecord { identifier, key_authorization } = ChallengeRecord::decode(&value)?;
+        Ok(Some(ChallengeAnswer { identifier, key_authorization }))
+    }
+
+    /// Stores the answer to a challenge. From now on every node can answer the challenge.
+    pub async fn put_challenge(&self, challenge: Challenge<'_>, answer: ChallengeAnswer) -> Result<()> {
+        let ChallengeAnswer { identifier, key_authorization } = answer;
+        let (key, record) =
+            (records::challenge_key(challenge), ChallengeRecord { identifier, key_authorization });
+        let put = async |tx: &mut Transaction| {
+            tx.set(key.clone(), record.encode());
+            Ok(())
+        };
+        self.database.run_idempotent(put).await
+    }
+
+    /// Deletes the answers to all challenges. Call this after an order has ended.
+    pub async fn clear_challenges(&self) -> Result<()> {
+        let clear = async |tx: &mut Transaction| {
+            tx.clear_range(records::challenges());
+            Ok(())
+        };
+        self.database.run_idempotent(clear).await
+    }
+}

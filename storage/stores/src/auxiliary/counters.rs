@@ -1,0 +1,109 @@
+//! Counters that all nodes share, for example for rate limits. Each addition expires after one to two hours.
+//!
+//! Nodes count in memory and add their sums here from time to time, so that no request waits for a commit.
+
+use std::time::Duration;
+
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{Database, KeyRange, KeyWriter, Transaction};
+use sterna_storage_types::{Error, OperationId, Result, Timestamp};
+
+/// Length of a window. A total covers the current and the previous window.
+const WINDOW_MS: i64 = 60 * 60 * 1000;
+
+/// Handle of the shared counters, which are identified by key. Cheap to clone.
+#[derive(Clone)]
+pub struct SharedCounters {
+    database: Database,
+}
+
+impl SharedCounters {
+    /// Creates a handle on the counters in this database.
+    pub fn new(database: Database) -> Self {
+        Self { database }
+    }
+
+    /// Adds to counters, and returns their totals over the last one to two hours, in the order of `changes`.
+    /// If the call fails because the outcome of the commit is unknown, the additions may have been applied,
+    /// so the caller should not repeat them.
+    pub async fn add(&self, changes: &[(OperationId, i64)]) -> Result<Vec<i64>> {
+        let add = async |tx: &mut Transaction| {
+            let (now, mut totals) = (window(tx.now().await?), Vec::with_capacity(changes.len()));
+            for (id, change) in changes {
+                let present = key(now, *id);
+                tx.add(present.clone(), *change);
+                totals.push(read(tx, &present).await? + read(tx, &key(now.saturating_sub(1), *id)).await?);
+            }
+            Ok(totals)
+        };
+        self.database.run(add).await
+    }
+
+    /// Returns a counter's total over the last one to two hours.
+    pub async fn total(&self, id: OperationId) -> Result<i64> {
+        let mut tx = self.database.begin();
+        let now = window(tx.now().await?);
+        Ok(read(&mut tx, &key(now, id)).await? + read(&mut tx, &key(now.saturating_sub(1), id)).await?)
+    }
+
+    /// Sets a counter to zero.
+    pub async fn reset(&self, id: OperationId) -> Result<()> {
+        let reset = async |tx: &mut Transaction| {
+            let now = window(tx.now().await?);
+            tx.clear(key(now, id));
+            tx.clear(key(now.saturating_sub(1), id));
+            Ok(())
+        };
+        self.database.run_idempotent(reset).await
+    }
+
+    /// Deletes expired counters.
+    pub async fn delete_expired(&self) -> Result<()> {
+        let oldest = window(self.database.now().await?).saturating_sub(1);
+        let prefix = || KeyWriter::new(subspace::COUNTER);
+        let expired = KeyRange::new(prefix().finish(), prefix().u32(oldest).finish());
+        self.database.clear_range_in_batches(expired).await
+    }
+}
+
+fn window(now: Timestamp) -> u32 {
+    u32::try_from(now.as_millis() / WINDOW_MS).unwrap_or(0)
+}
+
+fn key(window: u32, id: OperationId) -> bytes::Bytes {
+    KeyWriter::new(subspace::COUNTER).u32(window).fixed(&id.0).finish()
+}
+
+async fn read(tx: &mut Transaction, key: &[u8]) -> Result<i64> {
+    let Some(value) = tx.get_snapshot(key).await? else { return Ok(0) };
+    let octets = value.as_ref().try_into().map_err(|_| Error::Corrupt("shared counter".into()))?;
+    Ok(i64::from_le_bytes(octets))
+}
+
+/// Longest time for which an addition stays part of a total.
+pub const COUNTER_LIFE: Duration = Duration::from_millis(2 * WINDOW_MS.cast_unsigned());
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::{MemoryEngine, RangeOptions};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn counters_of_all_nodes_expire_together() {
+        let database = Database::new(MemoryEngine::new());
+        let (one, other) = (SharedCounters::new(database.clone()), SharedCounters::new(database.clone()));
+        let (a, b) = (OperationId([1; 16]), OperationId([2; 16]));
+        assert_eq!(one.add(&[(a, 5), (b, 1)]).await.expect("added"), [5, 1]);
+        assert_eq!(other.add(&[(a, 2), (b, -3)]).await.expect("added"), [7, -2]);
+        database.advance_clock(Duration::from_millis(WINDOW_MS.cast_unsigned())).await.expect("set");
+        assert_eq!(one.add(&[(a, 1)]).await.expect("added"), [8]);
+        assert_eq!(other.total(a).await.expect("read"), 8);
+        database.advance_clock(COUNTER_LIFE).await.expect("set");
+        assert_eq!(one.add(&[(a, 1)]).await.expect("added"), [1]);
+        one.delete_expired().await.expect("deleted");
+        let all = KeyRange::prefix(&[subspace::COUNTER]);
+        let left = database.begin().range(all, RangeOptions::default()).collect().await.expect("reads");
+        assert_eq!(left.len(), 1);
+    }
+}

@@ -1,0 +1,296 @@
+//! Results of the last `sterna doctor` run on the server, and the findings that administrators have accepted.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `u s` | [`LastRun`] |
+//! | `u f subject` | findings about a domain, a mail host or the server |
+//! | `u a id` | [`Acceptance`] |
+//! | `u r` | random octets that change with each finished run and each acceptance |
+//! | `u h` | lease of the node that runs the checks |
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::range::key_after;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, KeyRange, KeyWriter, Lease, RangeOptions, Transaction, VALUE_OCTETS};
+use sterna_storage_types::{Error, Result, Timestamp};
+
+/// Maximum number of accepted findings of `sterna doctor`. One transaction reads all of them.
+const ACCEPTED_FINDINGS: usize = 5_000;
+
+/// Checks of this module's decoders.
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] = &[
+    sterna_storage_kv::fuzzing::record::<LastRun>,
+    sterna_storage_kv::fuzzing::record::<SubjectFindings>,
+    sterna_storage_kv::fuzzing::record::<Acceptance>,
+];
+
+/// The last run that has finished.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastRun {
+    /// When it started, by the wall clock.
+    pub started: Timestamp,
+    /// When it started, by the store clock.
+    pub started_in_store: Timestamp,
+    /// The node that ran it; `None` outside a cluster.
+    pub node: Option<u64>,
+    /// Number of domains and alias domains that the run checked.
+    pub domains: u64,
+}
+
+/// The findings about one subject: a domain, a mail host or the server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SubjectFindings {
+    /// The domain, mail host or server that was checked.
+    pub subject: String,
+    /// The results of its checks.
+    pub findings: Vec<StoredFinding>,
+}
+
+/// The result of one check, with its history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredFinding {
+    /// Identifies the finding. A check that gives the same result in a later run gets the same id.
+    pub id: String,
+    /// What was checked.
+    pub check: String,
+    /// The outcome of the check, as the admin API names it.
+    pub state: String,
+    /// What was found.
+    pub text: String,
+    /// How to fix the problem.
+    pub cure: String,
+    /// Number of runs in a row with this result.
+    pub runs: u32,
+    /// Whether the finding has persisted long enough for an alert.
+    pub is_confirmed: bool,
+}
+
+/// An administrator's acceptance of a finding. An accepted finding no longer counts as a problem.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acceptance {
+    /// Id of the finding.
+    pub id: String,
+    /// The domain or host that the finding concerns.
+    pub subject: String,
+    /// What was checked.
+    pub check: String,
+    /// The administrator's reason; may be empty.
+    pub note: String,
+}
+
+impl Record for LastRun {
+    const VERSION: u8 = 1;
+}
+
+impl Record for SubjectFindings {
+    const VERSION: u8 = 1;
+}
+
+impl Record for Acceptance {
+    const VERSION: u8 = 1;
+}
+
+const LAST_RUN: u8 = b's';
+const FINDINGS: u8 = b'f';
+const ACCEPTANCE: u8 = b'a';
+const REVISION: u8 = b'r';
+const LEASE: u8 = b'h';
+
+/// Results and acceptances, shared by all nodes. Cheap to clone.
+#[derive(Clone)]
+pub struct DoctorStore {
+    database: Database,
+}
+
+impl DoctorStore {
+    /// Creates a handle on the results in this database.
+    pub fn new(database: Database) -> Self {
+        Self { database }
+    }
+
+    /// Returns the time of the store clock.
+    pub async fn now(&self) -> Result<Timestamp> {
+        self.database.now().await
+    }
+
+    /// Returns a handle to the lease that decides which node runs the checks. For the arguments, see
+    /// [`Lease::new`].
+    pub fn lease(&self, node_id: Option<u64>, single_node: bool) -> Lease {
+        Lease::new(self.database.clone(), prefix(LEASE), node_id, single_node)
+    }
+
+    /// Returns the last run, or `None` if no run has finished yet.
+    pub async fn last_run(&self) -> Result<Option<LastRun>> {
+        self.load(&prefix(LAST_RUN)).await
+    }
+
+    /// Returns an opaque value that changes when a run finishes, a subject is deleted, or the acceptances
+    /// change.
+    pub async fn revision(&self) -> Result<Option<Bytes>> {
+        self.database.begin().get_snapshot(&prefix(REVISION)).await
+    }
+
+    /// Records that a run has stored all its findings.
+    pub async fn finish(&self, run: &LastRun) -> Result<()> {
+        let finish = async |tx: &mut Transaction| {
+            tx.set(prefix(LAST_RUN), run.encode());
+            revise(tx);
+            Ok(())
+        };
+        self.database.run_idempotent(finish).await
+    }
+
+    /// Returns the findings about a subject.
+    pub async fn findings(&self, subject: &str) -> Result<Vec<StoredFinding>> {
+        let stored: Option<SubjectFindings> = self.load(&key(FINDINGS, subject)).await?;
+        Ok(stored.map(|stored| stored.findings).unwrap_or_default())
+    }
+
+    /// Returns the findings of up to `limit` subjects, ordered by subject name.
+    pub async fn subjects(&self, after: Option<&str>, limit: usize) -> Result<Vec<SubjectFindings>> {
+        self.page(FINDINGS, after, limit).await
+    }
+
+    /// Replaces the findings about a subject, and deletes the acceptances listed in `outdated`. If the
+    /// record would exceed `VALUE_OCTETS`, findings are dropped from the end of the list.
+    pub async fn replace(&self, mut found: SubjectFindings, outdated: &[String]) -> Result<()> {
+        let mut value = found.encode();
+        while value.len() > VALUE_OCTETS && found.findings.pop().is_some() {
+            value = found.encode();
+        }
+        let replace = async |tx: &mut Transaction| {
+            tx.set(key(FINDINGS, &found.subject), value.clone());
+            outdated.iter().for_each(|id| tx.clear(key(ACCEPTANCE, id)));
+            Ok(())
+        };
+        self.database.run_idempotent(replace).await
+    }
+
+    /// Deletes the findings and acceptances of a subject.
+    pub async fn forget(&self, subject: &str) -> Result<()> {
+        let mut accepted = self.acceptances().await?;
+        accepted.retain(|one| one.subject == subject);
+        let forget = async |tx: &mut Transaction| {
+            tx.clear(key(FINDINGS, subject));
+            accepted.iter().for_each(|one| tx.clear(key(ACCEPTANCE, &one.id)));
+            revise(tx);
+            Ok(())
+        };
+        self.database.run_idempotent(forget).await
+    }
+
+    /// Returns all acceptances, in the order of their ids.
+    pub async fn acceptances(&self) -> Result<Vec<Acceptance>> {
+        self.page(ACCEPTANCE, None, ACCEPTED_FINDINGS).await
+    }
+
+    /// Stores an acceptance, or replaces the acceptance with the same id. Fails with `TooLarge` if the number
+    /// of acceptances would exceed `ACCEPTED_FINDINGS`.
+    pub async fn accept(&self, acceptance: &Acceptance) -> Result<()> {
+        let accept = async |tx: &mut Transaction| {
+            let own = key(ACCEPTANCE, &acceptance.id);
+            let all = KeyRange::prefix(&prefix(ACCEPTANCE));
+            let all = tx.range(all, RangeOptions::default()).collect().await?;
+            if all.iter().filter(|(key, _)| *key != own).count() >= ACCEPTED_FINDINGS {
+                let text = format!("at most {} findings can be accepted", ACCEPTED_FINDINGS);
+                return Err(Error::TooLarge(text.into()));
+            }
+            tx.set(own, acceptance.encode());
+            revise(tx);
+            Ok(())
+        };
+        self.database.run_idempotent(accept).await
+    }
+
+    /// Deletes an acceptance. Fails with `NotFound` if there is none with this id.
+    pub async fn reopen(&self, id: &str) -> Result<()> {
+        if self.load::<Acceptance>(&key(ACCEPTANCE, id)).await?.is_none() {
+            return Err(Error::NotFound(format!("accepted finding {id}").into()));
+        }
+        let reopen = async |tx: &mut Transaction| {
+            tx.clear(key(ACCEPTANCE, id));
+            revise(tx);
+            Ok(())
+        };
+        self.database.run_idempotent(reopen).await
+    }
+
+    async fn load<R: Record>(&self, key: &[u8]) -> Result<Option<R>> {
+        self.database.begin().get_snapshot(key).await?.map(|value| R::decode(&value)).transpose()
+    }
+
+    async fn page<R: Record>(&self, kind: u8, after: Option<&str>, limit: usize) -> Result<Vec<R>> {
+        let mut range = KeyRange::prefix(&prefix(kind));
+        if let Some(after) = after {
+            range.begin = key_after(&key(kind, after));
+        }
+        let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
+        let pairs = self.database.begin().range(range, options).collect().await?;
+        pairs.iter().map(|(_, value)| R::decode(value)).collect()
+    }
+}
+
+fn prefix(kind: u8) -> Bytes {
+    KeyWriter::new(subspace::DOCTOR).u8(kind).finish()
+}
+
+fn key(kind: u8, name: &str) -> Bytes {
+    KeyWriter::new(subspace::DOCTOR).u8(kind).text(name).finish()
+}
+
+fn revise(tx: &mut Transaction) {
+    tx.set(prefix(REVISION), rand::random::<[u8; 16]>().to_vec());
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::MemoryEngine;
+
+    use super::*;
+
+    fn acceptance(number: usize) -> Acceptance {
+        let subject = format!("d{}.example", number % 2);
+        Acceptance { id: number.to_string(), subject, check: "MX".into(), note: String::new() }
+    }
+
+    #[tokio::test]
+    async fn acceptances_are_limited_and_go_with_subject() {
+        let database = Database::new(MemoryEngine::new());
+        let fill = async |tx: &mut Transaction| {
+            for one in (0..ACCEPTED_FINDINGS).map(acceptance) {
+                tx.set(key(ACCEPTANCE, &one.id), one.encode());
+            }
+            Ok(())
+        };
+        database.run(fill).await.expect("stored");
+        let store = DoctorStore::new(database);
+        let further = acceptance(ACCEPTED_FINDINGS);
+        assert!(matches!(store.accept(&further).await, Err(Error::TooLarge(_))));
+        store.accept(&acceptance(7)).await.expect("replaced");
+        store.forget("d1.example").await.expect("deleted");
+        let left = store.acceptances().await.expect("read");
+        assert_eq!(left.len(), ACCEPTED_FINDINGS / 2);
+        assert!(left.iter().all(|one| one.subject == "d0.example"));
+        store.accept(&further).await.expect("stored");
+    }
+
+    #[tokio::test]
+    async fn findings_beyond_one_value_are_left_out() {
+        let store = DoctorStore::new(Database::new(MemoryEngine::new()));
+        let finding = |number: u32| StoredFinding {
+            id: number.to_string(),
+            check: "MX".into(),
+            state: "problem".into(),
+            text: "x".repeat(VALUE_OCTETS * 2 / 5),
+            cure: String::new(),
+            runs: 1,
+            is_confirmed: false,
+        };
+        let found = SubjectFindings { subject: "a.example".into(), findings: (0..4).map(finding).collect() };
+        store.replace(found, &[]).await.expect("stored");
+        assert!(store.findings("a.example").await.expect("read") == [finding(0), finding(1)]);
+    }
+}

@@ -1,0 +1,70 @@
+//! Deletes objects from the object store, and stops after several consecutive failures.
+
+use bytes::Bytes;
+use sterna_storage_types::{Result, Timestamp};
+
+use super::state::GcTotals;
+use crate::bodies::objects::ObjectName;
+use crate::bodies::records::keys;
+use crate::bodies::store::BodyStore;
+
+/// After this many consecutive failures, the remaining deletions wait for the next run.
+const REFUSED_IN_A_ROW: usize = 3;
+
+/// The deletions of one garbage collection run.
+pub(super) struct DeletionPass<'a> {
+    /// Store clock at the start of the pass.
+    pub(super) now: Timestamp,
+    /// Totals of the run.
+    pub(super) collected: &'a mut GcTotals,
+    // Number of consecutive failed deletions.
+    refused: usize,
+}
+
+impl<'a> DeletionPass<'a> {
+    pub(super) fn new(now: Timestamp, collected: &'a mut GcTotals) -> Self {
+        Self { now, collected, refused: 0 }
+    }
+
+    /// Returns whether several consecutive deletions have failed. The next deletion would then most likely
+    /// time out as well.
+    pub(super) fn is_refused(&self) -> bool {
+        self.refused >= REFUSED_IN_A_ROW
+    }
+}
+
+impl BodyStore {
+    /// Aborts an unfinished multipart upload of the object, and deletes the object. After too many failures
+    /// in this pass, sends no request and returns `false`.
+    pub(super) async fn delete(&self, name: ObjectName, pass: &mut DeletionPass<'_>) -> Result<bool> {
+        if pass.is_refused() {
+            return Ok(false);
+        }
+        let deleted = async {
+            let key = keys::multipart(name);
+            let upload = self.inner.db.begin().get_snapshot(&key).await?;
+            if let Some(id) = &upload {
+                self.inner.objects.abort_parts(name, id).await?;
+            }
+            self.inner.objects.delete(name).await?;
+            // `abort_parts` ignores permission errors. The upload id is therefore kept until the deletion has
+            // succeeded, which shows that the credentials work. Otherwise the parts could leak.
+            if upload.is_some() { self.forget_upload(key).await } else { Ok(()) }
+        };
+        if let Err(error) = deleted.await {
+            pass.refused += 1;
+            return Err(error);
+        }
+        pass.refused = 0;
+        pass.collected.objects += 1;
+        Ok(true)
+    }
+
+    async fn forget_upload(&self, key: Bytes) -> Result<()> {
+        let run = self.inner.db.run(async |tx| {
+            tx.clear(key.clone());
+            Ok(())
+        });
+        run.await
+    }
+}

@@ -1,0 +1,117 @@
+//! Finds the objects that the metadata refers to, for backups and standbys.
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, Result};
+
+use super::objects::ObjectName;
+use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
+use super::records::keys;
+
+/// Returns the object that a key-value pair of the metadata refers to, with the object's length if the pair
+/// records it. Returns `None` if the pair refers to no object. Objects that hold a copy of a domain key are
+/// never returned, because the metadata contains those keys too.
+pub fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(ObjectName, Option<u64>)>> {
+    match key.first() {
+        Some(&subspace::SEGMENT) => {
+            let mut reader = KeyReader::new(key, subspace::SEGMENT)?;
+            let segment = ObjectName::Segment(SegmentId(reader.fixed()?));
+            // A longer key belongs to one of the bodies in the segment, not to the segment's own record.
+            if !reader.rest().is_empty() {
+                return Ok(None);
+            }
+            // The key identifies the object even if the record is damaged.
+            Ok(Some((segment, SegmentRecord::decode(value).ok().map(|record| record.octets))))
+        }
+        Some(&subspace::BODY) => {
+            let is_object = BodyRecord::decode(value)?.place == BodyLocation::Object;
+            Ok(if is_object { Some((ObjectName::Body(keys::body_of(key)?), None)) } else { None })
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Returns the key ranges that contain every record that refers to an object.
+pub fn naming_ranges() -> [KeyRange; 2] {
+    [keys::segments(), keys::bodies()]
+}
+
+/// Given a metadata key that was cleared, returns the object that may have been deleted from the bucket along
+/// with the key.
+pub fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
+    match key.first() {
+        Some(&subspace::UPLOAD) => ObjectName::of_key(key).ok(),
+        Some(&subspace::BODY_PIECE) => keys::read_unreferenced(key),
+        _ => None,
+    }
+}
+
+/// Returns whether an object is known to the metadata. An object is known if a record refers to it, if it is
+/// being uploaded, or if it is scheduled for deletion. Names are never reused, so an object that was known
+/// earlier and is unknown now has been deleted.
+pub async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
+    let record = match name {
+        ObjectName::Segment(id) => keys::segment(id),
+        ObjectName::Body(id) => keys::body(id),
+        ObjectName::DomainKey(id) => keys::domain_key(id),
+    };
+    if let Some(value) = tx.get_snapshot(&record).await?
+        && (matches!(name, ObjectName::DomainKey(_)) || object_named_by(&record, &value)?.is_some())
+    {
+        return Ok(true);
+    }
+    is_pending(tx, name).await
+}
+
+/// Returns whether an object is being uploaded, or will be deleted.
+pub(super) async fn is_pending(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
+    let is_uploading = tx.get_snapshot(&name.key()).await?.is_some();
+    Ok(is_uploading || tx.get_snapshot(&keys::unreferenced(name)).await?.is_some())
+}
+
+/// Returns the bodies that are in this object now.
+pub async fn bodies_in(tx: &mut Transaction, name: ObjectName) -> Result<Vec<BodyId>> {
+    let segment = match name {
+        ObjectName::Segment(segment) => segment,
+        ObjectName::Body(id) => return Ok(vec![id]),
+        ObjectName::DomainKey(_) => return Ok(Vec::new()),
+    };
+    let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
+    let pairs = tx.range(keys::segment_bodies(segment), options).collect().await?;
+    pairs.iter().map(|(key, _)| keys::segment_body_of(key)).collect()
+}
+
+/// Returns whether the metadata has a record of a body.
+pub async fn has_body(tx: &mut Transaction, id: BodyId) -> Result<bool> {
+    Ok(tx.get_snapshot(&keys::body(id)).await?.is_some())
+}
+
+/// Returns at most `limit` owners of a body.
+pub async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<usize>) -> Result<Vec<Owner>> {
+    let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
+    let pairs = tx.range(keys::references(id), options).collect().await?;
+    pairs.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
+}
+
+/// Returns the highest id of a body, or `None` if there are no bodies.
+pub async fn last_body(tx: &mut Transaction) -> Result<Option<BodyId>> {
+    let options = RangeOptions { limit: Some(1), reverse: true, ..RangeOptions::SNAPSHOT };
+    let last = tx.range(keys::bodies(), options).next().await?;
+    last.map(|(key, _)| keys::body_of(&key)).transpose()
+}
+
+/// Returns the first body with an id of at least `id`, or `None` if there is no such body. If the body is
+/// stored in an object, that object is returned too.
+pub async fn body_after(tx: &mut Transaction, id: BodyId) -> Result<Option<(BodyId, Option<ObjectName>)>> {
+    let range = KeyRange::new(keys::body(id), keys::bodies().end);
+    let options = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
+    let Some((key, value)) = tx.range(range, options).next().await? else { return Ok(None) };
+    let id = keys::body_of(&key)?;
+    let object = match BodyRecord::decode(&value)?.place {
+        BodyLocation::Inline(_) | BodyLocation::Pieces => None,
+        BodyLocation::Segment(segment, _) => Some(ObjectName::Segment(segment)),
+        BodyLocation::Object => Some(ObjectName::Body(id)),
+    };
+    Ok(Some((id, object)))
+}

@@ -1,0 +1,114 @@
+//! Classifies errors of object stores by what the caller can do: retry, wait, or alert an operator.
+
+use std::error::Error as StdError;
+
+use object_store::Error as E;
+use sterna_storage_types::Error;
+
+/// The object ends before the requested range (HTTP 416).
+#[derive(Debug, thiserror::Error)]
+#[error("the object ends before the requested range")]
+pub(super) struct RangeNotSatisfiable;
+
+/// The request timed out.
+#[derive(Debug, thiserror::Error)]
+#[error("no answer within {0:?}")]
+pub(super) struct RequestTimeout(pub(super) std::time::Duration);
+
+impl From<RequestTimeout> for E {
+    fn from(late: RequestTimeout) -> Self {
+        Self::Generic { store: "object store", source: late.into() }
+    }
+}
+
+/// Returns whether the same request may succeed if it is retried.
+pub(super) fn is_retryable(error: &E) -> bool {
+    !matches!(
+        error,
+        E::NotFound { .. }
+            | E::AlreadyExists { .. }
+            | E::Precondition { .. }
+            | E::NotModified { .. }
+            | E::InvalidPath { .. }
+            | E::NotSupported { .. }
+            | E::NotImplemented { .. }
+            | E::PermissionDenied { .. }
+            | E::Unauthenticated { .. }
+            | E::UnknownConfigurationKey { .. }
+    ) && !is_disk_full(error)
+        && !is_range_refused(error)
+        && rejected_setting(error).is_none()
+}
+
+/// If the service rejects every request because of a wrong setting, returns what the operator has to change.
+/// The HTTP status alone cannot identify this case, because most services use status 400 both for wrong
+/// settings and for temporary faults.
+pub(super) fn rejected_setting(error: &E) -> Option<String> {
+    /// S3's error codes for a wrong region. AWS may also answer with a redirect that has no location.
+    const REGION: [&str; 4] = [
+        "<Code>AuthorizationHeaderMalformed</Code>",
+        "<Code>PermanentRedirect</Code>",
+        "<Code>IllegalLocationConstraintException</Code>",
+        "redirect without LOCATION",
+    ];
+    /// Error codes for an invalid bucket name. S3 and Google Cloud Storage use the first, Azure the second.
+    const BUCKET: [&str; 2] = ["<Code>InvalidBucketName</Code>", "<Code>InvalidResourceName</Code>"];
+    let E::Generic { source, .. } = error else { return None };
+    let text = source.to_string();
+    if BUCKET.iter().any(|code| text.contains(code)) {
+        return Some("bodies.bucket is not a name that the service allows".into());
+    }
+    REGION.iter().any(|code| text.contains(code)).then(|| {
+        let region = text.split_once("<Region>").and_then(|(_, rest)| rest.split_once("</Region>"));
+        match region {
+            Some((region, _)) => format!("bodies.region must be {region:?}"),
+            None => "bodies.region is not the region of the bucket".into(),
+        }
+    })
+}
+
+/// Returns whether the object ends before the requested range.
+pub(super) fn is_range_refused(error: &E) -> bool {
+    causes(error).any(|cause| cause.is::<RangeNotSatisfiable>())
+}
+
+fn is_disk_full(error: &E) -> bool {
+    causes(error)
+        .find_map(|cause| cause.downcast_ref())
+        .is_some_and(sterna_storage_types::error::is_out_of_space)
+}
+
+fn causes(error: &E) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+    type Cause<'a> = &'a (dyn StdError + 'static);
+    fn next<'a>(cause: &Cause<'a>) -> Option<Cause<'a>> {
+        let cause: Cause<'a> = *cause;
+        cause.source()
+    }
+    std::iter::successors(error.source(), next)
+}
+
+/// Converts the error to [`Error`].
+pub(super) fn into_storage_error(error: E) -> Error {
+    match error {
+        E::NotFound { path, .. } => Error::NotFound(format!("object {path}").into()),
+        error if is_disk_full(&error) => Error::DiskFull(format!("object store: {error}").into()),
+        error => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),
+    }
+}
+
+/// Converts the error of a write, and treats "not found" as temporary. On a write, "not found" never refers
+/// to the object being written, but usually means that the bucket or the multipart upload is missing. A proxy
+/// may also answer "not found" while the service behind it is starting.
+pub(super) fn sorted_write(error: E) -> Error {
+    match error {
+        E::NotFound { .. } => Error::Unavailable(format!("object store: {}", in_one_line(&error)).into()),
+        error => into_storage_error(error),
+    }
+}
+
+/// Returns the error in one line of limited length, because some services answer with pages of XML.
+pub(super) fn in_one_line(error: &E) -> String {
+    const CHARACTERS: usize = 400;
+    let words: Vec<String> = error.to_string().split_whitespace().map(str::to_owned).collect();
+    words.join(" ").chars().take(CHARACTERS).collect()
+}

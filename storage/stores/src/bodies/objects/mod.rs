@@ -1,0 +1,49 @@
+//! Client of the object store.
+//!
+//! Reading order: `ObjectName` (what is stored), `Bucket` (where it is stored), `BucketConfig` and
+//! credentials (how a bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and
+//! errors, listings, multipart uploads, objects with caller-chosen names, the copier between buckets, the
+//! checks of a bucket's owner and features, request metrics, and the local folder that can serve as a bucket.
+
+mod bucket;
+pub(crate) mod capabilities;
+mod circuit_breaker;
+mod client;
+mod completion;
+mod config;
+mod connect;
+pub(crate) mod copier;
+mod credentials;
+mod error;
+mod expected_owner;
+mod generation;
+mod listing;
+mod local_folder;
+mod metrics;
+mod multipart;
+mod name;
+mod named_object;
+mod ownership;
+mod page_cache;
+mod reservation;
+mod service_url;
+#[cfg(test)]
+mod tests;
+mod transfer_rate;
+
+pub use bucket::Bucket;
+pub use capabilities::{BucketReport, ConditionalPut};
+pub use config::{BucketConfig, BucketKind, Credentials};
+pub use metrics::{RequestKind, RequestMetrics, RequestTotals};
+
+pub(crate) use circuit_breaker::Failures;
+pub use client::ObjectClient;
+pub use copier::{CopyResult, CopySide, ObjectCopier};
+pub use expected_owner::BucketOwnerId;
+pub use expected_owner::ExpectedOwner;
+pub use expected_owner::set_owner;
+pub(crate) use expected_owner::{claim, record_marked};
+pub use local_folder::open as local_folder;
+pub(crate) use multipart::{MultipartWrite, Sending};
+pub use name::ObjectName;
+pub use transfer_rate::TransferRate;

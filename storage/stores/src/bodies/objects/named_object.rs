@@ -1,0 +1,38 @@
+//! Objects other than bodies, with names that the caller chooses. They are written and read whole.
+
+use bytes::Bytes;
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use sterna_storage_types::Result;
+
+use super::client::ObjectClient;
+use super::error::into_storage_error;
+
+impl ObjectClient {
+    /// Writes an object. It is durable when this returns.
+    pub async fn put_named(&self, name: &Path, content: Bytes) -> Result<()> {
+        self.ensure_owned().await?;
+        let (path, octets) = (self.at(name), content.len() as u64);
+        self.write(octets, || self.store().put(&path, content.clone().into())).await.map(drop)
+    }
+
+    /// Reads an object. Fails with `NotFound` if there is none.
+    pub async fn get_named(&self, name: &Path) -> Result<Bytes> {
+        self.ensure_readable().await?;
+        self.read_named(name).await.map_err(into_storage_error)
+    }
+
+    /// Reads an object without checking the bucket's owner.
+    pub(super) async fn read_named(&self, name: &Path) -> object_store::Result<Bytes> {
+        let path = self.at(name);
+        let read = self.retried(0, || async { self.store().get(&path).await?.bytes().await }).await;
+        self.record_read(&read);
+        read
+    }
+
+    /// Deletes an object. Succeeds if there is none.
+    pub async fn delete_named(&self, name: &Path) -> Result<()> {
+        self.ensure_owned().await?;
+        self.delete_at(&self.at(name)).await.map(drop).map_err(into_storage_error)
+    }
+}

@@ -1,0 +1,6 @@
+//! Stored forms: keys, body records, pending objects, the layout of a segment.
+
+pub(crate) mod body;
+pub mod keys;
+pub(in crate::bodies) mod pending_object;
+pub(crate) mod segment_format;

@@ -1,0 +1,129 @@
+//! Handle of the body store.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use object_store::ObjectStore;
+use sterna_storage_kv::Database;
+use sterna_storage_types::{DomainId, Result, Secret};
+use tokio::sync::Semaphore;
+
+use super::config::BodyStoreConfig;
+use super::encryption::domain_keys::DomainKeys;
+use super::gc::state::GcState;
+use super::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
+use super::objects::{self, Bucket, BucketReport, ExpectedOwner, ObjectClient};
+use super::packing::trigger::PackTrigger;
+use super::read::frame_cache::FrameCache;
+
+/// The body store; cheap to clone.
+#[derive(Clone)]
+pub struct BodyStore {
+    pub(super) inner: Arc<Inner>,
+}
+
+pub(super) struct Inner {
+    pub(super) db: Database,
+    pub(super) objects: Arc<ObjectClient>,
+    pub(super) domains: DomainKeys,
+    pub(super) cache: FrameCache,
+    pub(super) config: BodyStoreConfig,
+    /// Memory for uploads, in octets.
+    pub(super) upload_memory: Arc<Semaphore>,
+    /// Whether a check of the bucket has succeeded.
+    pub(super) is_checked: AtomicBool,
+    pub(super) pack_hint: PackTrigger,
+    /// Whether the last wait for the standbys timed out. Of several consecutive timeouts, only the first is
+    /// logged.
+    pub(super) is_standby_slow: AtomicBool,
+    /// Serializes packing: two concurrent runs would do the same work twice.
+    pub(super) packing: tokio::sync::Mutex<()>,
+    pub(super) collecting: tokio::sync::Mutex<GcState>,
+}
+
+impl BodyStore {
+    /// Opens the body store, without sending a request to the bucket. Fails with `Invalid` if the store was
+    /// created with another cluster key, or if a setting is out of range.
+    pub async fn open(
+        db: Database,
+        bucket: impl Into<Bucket>,
+        cluster_key: Secret<[u8; 32]>,
+        config: BodyStoreConfig,
+    ) -> Result<Self> {
+        config.check()?;
+        let claim = objects::claim(&db, config.new_owner_id).await?;
+        Self::open_owned(db, bucket.into(), cluster_key, (config, Some(claim))).await
+    }
+
+    /// Opens the bodies of a backup for reading only. The bucket needs no ownership marker.
+    pub async fn open_copy(
+        db: Database,
+        bucket: Bucket,
+        cluster_key: Secret<[u8; 32]>,
+        config: BodyStoreConfig,
+    ) -> Result<Self> {
+        Self::open_owned(db, bucket, cluster_key, (config, None)).await
+    }
+
+    async fn open_owned(
+        db: Database,
+        bucket: Bucket,
+        cluster_key: Secret<[u8; 32]>,
+        (config, owner): (BodyStoreConfig, Option<ExpectedOwner>),
+    ) -> Result<Self> {
+        let inner = Inner {
+            domains: DomainKeys::open(db.clone(), &cluster_key).await?,
+            objects: ObjectClient::new(bucket, config.retry_timeout, owner),
+            cache: FrameCache::new(config.cache_octets),
+            upload_memory: Arc::new(Semaphore::new(config.upload_octets)),
+            is_checked: AtomicBool::new(false),
+            pack_hint: PackTrigger::new(config.segment_octets as u64),
+            is_standby_slow: AtomicBool::new(false),
+            packing: tokio::sync::Mutex::default(),
+            collecting: tokio::sync::Mutex::default(),
+            db,
+            config,
+        };
+        Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// Opens a local folder as an object store. Writes are durable when they return: file and folder are
+    /// synced.
+    pub async fn local_folder(path: impl AsRef<Path>) -> Result<Arc<dyn ObjectStore>> {
+        objects::local_folder(path.as_ref()).await
+    }
+
+    /// Checks that the bucket belongs to this cluster and has all features that the body store needs. Fails
+    /// with `Invalid` for a problem that only an operator can fix (wrong credentials, missing bucket, another
+    /// cluster's bucket, missing feature). If the check fails with `Unavailable`, the background tasks repeat
+    /// it, and new bodies stay staged meanwhile. Returns `None` for a folder; for a shared folder, only the
+    /// owner is checked.
+    pub async fn check_bucket(&self) -> Result<Option<BucketReport>> {
+        let report = self.inner.objects.check().await?;
+        if self.bucket().is_shared() {
+            objects::record_marked(&self.inner.db).await?;
+        }
+        self.inner.is_checked.store(true, Ordering::Relaxed);
+        Ok(report)
+    }
+
+    /// Returns the bucket or folder that holds the objects.
+    pub fn bucket(&self) -> &Bucket {
+        self.inner.objects.bucket()
+    }
+
+    /// Returns whether reads from the object store, or writes to it, currently fail.
+    pub fn is_unavailable(&self) -> bool {
+        self.inner.objects.is_away()
+    }
+
+    /// Erases the domain's key, which makes the domain's bodies permanently unreadable. Other nodes may have
+    /// the key cached for up to another minute.
+    pub async fn erase_domain_key(&self, domain: DomainId) -> Result<()> {
+        let until = self.inner.db.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
+        let erased = self.inner.domains.erase(&self.inner.objects, domain, until).await;
+        self.inner.cache.clear();
+        erased
+    }
+}

@@ -1,0 +1,159 @@
+//! An object store that can be made to fail.
+
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use object_store::path::Path;
+use object_store::{
+    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
+    PutMultipartOptions, PutOptions, PutPayload, PutResult, Result, UploadPart,
+};
+use parking_lot::Mutex;
+
+/// Selects what fails.
+#[derive(Debug, Default)]
+pub struct Switch {
+    /// Every write fails.
+    pub away: AtomicBool,
+    /// Every part of an upload fails, except the first.
+    pub parts: AtomicBool,
+    /// Every read fails.
+    pub silent: AtomicBool,
+    /// Every request fails with "not found", as if a proxy in front of the service had answered.
+    pub missing: AtomicBool,
+    /// Deletions below this path fail.
+    pub kept: Mutex<Option<Path>>,
+    /// The next listing comes in descending order, and fails after this many objects.
+    pub torn: Mutex<Option<usize>>,
+    /// Lengths of all parts that were sent.
+    pub sent: Mutex<Vec<usize>>,
+    /// All ranges that were read.
+    pub ranges: Mutex<Vec<Range<u64>>>,
+}
+
+#[derive(Debug)]
+pub struct Faulty {
+    pub inner: Arc<dyn ObjectStore>,
+    pub switch: Arc<Switch>,
+}
+
+impl fmt::Display for Faulty {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("faulty")
+    }
+}
+
+fn fault() -> Error {
+    Error::Generic { store: "faulty", source: "503 SlowDown".into() }
+}
+
+impl Faulty {
+    fn check(&self, location: &Path) -> Result<()> {
+        self.switch.find(location)?;
+        if self.switch.away.load(Ordering::SeqCst) { Err(fault()) } else { Ok(()) }
+    }
+}
+
+impl Switch {
+    fn find(&self, location: &Path) -> Result<()> {
+        let missing = || Error::NotFound { path: location.to_string(), source: "404".into() };
+        if self.missing.load(Ordering::SeqCst) { Err(missing()) } else { Ok(()) }
+    }
+
+    fn delete(&self, location: Path) -> Result<Path> {
+        self.find(&location)?;
+        let is_kept = self.kept.lock().as_ref().is_some_and(|kept| location.prefix_matches(kept));
+        if is_kept { Err(fault()) } else { Ok(location) }
+    }
+}
+
+#[async_trait]
+impl ObjectStore for Faulty {
+    async fn put_opts(&self, location: &Path, payload: PutPayload, opts: PutOptions) -> Result<PutResult> {
+        self.check(location)?;
+        self.inner.put_opts(location, payload, opts).await
+    }
+
+    async fn put_multipart_opts(
+        &self,
+        location: &Path,
+        opts: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        self.check(location)?;
+        let inner = self.inner.put_multipart_opts(location, opts).await?;
+        Ok(Box::new(FaultyUpload { inner, switch: self.switch.clone(), is_first: true }))
+    }
+
+    async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
+        self.switch.find(location)?;
+        if self.switch.silent.load(Ordering::SeqCst) {
+            return Err(fault());
+        }
+        let read = self.inner.get_opts(location, options).await?;
+        self.switch.ranges.lock().push(read.range.clone());
+        Ok(read)
+    }
+
+    async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        self.inner.get_ranges(location, ranges).await
+    }
+
+    fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
+        let switch = self.switch.clone();
+        let allowed = locations.map(move |location| location.and_then(|location| switch.delete(location)));
+        self.inner.delete_stream(allowed.boxed())
+    }
+
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        let listed = self.inner.list(prefix);
+        let Some(whole) = self.switch.torn.lock().take() else { return listed };
+        let torn = async move {
+            let mut listed: Vec<_> = listed.try_collect().await?;
+            listed.sort_by(|one, other| other.location.cmp(&one.location));
+            listed.truncate(whole);
+            Ok::<_, Error>(stream::iter(listed.into_iter().map(Ok).chain([Err(fault())])))
+        };
+        stream::once(torn).try_flatten().boxed()
+    }
+
+    async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
+        self.inner.list_with_delimiter(prefix).await
+    }
+
+    async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+        self.inner.copy_opts(from, to, options).await
+    }
+}
+
+#[derive(Debug)]
+struct FaultyUpload {
+    inner: Box<dyn MultipartUpload>,
+    switch: Arc<Switch>,
+    is_first: bool,
+}
+
+#[async_trait]
+impl MultipartUpload for FaultyUpload {
+    fn put_part(&mut self, data: PutPayload) -> UploadPart {
+        let is_first = std::mem::take(&mut self.is_first);
+        if !is_first && self.switch.parts.load(Ordering::SeqCst) {
+            return Box::pin(async { Err(fault()) });
+        }
+        self.switch.sent.lock().push(data.content_length());
+        self.inner.put_part(data)
+    }
+
+    async fn complete(&mut self) -> Result<PutResult> {
+        self.inner.complete().await
+    }
+
+    async fn abort(&mut self) -> Result<()> {
+        self.inner.abort().await
+    }
+}

@@ -1,0 +1,9 @@
+//! Tests of the whole body store, on real engines and a real folder.
+
+mod gc;
+mod model;
+mod packing;
+mod read_write;
+mod recover;
+mod unavailable;
+mod verify;

@@ -1,0 +1,92 @@
+//! Tests that verification reports damage, and reports nothing for intact data.
+
+use std::os::unix::fs::FileExt;
+
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{KeyRange, RangeOptions};
+use sterna_storage_types::{BodyId, Error};
+
+use crate::bodies::Problem;
+use crate::bodies::records::keys;
+use crate::bodies::testing::{DOMAIN, Fixture, noise, owner, read};
+
+fn flip(file: &std::path::Path, at: u64) {
+    let file = std::fs::File::options().read(true).write(true).open(file).expect("a file");
+    let mut octet = [0];
+    file.read_exact_at(&mut octet, at).expect("reads");
+    file.write_all_at(&[octet[0] ^ 4], at).expect("writes");
+}
+
+#[tokio::test]
+async fn damaged_bodies_are_reported_not_returned() {
+    for length in [3000, 600_000] {
+        let house = Fixture::new().await;
+        let id = house.put(&noise(1, length), owner(1)).await;
+        house.bodies.pack_once().await.expect("packs");
+        let file = house.files().remove(0);
+        let end = file.metadata().expect("a file").len();
+        for at in [8, 1000, length as u64 - 1] {
+            flip(&file, at);
+            assert!(matches!(read(&house.reopened().await, id).await, Err(Error::Corrupt(_))), "octet {at}");
+            let problems = house.verify().await;
+            assert!(matches!(&problems[..], [Problem::Damaged { body, .. }] if *body == id), "{problems:?}");
+            flip(&file, at);
+        }
+        flip(&file, end - 30);
+        assert!(matches!(house.verify().await[..], [Problem::Footer { .. }]));
+        flip(&file, end - 30);
+        assert_eq!(house.verify().await, []);
+        std::fs::remove_file(&file).expect("removed");
+        assert!(matches!(read(&house.reopened().await, id).await, Err(Error::Corrupt(_))));
+        assert!(matches!(house.verify().await[..], [Problem::Damaged { .. }]));
+    }
+}
+
+#[tokio::test]
+async fn verify_reports_damaged_dangling_and_orphaned_bodies() {
+    let house = Fixture::new().await;
+    let id = house.put(b"octets", owner(1)).await;
+    let damage = house.db.run(async |tx| {
+        let mut value = tx.get(&keys::body(id)).await?.expect("exists").to_vec();
+        *value.last_mut().expect("not empty") ^= 1;
+        tx.set(keys::body(id), value);
+        tx.set(keys::reference(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
+        Ok(())
+    });
+    damage.await.expect("committed");
+    let stranger = house.folder.path().join("objects/segments/00000000000000000000000000000000");
+    std::fs::write(&stranger, b"not ours").expect("written");
+    let problems = house.verify().await;
+    assert!(
+        matches!(&problems[..], [Problem::Damaged { .. }, Problem::Dangling { .. }, Problem::Orphan { .. }]),
+        "{problems:?}"
+    );
+    assert!(matches!(read(&house.reopened().await, id).await, Err(Error::Corrupt(_))));
+}
+
+#[tokio::test]
+async fn verification_continues_after_damaged_segment_record() {
+    let house = Fixture::new().await;
+    let id = house.put(&noise(1, 3000), owner(1)).await;
+    house.bodies.pack_once().await.expect("packs");
+    let damage = house.db.run(async |tx| {
+        let segments = KeyRange::prefix(&[subspace::SEGMENT]);
+        let (record, _) = tx.range(segments, RangeOptions::default()).next().await?.expect("exists");
+        tx.set(record, vec![0xff]);
+        tx.set(keys::reference(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
+        Ok(())
+    });
+    damage.await.expect("committed");
+    let problems = house.verify().await;
+    assert!(matches!(&problems[..], [Problem::Dangling { .. }, Problem::Record { .. }]), "{problems:?}");
+    assert_eq!(read(&house.reopened().await, id).await.expect("reads"), noise(1, 3000));
+}
+
+#[tokio::test]
+async fn bodies_of_erased_domain_pass_verification() {
+    let house = Fixture::new().await;
+    house.put(b"octets", owner(1)).await;
+    house.bodies.erase_domain_key(DOMAIN).await.expect("erased");
+    house.bodies.pack_once().await.expect("bodies of an erased domain are still packed");
+    assert_eq!(house.verify().await, []);
+}

@@ -1,0 +1,427 @@
+//! Compares metadata and object store in both directions: every body with a record must be readable, and
+//! every object must have a record or be pending. Other work continues meanwhile, so a body that seems
+//! damaged is checked again before it is reported.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
+use sterna_storage_kv::{KeyRange, RangeOptions};
+use sterna_storage_types::{BodyId, Error, Result};
+
+use super::named_objects::is_pending;
+use super::objects::ObjectName;
+use super::read::reader::BODY_READ_AHEAD_OCTETS;
+use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord, piece_count};
+use super::records::keys;
+use super::records::segment_format::SINGLE_BODY_OFFSET;
+use super::recover::footer;
+use super::store::BodyStore;
+
+/// Bodies that a verification checks in parallel. Each body that is read needs up to
+/// `BODY_READ_AHEAD_OCTETS` of memory.
+const VERIFIED_CONCURRENCY: usize = 16;
+/// Maximum problems that a verification lists. Further problems are only counted.
+const VERIFY_PROBLEMS_LISTED: usize = 1000;
+
+/// What a verification checks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct VerifyOptions {
+    /// Whether to read and decrypt every body, and to check every object's footer. If false, verification
+    /// only checks that everything exists.
+    pub read_bodies: bool,
+}
+
+/// Progress of a running verification, or the result of a finished one.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct VerifyReport {
+    /// Bodies checked.
+    pub bodies: u64,
+    /// Total plaintext length of these bodies, in octets.
+    pub octets: u64,
+    /// Bodies that are still to be packed.
+    pub staged: u64,
+    /// References checked.
+    pub references: u64,
+    /// Objects checked.
+    pub objects: u64,
+    /// Total number of problems.
+    pub problem_count: u64,
+    /// The first [`VERIFY_PROBLEMS_LISTED`] problems.
+    pub problems: Vec<Problem>,
+}
+
+/// A problem that a verification found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Problem {
+    /// A body's record or octets are damaged or missing: mail is lost.
+    Damaged {
+        /// The body.
+        body: BodyId,
+        /// Description of the damage.
+        what: String,
+    },
+    /// A message or queue entry refers to a body without a record: mail is lost.
+    Dangling {
+        /// The missing body.
+        body: BodyId,
+        /// The message or queue entry.
+        owner: Owner,
+    },
+    /// A body has no references, but is not a candidate for garbage collection: space is wasted.
+    Unreferenced {
+        /// The body.
+        body: BodyId,
+    },
+    /// An object that no record refers to: space is wasted.
+    Orphan {
+        /// Its path.
+        object: String,
+    },
+    /// An object with a damaged record: its bodies can be read, but space in it is never reclaimed.
+    Record {
+        /// Its path.
+        object: String,
+        /// Description of the error.
+        what: String,
+    },
+    /// An object with an unreadable footer: its bodies could not be recovered without the metadata.
+    Footer {
+        /// Its path.
+        object: String,
+        /// Description of the error.
+        what: String,
+    },
+}
+
+/// Cached length of each segment's object. `None` if the object is missing.
+type Sizes = HashMap<SegmentId, Option<u64>>;
+
+impl BodyStore {
+    /// Compares metadata and object store, and calls `progress` from time to time with the findings so far.
+    /// Reading all bodies takes as long as reading the whole store.
+    pub async fn verify(
+        &self,
+        options: VerifyOptions,
+        progress: impl Fn(&VerifyReport) + Send + Sync,
+    ) -> Result<VerifyReport> {
+        let (report, sizes) = (VerifyReport::default(), Mutex::default());
+        let mut walk = VerifyRun { bodies: self, options, progress, report, sizes };
+        walk.walk_bodies().await?;
+        walk.walk_references().await?;
+        for folder in ObjectName::FOLDERS {
+            walk.walk_objects(folder).await?;
+        }
+        (walk.progress)(&walk.report);
+        Ok(walk.report)
+    }
+}
+
+/// State of a running verification.
+struct VerifyRun<'a, P> {
+    bodies: &'a BodyStore,
+    options: VerifyOptions,
+    progress: P,
+    report: VerifyReport,
+    sizes: Mutex<Sizes>,
+}
+
+impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
+    /// Checks many bodies at once, since most of the time is spent waiting for other nodes and the bucket.
+    async fn walk_bodies(&mut self) -> Result<()> {
+        let mut left = keys::bodies();
+        loop {
+            let page = self.bodies.page(&left).await?;
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            left.begin = KeyRange::key(last).end;
+            let look = BodyCheck { bodies: self.bodies, options: self.options, sizes: &self.sizes };
+            let looks = page.into_iter().map(|(key, value)| look.body(key, value));
+            let mut looks = stream::iter(looks).buffered(VERIFIED_CONCURRENCY);
+            while let Some(seen) = looks.try_next().await? {
+                self.report.bodies += 1;
+                match seen {
+                    BodyCheckResult::Whole { octets, is_staged } => {
+                        self.report.octets += octets;
+                        self.report.staged += u64::from(is_staged);
+                    }
+                    BodyCheckResult::Gone => {}
+                    BodyCheckResult::Wrong(problem) => self.report.add(problem),
+                }
+            }
+            drop(looks);
+            (self.progress)(&self.report);
+        }
+    }
+
+    async fn walk_references(&mut self) -> Result<()> {
+        let mut left = keys::all_references();
+        loop {
+            let page = self.bodies.page(&left).await?;
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            left.begin = KeyRange::key(last).end;
+            let mut of_bodies: Vec<(BodyId, Vec<(Bytes, Owner)>)> = Vec::new();
+            for (key, _) in page {
+                self.report.references += 1;
+                let (body, owner) = keys::reference_of(&key)?;
+                match of_bodies.last_mut().filter(|(last, _)| *last == body) {
+                    Some((_, references)) => references.push((key, owner)),
+                    None => of_bodies.push((body, vec![(key, owner)])),
+                }
+            }
+            let look = BodyCheck { bodies: self.bodies, options: self.options, sizes: &self.sizes };
+            let looks = of_bodies.into_iter().map(|(body, references)| look.references(body, references));
+            let mut looks = stream::iter(looks).buffered(VERIFIED_CONCURRENCY);
+            while let Some(problems) = looks.try_next().await? {
+                problems.into_iter().for_each(|problem| self.report.add(problem));
+            }
+            drop(looks);
+            (self.progress)(&self.report);
+        }
+    }
+
+    async fn walk_objects(&mut self, folder: &str) -> Result<()> {
+        let mut listed = self.bodies.inner.objects.list(folder);
+        while let Some((path, size)) = listed.try_next().await? {
+            self.report.objects += 1;
+            let problem = match ObjectName::from_path(&path) {
+                Some(name) => match self.usage(name, size).await? {
+                    ObjectUsage::Named => self.check_footer(name, size).await,
+                    ObjectUsage::Pending => None,
+                    ObjectUsage::Damaged(what) => Some(Problem::Record { object: path.to_string(), what }),
+                    ObjectUsage::Unknown => Some(Problem::Orphan { object: path.to_string() }),
+                },
+                None => Some(Problem::Orphan { object: path.to_string() }),
+            };
+            problem.into_iter().for_each(|problem| self.report.add(problem));
+            if self.report.objects.is_multiple_of(256) {
+                (self.progress)(&self.report);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the footer of an object, if the options ask for it.
+    async fn check_footer(&self, name: ObjectName, size: u64) -> Option<Problem> {
+        if !self.options.read_bodies || matches!(name, ObjectName::DomainKey(_)) {
+            return None;
+        }
+        match footer(&self.bodies.inner.objects, name, size).await {
+            Ok(_) | Err(Error::NotFound(_)) => None,
+            Err(error) => Some(Problem::Footer { object: name.path().to_string(), what: error.to_string() }),
+        }
+    }
+
+    /// Returns what the metadata says about an object. Reads everything in one transaction, since the
+    /// object's state may change meanwhile.
+    async fn usage(&self, name: ObjectName, size: u64) -> Result<ObjectUsage> {
+        let mut tx = self.bodies.inner.db.begin();
+        let is_named = match name {
+            ObjectName::Body(id) => match tx.get_snapshot(&keys::body(id)).await? {
+                Some(value) => {
+                    BodyRecord::decode(&value).is_ok_and(|record| record.place == BodyLocation::Object)
+                }
+                None => false,
+            },
+            ObjectName::Segment(id) => match tx.get_snapshot(&keys::segment(id)).await? {
+                Some(value) => match SegmentRecord::decode(&value) {
+                    Ok(record) => record.octets == size,
+                    Err(error) => return Ok(ObjectUsage::Damaged(error.to_string())),
+                },
+                None => false,
+            },
+            ObjectName::DomainKey(id) => {
+                tx.get_snapshot(&keys::domain_key(id)).await?.is_some_and(|key| key.len() > 1)
+            }
+        };
+        Ok(match is_named {
+            true => ObjectUsage::Named,
+            false if is_pending(&mut tx, name).await? => ObjectUsage::Pending,
+            false => ObjectUsage::Unknown,
+        })
+    }
+}
+
+/// What the metadata says about an object.
+enum ObjectUsage {
+    /// A record refers to the object.
+    Named,
+    /// It is being uploaded, or will be deleted.
+    Pending,
+    /// Its record is damaged.
+    Damaged(String),
+    Unknown,
+}
+
+/// Checks one body or its references. Many such checks run concurrently.
+#[derive(Clone, Copy)]
+struct BodyCheck<'a> {
+    bodies: &'a BodyStore,
+    options: VerifyOptions,
+    sizes: &'a Mutex<Sizes>,
+}
+
+/// Result of checking a body.
+enum BodyCheckResult {
+    Whole {
+        octets: u64,
+        is_staged: bool,
+    },
+    /// It was deleted meanwhile.
+    Gone,
+    Wrong(Problem),
+}
+
+impl BodyCheck<'_> {
+    /// Checks one body. Reports a problem only if the body's record did not change during the check, since a
+    /// body that was moved or deleted meanwhile may only seem damaged.
+    async fn body(self, key: Bytes, mut value: Bytes) -> Result<BodyCheckResult> {
+        let id = keys::body_of(&key)?;
+        loop {
+            let found = match BodyRecord::decode(&value) {
+                Ok(record) => self.whole(id, record).await,
+                Err(error) => Err(error),
+            };
+            let wrong = match found {
+                Ok(BodyCheckResult::Wrong(problem)) => BodyCheckResult::Wrong(problem),
+                Ok(seen) => return Ok(seen),
+                Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                    BodyCheckResult::Wrong(Problem::Damaged { body: id, what: error.to_string() })
+                }
+                Err(error) => return Err(error),
+            };
+            match self.bodies.inner.db.begin().get_snapshot(&key).await? {
+                None => return Ok(BodyCheckResult::Gone),
+                Some(now) if now != value => value = now,
+                Some(_) => return Ok(wrong),
+            }
+        }
+    }
+
+    async fn whole(self, id: BodyId, record: BodyRecord) -> Result<BodyCheckResult> {
+        if self.is_leaked(id).await? {
+            return Ok(BodyCheckResult::Wrong(Problem::Unreferenced { body: id }));
+        }
+        let (octets, is_staged) = (record.header.size, record.place.is_staged());
+        self.check_location(id, &record).await?;
+        if self.options.read_bodies {
+            self.check_frames(id, record).await?;
+        }
+        Ok(BodyCheckResult::Whole { octets, is_staged })
+    }
+
+    /// Returns the dangling references: references that still exist although their body does not.
+    async fn references(self, body: BodyId, references: Vec<(Bytes, Owner)>) -> Result<Vec<Problem>> {
+        let mut tx = self.bodies.inner.db.begin();
+        let mut dangling = Vec::new();
+        if tx.get_snapshot(&keys::body(body)).await?.is_some() {
+            return Ok(dangling);
+        }
+        for (key, owner) in references {
+            if tx.get_snapshot(&key).await?.is_some() {
+                dangling.push(Problem::Dangling { body, owner });
+            }
+        }
+        Ok(dangling)
+    }
+
+    /// Returns the length of a segment's object, if there is one.
+    async fn size_of(self, segment: SegmentId) -> Result<Option<u64>> {
+        let known = self.sizes.lock().get(&segment).copied();
+        match known {
+            Some(size) => Ok(size),
+            None => {
+                let size = self.bodies.inner.objects.size(ObjectName::Segment(segment)).await?;
+                self.sizes.lock().insert(segment, size);
+                Ok(size)
+            }
+        }
+    }
+
+    /// Returns whether the body has no reference and is not a candidate for garbage collection either.
+    async fn is_leaked(&self, id: BodyId) -> Result<bool> {
+        let one = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
+        let mut tx = self.bodies.inner.db.begin();
+        if tx.range(keys::references(id), one).next().await?.is_some() {
+            return Ok(false);
+        }
+        let known = tx.get_snapshot(&keys::gc_candidate(id)).await?.is_some();
+        Ok(!known && tx.get_snapshot(&keys::body(id)).await?.is_some())
+    }
+
+    /// Fails with `Corrupt` unless all of the body's octets exist at the location given in `record`.
+    async fn check_location(&self, id: BodyId, record: &BodyRecord) -> Result<()> {
+        let sealed = record.header.sealed_octets();
+        let missing = |what: &str| Err(Error::Corrupt(what.to_owned().into()));
+        let mut tx = self.bodies.inner.db.begin();
+        match &record.place {
+            BodyLocation::Inline(_) => Ok(()),
+            BodyLocation::Pieces => {
+                for number in 0..piece_count(sealed) {
+                    if tx.get_snapshot(&keys::piece(id, number)).await?.is_none() {
+                        return missing("a staged piece is missing");
+                    }
+                }
+                Ok(())
+            }
+            BodyLocation::Segment(segment, offset) => {
+                if tx.get_snapshot(&keys::segment_body(*segment, id)).await?.is_none() {
+                    return missing("it is missing from its segment's index");
+                }
+                let size = self.size_of(*segment).await?;
+                if size.is_some_and(|size| size >= offset + sealed) {
+                    Ok(())
+                } else {
+                    missing("its segment is missing or too short")
+                }
+            }
+            BodyLocation::Object => {
+                let size = self.bodies.inner.objects.size(ObjectName::Body(id)).await?;
+                if size.is_some_and(|size| size >= SINGLE_BODY_OFFSET + sealed) {
+                    Ok(())
+                } else {
+                    missing("its object is missing or too short")
+                }
+            }
+        }
+    }
+
+    /// Decrypts all frames, without the cache.
+    async fn check_frames(&self, id: BodyId, record: BodyRecord) -> Result<()> {
+        let stored = match self.bodies.stored(id, record).await {
+            // The domain's key was erased on purpose, so an unreadable body is not damage.
+            Err(Error::NotFound(_)) => return Ok(()),
+            stored => stored?,
+        };
+        let count = stored.header.frames.len() as u32;
+        let mut first = 0;
+        while first < count {
+            let mut until = first + 1;
+            let start = stored.sealed_range(first..until).start;
+            while until < count && stored.sealed_range(until..until + 1).end - start <= BODY_READ_AHEAD_OCTETS
+            {
+                until += 1;
+            }
+            let range = stored.sealed_range(first..until);
+            let sealed = self.bodies.sealed(id, &stored.place, range.clone()).await?;
+            for number in first..until {
+                let frame = stored.sealed_range(number..number + 1);
+                stored.open_frame(
+                    number,
+                    &sealed[(frame.start - range.start) as usize..(frame.end - range.start) as usize],
+                )?;
+            }
+            first = until;
+        }
+        Ok(())
+    }
+}
+
+impl VerifyReport {
+    fn add(&mut self, problem: Problem) {
+        self.problem_count += 1;
+        if self.problems.len() < VERIFY_PROBLEMS_LISTED {
+            self.problems.push(problem);
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Roles of administrators: what an account may change apart from its own settings.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::RangeOptions;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, DomainId, Error, Result};
+
+use super::account::check_exists;
+use super::keys;
+use super::store::{DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
+
+/// Maximum domains that one account administers. An account that must administer more can be made an
+/// administrator of the whole server.
+const ROLE_DOMAINS: usize = 1000;
+
+/// What an account may administer; by default nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AdminRole {
+    /// Whether the account may administer the whole server.
+    pub server: bool,
+    /// The domains that the account may administer. The set may include deleted domains, which is harmless
+    /// because ids are not reused.
+    pub domains: BTreeSet<DomainId>,
+    /// Whether the account may make changes that give it access to the mail of other accounts, such as
+    /// setting their passwords.
+    pub mail_access: bool,
+}
+
+impl AdminRole {
+    /// Returns whether this role allows everything that `other` allows.
+    pub fn covers(&self, other: &Self) -> bool {
+        let has_domains = self.server || (!other.server && self.domains.is_superset(&other.domains));
+        has_domains && (self.mail_access || !(other.mail_access && other.is_any()))
+    }
+
+    /// Returns whether the role allows anything.
+    pub fn is_any(&self) -> bool {
+        self.server || !self.domains.is_empty()
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct AdminRoleRecord {
+    account: u64,
+    server: bool,
+    domains: Vec<u64>,
+    /// Negation of `mail_access`. Roles written by earlier releases lack this field. It then defaults to
+    /// `false`, so those roles keep their access to mail.
+    #[serde(default)]
+    lacks_mail_access: bool,
+}
+
+impl Record for AdminRoleRecord {
+    const VERSION: u8 = 1;
+}
+
+impl From<AdminRoleRecord> for AdminRole {
+    fn from(record: AdminRoleRecord) -> Self {
+        let domains = record.domains.into_iter().map(DomainId).collect();
+        Self { server: record.server, domains, mail_access: !record.lacks_mail_access }
+    }
+}
+
+impl Directory {
+    /// Returns the role of an account. While the directory database is unavailable, the role is read from the
+    /// local replica, which may be out of date.
+    pub async fn admin_role(&self, account: AccountId) -> Result<AdminRole> {
+        match self.uncached_source().value(&keys::admin_role(account)).await? {
+            Some(value) => Ok(AdminRoleRecord::decode(&value)?.into()),
+            None => Ok(AdminRole::default()),
+        }
+    }
+
+    /// Replaces the role of an account. The new role applies from the next request on, on every node. Can
+    /// fail with `NotFound` or `TooLarge`.
+    pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
+        if role.domains.len() > ROLE_DOMAINS {
+            let text = format!("{} domains, at most {}", role.domains.len(), ROLE_DOMAINS);
+            return Err(Error::TooLarge(text.into()));
+        }
+        let domains = role.domains.iter().map(|id| id.0).collect();
+        let (server, lacks_mail_access) = (role.server, !role.mail_access);
+        let value =
+            encode_bounded(&AdminRoleRecord { account: account.0, server, domains, lacks_mail_access })?;
+        let is_any = role.is_any();
+        let write = self.shared.database.run_idempotent(async |tx| {
+            check_exists(tx, account).await?;
+            match is_any {
+                true => tx.set(keys::admin_role(account), value.clone()),
+                false => tx.clear(keys::admin_role(account)),
+            }
+            Ok(())
+        });
+        write.await
+    }
+
+    /// Lists the accounts with a role, lowest id first, starting after `after`.
+    pub async fn admin_roles(
+        &self,
+        after: Option<AccountId>,
+        limit: usize,
+    ) -> Result<Vec<(AccountId, AdminRole)>> {
+        let limit = Some(limit.clamp(1, DIRECTORY_PAGE_ITEMS));
+        let mut tx = self.shared.database.begin();
+        let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
+        let entries = tx.range(keys::admin_roles(after), options).collect().await?;
+        let read = |value: &bytes::Bytes| {
+            let record = AdminRoleRecord::decode(value)?;
+            Ok((AccountId(record.account), record.into()))
+        };
+        entries.iter().map(|(_, value)| read(value)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn role_of_earlier_release_has_mail_access() {
+        // The octets are: record version 1, account 7, `server` false, and a list with the one domain 3.
+        let role = AdminRole::from(AdminRoleRecord::decode(&[1, 7, 0, 1, 3]).expect("valid"));
+        assert_eq!(role, AdminRole { server: false, domains: [DomainId(3)].into(), mail_access: true });
+    }
+}

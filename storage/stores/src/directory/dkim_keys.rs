@@ -1,0 +1,117 @@
+//! Encrypts the private DKIM keys in domain records with the cluster key, so that a stolen copy of the store
+//! cannot be used to sign mail. Earlier releases stored the DKIM keys in plaintext;
+//! [`Directory::encrypt_dkim_keys`] encrypts such keys.
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{DomainId, Error, Result, Secret, sealed};
+use zeroize::Zeroizing;
+
+use super::keys;
+use super::model::Domain;
+use super::records::DomainRecord;
+use super::relay_recipients::not_yet;
+use super::store::{DIRECTORY_PAGE_ITEMS, Directory, Shared, encode_bounded};
+
+/// Prefix of an encrypted DKIM key. A plaintext key cannot be mistaken for an encrypted key, because it is
+/// either DER or random octets. DER starts with a different octet than this prefix, and random octets are
+/// very unlikely to match all eight octets of the prefix.
+const MARK: &[u8; 8] = b"sternaD1";
+
+/// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
+/// moved to another domain.
+fn context(id: DomainId) -> Vec<u8> {
+    [&MARK[..], &id.0.to_be_bytes()].concat()
+}
+
+impl Shared {
+    /// Encodes the record of a domain. Its DKIM keys are encrypted if all nodes can read encrypted keys.
+    /// `replaced` is the record's previous stored value.
+    pub(super) fn encode_domain(
+        &self,
+        tx: &Transaction,
+        domain: &Domain,
+        replaced: Option<&[u8]>,
+    ) -> Result<Bytes> {
+        if domain.relay.is_some() && !tx.may_write(DataFormat::RELAY_DOMAINS) {
+            return Err(not_yet());
+        }
+        if domain.needs_second_factor && !tx.may_write(DataFormat::SECOND_FACTOR) {
+            return Err(Error::Invalid(
+                "cannot require a second factor until all nodes run this release".into(),
+            ));
+        }
+        let mut record = DomainRecord::from(domain);
+        if let Some(replaced) = replaced {
+            record.keep_unknown_rules(DomainRecord::decode(replaced)?);
+        }
+        if let Some(cluster_key) = self.cluster_key.get().filter(|_| tx.may_write(DataFormat::DKIM_ENCRYPTED))
+        {
+            for key in record.private_keys() {
+                let plain = Zeroizing::new(std::mem::take(key));
+                *key = [&MARK[..], &sealed::seal(cluster_key, &context(domain.id), &plain)].concat();
+            }
+        }
+        encode_bounded(&record)
+    }
+
+    /// Decodes the record of a domain. Fails with `Corrupt` if a DKIM key was encrypted with another cluster
+    /// key or for another domain.
+    pub(super) fn decode_domain(&self, value: &[u8]) -> Result<Domain> {
+        self.open_domain(DomainRecord::decode(value)?)
+    }
+
+    /// Like [`Self::decode_domain`], for a record that is already decoded: only decrypts its DKIM keys.
+    pub(super) fn open_domain(&self, record: DomainRecord) -> Result<Domain> {
+        let mut domain = Domain::from(record);
+        for key in &mut domain.dkim {
+            let Some(encrypted) = key.private_key.expose().strip_prefix(MARK) else { continue };
+            let opened =
+                self.cluster_key.get().and_then(|it| sealed::open(it, &context(domain.id), encrypted));
+            key.private_key = opened.ok_or_else(|| {
+                Error::Corrupt("DKIM key: altered, or encrypted with another cluster key".into())
+            })?;
+        }
+        Ok(domain)
+    }
+}
+
+impl Directory {
+    /// Sets the key that encrypts DKIM keys, SCRAM keys and second factor secrets. Call this before the first
+    /// lookup. Later calls have no effect.
+    #[must_use]
+    pub fn with_cluster_key(self, key: Secret<[u8; 32]>) -> Self {
+        let _ = self.shared.cluster_key.set(key);
+        self
+    }
+
+    /// Encrypts the DKIM keys that are stored in plaintext, once all nodes can read encrypted keys.
+    pub async fn encrypt_dkim_keys(&self) -> Result<()> {
+        let mut after = None;
+        loop {
+            let page = self.domains(after.as_ref(), DIRECTORY_PAGE_ITEMS).await?;
+            for domain in &page.items {
+                self.encrypt_keys_of(domain).await?;
+            }
+            match page.items.last().filter(|_| page.next.is_some()) {
+                Some(last) => after = Some(last.name.clone()),
+                None => return Ok(()),
+            }
+        }
+    }
+
+    async fn encrypt_keys_of(&self, domain: &Domain) -> Result<()> {
+        let mut tx = self.shared.database.begin();
+        if domain.dkim.is_empty() || !tx.may_write(DataFormat::DKIM_ENCRYPTED) {
+            return Ok(());
+        }
+        let Some(value) = tx.get_snapshot(&keys::domain(domain.id)).await? else { return Ok(()) };
+        let has_plain = DomainRecord::decode(&value)?.private_keys().any(|key| !key.starts_with(MARK));
+        if has_plain && self.shared.cluster_key.get().is_some() {
+            self.update_domain(&domain.name, |_| Ok(())).await?;
+            tracing::info!(domain = %domain.name, "DKIM keys encrypted");
+        }
+        Ok(())
+    }
+}

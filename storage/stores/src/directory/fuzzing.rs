@@ -1,0 +1,51 @@
+//! Fuzz checks for the stored forms of the directory. The fuzz corpus depends on the order of `CHECKS`, so
+//! only append.
+
+use bytes::Bytes;
+use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
+use sterna_storage_types::Result;
+
+use super::admin_role::AdminRoleRecord;
+use super::api_token::ApiToken;
+use super::app_password::AppPasswordRecord;
+use super::change_log::Change;
+use super::group::GroupRecord;
+use super::group_members::GroupMemberRecord;
+use super::keys;
+use super::personal_alias::PersonalAliasRecord;
+use super::records::{
+    AccountRecord, AddressRecord, DeletedAccountRecord, DomainRecord, NameRecord, SettingsRecord,
+};
+use super::scripts::{ActiveScriptRecord, ScriptRecord};
+use super::second_factor::SecondFactorRecord;
+use super::web_session::WebSessionRecord;
+
+/// Checks of this module's decoders.
+pub const CHECKS: &[Check] = &[
+    record::<DomainRecord>,
+    record::<AccountRecord>,
+    record::<NameRecord>,
+    record::<AddressRecord>,
+    record::<DeletedAccountRecord>,
+    record::<SettingsRecord>,
+    record::<Change>,
+    name,
+    record::<ScriptRecord>,
+    record::<ActiveScriptRecord>,
+    record::<AdminRoleRecord>,
+    record::<WebSessionRecord>,
+    record::<AppPasswordRecord>,
+    record::<GroupRecord>,
+    record::<GroupMemberRecord>,
+    record::<SecondFactorRecord>,
+];
+
+/// Fuzz check for the stored form of admin API tokens.
+pub const TOKEN_CHECKS: &[Check] = &[record::<ApiToken>];
+
+/// Fuzz check for the stored form of personal aliases.
+pub const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
+
+fn name(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))
+}

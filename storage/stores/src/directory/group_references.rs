@@ -1,0 +1,169 @@
+//! Finds an account's address among the owners, named senders and members of all groups, and replaces or
+//! removes it there. Groups know their accounts by id, so this only updates what is stored. But a group that an
+//! earlier release has stored has no ids, and depends on it.
+
+use std::collections::HashSet;
+
+use sterna_storage_kv::RangeOptions;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Address, DomainId, Error, Result};
+
+use super::group::{AddressGroup, GroupRecord};
+use super::group_members::{GroupMember, GroupMemberRecord};
+use super::keys;
+use super::revision::Precondition;
+use super::store::{Directory, next_batch};
+
+/// The spellings of one address: in any case, in any alias domain, and with any `+detail`.
+pub(super) struct Spellings<'d> {
+    directory: &'d Directory,
+    domain: DomainId,
+    local_part: String,
+}
+
+impl<'d> Spellings<'d> {
+    pub(super) fn new(directory: &'d Directory, domain: DomainId, address: &Address) -> Self {
+        Self { directory, domain, local_part: keys::folded(address.local_part()) }
+    }
+
+    /// Returns the spellings among `addresses`.
+    pub(super) async fn among(&self, addresses: &[Address]) -> Result<Vec<Address>> {
+        let (lookup, mut found) = (self.directory.lookup(), Vec::new());
+        for address in addresses {
+            let local_part = keys::folded(address.local_part());
+            let is_exact = local_part == self.local_part;
+            let has_detail = local_part.split_once('+').is_some_and(|(base, _)| base == self.local_part);
+            if (is_exact || has_detail)
+                && lookup.domain_id(address.domain()).await? == Some(self.domain)
+                && (is_exact || lookup.address_record(self.domain, local_part).await?.is_none())
+            {
+                found.push(address.clone());
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the spellings among the members of a group.
+    async fn among_members(&self, group: &AddressGroup) -> Result<Vec<Address>> {
+        let (mut tx, mut similar) = (self.directory.shared.database.begin(), Vec::new());
+        for next in ['@', '+'].into_iter().filter(|_| group.members > 0) {
+            let start = format!("{}{next}", self.local_part);
+            let range = keys::group_members_starting(group.domain, group.id, &start);
+            for (_, value) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
+                similar.push(GroupMember::from(GroupMemberRecord::decode(&value)?).address);
+            }
+        }
+        self.among(&similar).await
+    }
+}
+
+/// The places at which a group names an address, each with the spellings that it uses.
+pub(super) struct GroupPlaces {
+    pub(super) group: Address,
+    pub(super) domain: DomainId,
+    pub(super) owners: Vec<Address>,
+    pub(super) senders: Vec<Address>,
+    pub(super) members: Vec<Address>,
+}
+
+impl Directory {
+    /// Returns the groups of all domains that name an address, as they are stored.
+    pub(super) async fn places_in_groups(&self, spellings: &Spellings<'_>) -> Result<Vec<GroupPlaces>> {
+        let (mut found, mut rest) = (Vec::new(), keys::all_groups());
+        loop {
+            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
+            if pairs.is_empty() {
+                return Ok(found);
+            }
+            for (_, value) in pairs {
+                let group = AddressGroup::from(GroupRecord::decode(&value)?);
+                let owners = spellings.among(&group.owners).await?;
+                let senders = spellings.among(&group.named_senders).await?;
+                let members = spellings.among_members(&group).await?;
+                if !(owners.is_empty() && senders.is_empty() && members.is_empty()) {
+                    found.push(GroupPlaces {
+                        group: group.address,
+                        domain: group.domain,
+                        owners,
+                        senders,
+                        members,
+                    });
+                }
+            }
+        }
+    }
+
+    /// Replaces an address of `domain` in the groups of all domains, or removes it if `new` is `None`. Returns
+    /// where it was.
+    pub(super) async fn replace_in_groups(
+        &self,
+        domain: DomainId,
+        old: &Address,
+        new: Option<&Address>,
+    ) -> Result<Vec<GroupPlaces>> {
+        let found = self.places_in_groups(&Spellings::new(self, domain, old)).await?;
+        for places in &found {
+            let named = [&places.owners[..], &places.senders].concat();
+            self.replace_named(&places.group, &named, new).await?;
+            for member in &places.members {
+                let Some(group) = self.group(&places.group).await? else { break };
+                ignore_deleted(match new {
+                    Some(new) => self.replace_group_member(&group, member, new).await,
+                    None => self
+                        .remove_group_members(&group.address, std::slice::from_ref(member))
+                        .await
+                        .map(drop),
+                })?;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Removes addresses that are about to become accounts from the owners and named senders of groups, where
+    /// they may be left over from a deleted account. An address stays only in a group of its own domain that
+    /// knows its accounts by id, since such a group has named the address ahead of the account.
+    pub(super) async fn withdraw_leftover_rights(&self, addresses: &[(DomainId, &Address)]) -> Result<()> {
+        let new: HashSet<_> =
+            addresses.iter().map(|(domain, address)| (*domain, keys::folded(address.local_part()))).collect();
+        let local_parts: HashSet<&String> = new.iter().map(|(_, local_part)| local_part).collect();
+        let (lookup, mut rest) = (self.lookup(), keys::all_groups());
+        loop {
+            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
+            if pairs.is_empty() {
+                return Ok(());
+            }
+            for (_, value) in pairs {
+                let (group, mut left) = (AddressGroup::from(GroupRecord::decode(&value)?), Vec::new());
+                for address in group.owners.iter().chain(&group.named_senders) {
+                    let local_part = keys::folded(address.local_part());
+                    if local_parts.contains(&local_part)
+                        && let Some(domain) = lookup.domain_id(address.domain()).await?
+                        && new.contains(&(domain, local_part))
+                        && (domain != group.domain || group.accounts.is_none())
+                    {
+                        left.push(address.clone());
+                    }
+                }
+                self.replace_named(&group.address, &left, None).await?;
+            }
+        }
+    }
+
+    /// Replaces owners and named senders of a group, or removes them if `new` is `None`.
+    async fn replace_named(&self, group: &Address, old: &[Address], new: Option<&Address>) -> Result<()> {
+        if old.is_empty() {
+            return Ok(());
+        }
+        let replace = |group: &mut AddressGroup| old.iter().for_each(|old| group.replace_named(old, new));
+        let directory = self.only_if(Precondition::default());
+        ignore_deleted(directory.update_group(group, replace).await.map(drop))
+    }
+}
+
+/// Treats the change of a group that has just been deleted as done.
+fn ignore_deleted(result: Result<()>) -> Result<()> {
+    match result {
+        Err(Error::NotFound(_)) => Ok(()),
+        result => result,
+    }
+}

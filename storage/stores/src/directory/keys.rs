@@ -1,0 +1,455 @@
+//! Builds and reads the directory's keys. Each key starts with the subspace `d`, followed by one letter for
+//! the kind of record.
+
+use bytes::Bytes;
+use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp};
+
+use super::model::{ScriptOwner, ScriptStage};
+
+const SUBSPACE: u8 = b'd';
+
+const DOMAIN: u8 = b'D';
+const NAME: u8 = b'n';
+const ALIAS_DOMAIN: u8 = b'N';
+const ACCOUNT: u8 = b'A';
+const ADDRESS: u8 = b'a';
+const MEMBER: u8 = b'm';
+const DELETED_ACCOUNT: u8 = b'x';
+const DELETED_DOMAIN: u8 = b'y';
+const SETTINGS: u8 = b's';
+const NEXT_ID: u8 = b'i';
+const LOG: u8 = b'l';
+const LOG_START: u8 = b't';
+const LATEST: u8 = b'v';
+const SCRIPT: u8 = b'f';
+const ACTIVE_SCRIPT: u8 = b'F';
+const DOMAIN_SCRIPT: u8 = b'e';
+const ACTIVE_DOMAIN_SCRIPT: u8 = b'E';
+const MAIL_SECRET: u8 = b'k';
+const ADMIN_ROLE: u8 = b'r';
+const WEB_SESSION: u8 = b'w';
+const APP_PASSWORD: u8 = b'p';
+const API_TOKEN: u8 = b'T';
+const SECOND_FACTOR: u8 = b'o';
+const GROUP: u8 = b'g';
+const GROUP_MEMBER: u8 = b'G';
+const GROUP_TOKEN: u8 = b'h';
+const HELD: u8 = b'H';
+const UNFINISHED_RESTORE: u8 = b'B';
+const FORMER_ADDRESS: u8 = b'R';
+const PERSONAL_ALIAS: u8 = b'u';
+const OWNED_ALIAS: u8 = b'U';
+const ALIAS_EXPIRY: u8 = b'z';
+
+fn writer(kind: u8) -> KeyWriter {
+    KeyWriter::new(SUBSPACE).u8(kind)
+}
+
+fn reader(key: &[u8], kind: u8) -> Result<KeyReader<'_>> {
+    let mut reader = KeyReader::new(key, SUBSPACE)?;
+    match reader.u8()? {
+        found if found == kind => Ok(reader),
+        _ => Err(Error::Corrupt("directory key of an unexpected kind".into())),
+    }
+}
+
+/// Returns the keys that start with `prefix`. If `after` is given, the range starts after that key.
+fn rest_of(prefix: Bytes, after: Option<Bytes>) -> KeyRange {
+    let whole = KeyRange::prefix(&prefix);
+    match after {
+        None => whole,
+        Some(after) => KeyRange::new(KeyRange::key(&after).end, whole.end),
+    }
+}
+
+/// Returns whether this is the key of an account's record.
+pub fn is_account_key(key: &[u8]) -> bool {
+    key.starts_with(&[SUBSPACE, ACCOUNT])
+}
+
+/// A domain's record.
+pub(super) fn domain(id: DomainId) -> Bytes {
+    writer(DOMAIN).u64(id.0).finish()
+}
+
+/// The records of all domains.
+pub(super) fn all_domains() -> KeyRange {
+    rest_of(writer(DOMAIN).finish(), None)
+}
+
+/// Maps a domain name to its domain. Domains and alias domains share one namespace.
+pub(super) fn name(name: &DomainName) -> Bytes {
+    writer(NAME).text(name.as_str()).finish()
+}
+
+/// The domain names that sort after `after`.
+pub(super) fn names(after: Option<&DomainName>) -> KeyRange {
+    rest_of(writer(NAME).finish(), after.map(name))
+}
+
+/// Reads the name from a key of [`names`].
+pub(super) fn read_name(key: &[u8]) -> Result<DomainName> {
+    let text = reader(key, NAME)?.text()?;
+    text.parse().map_err(|_| Error::Corrupt("directory domain name".into()))
+}
+
+/// Marks a name as an alias domain of the domain.
+pub(super) fn alias_domain(domain: DomainId, name: &DomainName) -> Bytes {
+    writer(ALIAS_DOMAIN).u64(domain.0).text(name.as_str()).finish()
+}
+
+/// The alias domains of a domain.
+pub(super) fn alias_domains(domain: DomainId) -> KeyRange {
+    rest_of(writer(ALIAS_DOMAIN).u64(domain.0).finish(), None)
+}
+
+/// Reads the name from a key of [`alias_domains`].
+pub(super) fn read_alias_domain(key: &[u8]) -> Result<DomainName> {
+    let mut reader = reader(key, ALIAS_DOMAIN)?;
+    reader.u64()?;
+    reader.text()?.parse().map_err(|_| Error::Corrupt("directory domain name".into()))
+}
+
+/// An account's record.
+pub(super) fn account(id: AccountId) -> Bytes {
+    writer(ACCOUNT).u64(id.0).finish()
+}
+
+/// The accounts with ids after `after`.
+pub(super) fn accounts(after: Option<AccountId>) -> KeyRange {
+    rest_of(writer(ACCOUNT).finish(), after.map(account))
+}
+
+/// Case-folds a local part for comparison, since mail systems ignore case in practice.
+pub(super) fn folded(local_part: &str) -> String {
+    local_part.to_lowercase()
+}
+
+/// Returns the canonical form of an address, which is the same for all its spellings.
+pub(super) fn canonical_address(address: &Address) -> String {
+    format!("{}@{}", folded(address.local_part()), address.domain())
+}
+
+/// Maps a case-folded local part in a domain to its account, alias, group or relay recipient. All four share
+/// one namespace.
+pub(super) fn address(domain: DomainId, local_part: &str) -> Bytes {
+    writer(ADDRESS).u64(domain.0).text(local_part).finish()
+}
+
+/// The local parts of a domain that sort after the case-folded local part `after`.
+pub(super) fn addresses(domain: DomainId, after: Option<&str>) -> KeyRange {
+    rest_of(writer(ADDRESS).u64(domain.0).finish(), after.map(|local_part| address(domain, local_part)))
+}
+
+/// The local parts of all domains.
+pub(super) fn all_addresses() -> KeyRange {
+    rest_of(writer(ADDRESS).finish(), None)
+}
+
+/// Reads the case-folded local part from a key of [`addresses`].
+pub(super) fn read_local_part(key: &[u8]) -> Result<String> {
+    let mut reader = reader(key, ADDRESS)?;
+    reader.u64()?;
+    reader.text()
+}
+
+/// Marks an account as a member of the domain. Ids ascend, so the oldest account comes first.
+pub(super) fn member(domain: DomainId, account: AccountId) -> Bytes {
+    writer(MEMBER).u64(domain.0).u64(account.0).finish()
+}
+
+/// The accounts of a domain, oldest first.
+pub(super) fn members(domain: DomainId) -> KeyRange {
+    rest_of(writer(MEMBER).u64(domain.0).finish(), None)
+}
+
+/// The accounts of a domain with ids after `after`.
+pub(super) fn members_after(domain: DomainId, after: Option<AccountId>) -> KeyRange {
+    rest_of(writer(MEMBER).u64(domain.0).finish(), after.map(|account| member(domain, account)))
+}
+
+/// Reads the account from a key of [`members`].
+pub(super) fn read_member(key: &[u8]) -> Result<AccountId> {
+    let mut reader = reader(key, MEMBER)?;
+    reader.u64()?;
+    reader.u64().map(AccountId)
+}
+
+/// A mail filter script.
+pub(super) fn script(owner: ScriptOwner, name: &str) -> Bytes {
+    script_writer(owner).text(name).finish()
+}
+
+/// The mail filter scripts of an account or domain.
+pub(super) fn scripts(owner: ScriptOwner) -> KeyRange {
+    rest_of(script_writer(owner).finish(), None)
+}
+
+fn script_writer(owner: ScriptOwner) -> KeyWriter {
+    match owner {
+        ScriptOwner::Account(account) => writer(SCRIPT).u64(account.0),
+        ScriptOwner::Domain(domain) => writer(DOMAIN_SCRIPT).u64(domain.0),
+    }
+}
+
+/// Reads the name from a key of [`scripts`].
+pub(super) fn read_script_name(owner: ScriptOwner, key: &[u8]) -> Result<String> {
+    let kind = match owner {
+        ScriptOwner::Account(_) => SCRIPT,
+        ScriptOwner::Domain(_) => DOMAIN_SCRIPT,
+    };
+    let mut reader = reader(key, kind)?;
+    reader.u64()?;
+    reader.text()
+}
+
+/// The name of the script that filters an account's mail.
+pub(super) fn active_script(account: AccountId) -> Bytes {
+    writer(ACTIVE_SCRIPT).u64(account.0).finish()
+}
+
+/// The name of the script that runs before or after the scripts of the domain's accounts.
+pub(super) fn active_domain_script(domain: DomainId, stage: ScriptStage) -> Bytes {
+    let stage = match stage {
+        ScriptStage::Before => 0,
+        ScriptStage::After => 1,
+    };
+    writer(ACTIVE_DOMAIN_SCRIPT).u64(domain.0).u8(stage).finish()
+}
+
+/// The secret for tokens in outgoing mail; see `Directory::mail_secret`.
+pub(super) fn mail_secret() -> Bytes {
+    writer(MAIL_SECRET).finish()
+}
+
+/// What an account may administer.
+pub(super) fn admin_role(account: AccountId) -> Bytes {
+    writer(ADMIN_ROLE).u64(account.0).finish()
+}
+
+/// The roles of the accounts with ids after `after`.
+pub(super) fn admin_roles(after: Option<AccountId>) -> KeyRange {
+    rest_of(writer(ADMIN_ROLE).finish(), after.map(admin_role))
+}
+
+/// A browser session.
+pub(super) fn web_session(account: AccountId, id: [u8; 16]) -> Bytes {
+    writer(WEB_SESSION).u64(account.0).fixed(&id).finish()
+}
+
+/// The browser sessions of an account.
+pub(super) fn web_sessions(account: AccountId) -> KeyRange {
+    rest_of(writer(WEB_SESSION).u64(account.0).finish(), None)
+}
+
+/// An app password, by its hash.
+pub(super) fn app_password(account: AccountId, id: [u8; 16]) -> Bytes {
+    writer(APP_PASSWORD).u64(account.0).fixed(&id).finish()
+}
+
+/// Reads the account from the key of an app password.
+pub(super) fn read_app_password_owner(key: &[u8]) -> Result<AccountId> {
+    Ok(AccountId(reader(key, APP_PASSWORD)?.u64()?))
+}
+
+/// The app passwords of an account.
+pub(super) fn app_passwords(account: AccountId) -> KeyRange {
+    rest_of(writer(APP_PASSWORD).u64(account.0).finish(), None)
+}
+
+/// Key of a token for the admin API.
+pub(super) fn api_token(account: AccountId, id: [u8; 16]) -> Bytes {
+    writer(API_TOKEN).u64(account.0).fixed(&id).finish()
+}
+
+/// Keys of all API tokens of an account.
+pub(super) fn api_tokens(account: AccountId) -> KeyRange {
+    rest_of(writer(API_TOKEN).u64(account.0).finish(), None)
+}
+
+/// The app passwords of all accounts, starting after the key `after`.
+pub(super) fn all_app_passwords(after: Option<Bytes>) -> KeyRange {
+    rest_of(writer(APP_PASSWORD).finish(), after)
+}
+
+/// The second factor of an account.
+pub(super) fn second_factor(account: AccountId) -> Bytes {
+    writer(SECOND_FACTOR).u64(account.0).finish()
+}
+
+/// Marks an account as under a legal hold.
+pub(super) fn held(account: AccountId) -> Bytes {
+    writer(HELD).u64(account.0).finish()
+}
+
+/// Marks an account that a restore has created, until its scripts and aliases are restored too.
+pub(super) fn unfinished_restore(account: AccountId) -> Bytes {
+    writer(UNFINISHED_RESTORE).u64(account.0).finish()
+}
+
+/// An address that an account had before a rename. The value is non-empty while groups may still contain the
+/// old address, and becomes empty once the new address has replaced it in all groups.
+pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
+    writer(FORMER_ADDRESS).u64(account.0).text(&folded(address.local_part())).finish()
+}
+
+/// All former addresses of an account.
+pub(super) fn former_addresses(account: AccountId) -> KeyRange {
+    rest_of(writer(FORMER_ADDRESS).u64(account.0).finish(), None)
+}
+
+/// Owner and expiry of a personal alias.
+pub(super) fn personal_alias(domain: DomainId, address: &Address) -> Bytes {
+    writer(PERSONAL_ALIAS).u64(domain.0).text(&folded(address.local_part())).finish()
+}
+
+/// The records of all personal aliases of a domain.
+pub(super) fn personal_aliases(domain: DomainId) -> KeyRange {
+    rest_of(writer(PERSONAL_ALIAS).u64(domain.0).finish(), None)
+}
+
+/// Entry in the index of personal aliases by owner.
+pub(super) fn owned_alias(owner: AccountId, address: &Address) -> Bytes {
+    writer(OWNED_ALIAS).u64(owner.0).text(&folded(address.local_part())).finish()
+}
+
+/// The index entries for all personal aliases of an account.
+pub(super) fn owned_aliases(owner: AccountId) -> KeyRange {
+    rest_of(writer(OWNED_ALIAS).u64(owner.0).finish(), None)
+}
+
+/// Entry in the index of personal aliases by expiry time.
+pub(super) fn alias_expiry(due: Timestamp, domain: DomainId, address: &Address) -> Bytes {
+    let due = due.as_millis().max(0) as u64;
+    writer(ALIAS_EXPIRY).u64(due).u64(domain.0).text(&folded(address.local_part())).finish()
+}
+
+/// The index entries for the personal aliases that expire at or before `now`.
+pub(super) fn aliases_expired_at(now: Timestamp) -> KeyRange {
+    KeyRange::new(
+        writer(ALIAS_EXPIRY).finish(),
+        writer(ALIAS_EXPIRY).u64(now.as_millis().max(0) as u64 + 1).finish(),
+    )
+}
+
+/// A group's record.
+pub(super) fn group(domain: DomainId, id: u64) -> Bytes {
+    writer(GROUP).u64(domain.0).u64(id).finish()
+}
+
+/// The groups of all domains.
+pub(super) fn all_groups() -> KeyRange {
+    rest_of(writer(GROUP).finish(), None)
+}
+
+/// The members of a group whose lookup keys start with `start`.
+pub(super) fn group_members_starting(domain: DomainId, group: u64, start: &str) -> KeyRange {
+    let key = group_member(domain, group, start);
+    // Leaves out the octet that ends the text.
+    KeyRange::prefix(&key[..key.len() - 1])
+}
+
+/// The record of a group member, by the member's lookup key.
+pub(super) fn group_member(domain: DomainId, group: u64, member: &str) -> Bytes {
+    writer(GROUP_MEMBER).u64(domain.0).u64(group).text(member).finish()
+}
+
+/// The members of a group that sort after `after`.
+pub(super) fn group_members(domain: DomainId, group: u64, after: Option<&str>) -> KeyRange {
+    let all = writer(GROUP_MEMBER).u64(domain.0).u64(group).finish();
+    rest_of(all, after.map(|member| group_member(domain, group, member)))
+}
+
+/// Maps a member's token to the member's lookup key.
+pub(super) fn group_token(domain: DomainId, group: u64, token: &str) -> Bytes {
+    writer(GROUP_TOKEN).u64(domain.0).u64(group).text(token).finish()
+}
+
+/// The tokens of a group's members.
+pub(super) fn group_tokens(domain: DomainId, group: u64) -> KeyRange {
+    rest_of(writer(GROUP_TOKEN).u64(domain.0).u64(group).finish(), None)
+}
+
+/// All data of a domain's groups.
+pub(super) fn groups_of(domain: DomainId) -> impl Iterator<Item = KeyRange> {
+    let of_kind = move |kind| rest_of(writer(kind).u64(domain.0).finish(), None);
+    [GROUP, GROUP_MEMBER, GROUP_TOKEN].into_iter().map(of_kind)
+}
+
+/// A deleted account's record.
+pub(super) fn deleted_account(id: AccountId) -> Bytes {
+    writer(DELETED_ACCOUNT).u64(id.0).finish()
+}
+
+/// The deleted accounts with ids after `after`.
+pub(super) fn deleted_accounts(after: Option<AccountId>) -> KeyRange {
+    rest_of(writer(DELETED_ACCOUNT).finish(), after.map(deleted_account))
+}
+
+/// A deleted domain.
+pub(super) fn deleted_domain(id: DomainId) -> Bytes {
+    writer(DELETED_DOMAIN).u64(id.0).finish()
+}
+
+/// All deleted domains.
+pub(super) fn deleted_domains() -> KeyRange {
+    rest_of(writer(DELETED_DOMAIN).finish(), None)
+}
+
+/// Reads the domain from a key of [`deleted_domains`].
+pub(super) fn read_deleted_domain(key: &[u8]) -> Result<DomainId> {
+    reader(key, DELETED_DOMAIN)?.u64().map(DomainId)
+}
+
+/// The settings.
+pub(super) fn settings() -> Bytes {
+    writer(SETTINGS).finish()
+}
+
+/// The first id that is not reserved yet.
+pub(super) fn next_id() -> Bytes {
+    writer(NEXT_ID).finish()
+}
+
+/// Returns the key of a change log entry, and the offset of its versionstamp.
+pub(super) fn log_entry(versionstamp: [u8; 10]) -> (Bytes, usize) {
+    (writer(LOG).fixed(&versionstamp).finish(), 2)
+}
+
+/// The change log entries after the versionstamp `after`.
+pub(super) fn log(after: [u8; 10]) -> KeyRange {
+    rest_of(writer(LOG).finish(), Some(log_entry(after).0))
+}
+
+/// Reads the versionstamp from a key of [`log`].
+pub(super) fn read_log_entry(key: &[u8]) -> Result<[u8; 10]> {
+    reader(key, LOG)?.fixed()
+}
+
+/// The change log entries up to and including the versionstamp `last`.
+pub(super) fn log_until(last: [u8; 10]) -> KeyRange {
+    KeyRange::new(writer(LOG).finish(), KeyRange::key(&log_entry(last).0).end)
+}
+
+/// The versionstamp of the last entry that was trimmed from the log.
+pub(super) fn trimmed_through() -> Bytes {
+    writer(LOG_START).finish()
+}
+
+/// The entries of the change log, and the keys [`trimmed_through`] and [`latest`]. A migration to another
+/// database skips all these keys for two reasons: versionstamps are valid only within one database, and only
+/// running processes need the log.
+pub fn all_of_log() -> impl Iterator<Item = KeyRange> {
+    [LOG, LOG_START, LATEST].into_iter().map(|kind| KeyRange::prefix(&writer(kind).finish()))
+}
+
+/// The versionstamp of the latest change. Every node watches this key.
+pub(super) fn latest() -> Bytes {
+    writer(LATEST).finish()
+}
+
+/// The key of an address, by its case-folded local part.
+pub(super) fn address_of(domain: DomainId, address: &Address) -> Bytes {
+    self::address(domain, &folded(address.local_part()))
+}

@@ -1,0 +1,82 @@
+//! The directory: domains, accounts and aliases, and the resolution of addresses to recipients.
+//!
+//! Reading order:
+//! - public types, stored records, their keys and their revisions
+//! - the change log, the cache that it invalidates, and notifications of changed accounts
+//! - lookups of single records, in the database or the local replica
+//! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
+//!   in relay domains
+//! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
+//! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
+//! - resolution of addresses, and the search for what refers to an address
+
+mod account;
+mod account_notifier;
+mod admin_role;
+mod alias;
+mod api_token;
+mod app_password;
+mod cache;
+mod cache_invalidator;
+mod change_log;
+mod create_accounts;
+mod dkim_keys;
+mod domain;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+mod group;
+mod group_members;
+mod group_references;
+mod keys;
+mod lookup;
+mod mail_rule;
+mod model;
+mod password_hint;
+mod personal_alias;
+mod records;
+mod references;
+mod relay_recipients;
+mod rename;
+mod resolve;
+mod revision;
+mod revocation;
+mod scram;
+mod scripts;
+mod second_factor;
+mod secret;
+mod source;
+mod store;
+#[cfg(test)]
+mod tests;
+mod web_session;
+
+pub use account::{NewAccount, check_display_name, check_targets, held_error};
+pub use admin_role::AdminRole;
+pub use api_token::ApiToken;
+pub use app_password::{AppPassword, Restrictions};
+pub use create_accounts::ACCOUNTS_BATCH;
+pub use create_accounts::AccountCreation;
+pub use domain::NEW_DOMAIN_TRASH_DAYS;
+pub use domain::{NewDomain, check_personal_aliases, check_trash_days};
+pub use group::{AddressGroup, GroupSenders, NewGroup, SendAs};
+pub use group_members::GROUP_MEMBERS_BATCH;
+pub use group_members::{GroupMember, MemberCursor, MemberToken};
+pub use keys::all_of_log as bound_to_engine;
+pub use keys::is_account_key;
+pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
+pub use model::{
+    Account, Alias, AliasDomain, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy, DomainRelay,
+    DomainScripts, ExternalIdentity, FailureAction, FilterScript, FilterScriptEntry, ListedAction, MailGroup,
+    MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode,
+    TemporaryPassword,
+};
+pub use personal_alias::PersonalAlias;
+pub use references::{Reference, ReferenceKind};
+pub use relay_recipients::RELAY_RECIPIENTS_BATCH;
+pub use resolve::{ExternalForwards, Resolution, is_role};
+pub use revision::{Precondition, Revised};
+pub use scripts::ACCOUNT_SCRIPTS;
+pub use second_factor::{CodeMatch, CodeResult, SecondFactor};
+pub use store::DIRECTORY_PAGE_ITEMS;
+pub use store::{Directory, DirectoryConfig, PAGE_ADDRESSES};
+pub use web_session::WebSession;

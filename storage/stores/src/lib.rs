@@ -1,0 +1,9 @@
+//! The stores on top of the transaction interface: bodies, directory, mailboxes, queue, and the small stores
+//! of single features. Contains no mail protocol and no listeners.
+
+pub mod auxiliary;
+pub mod bodies;
+pub mod directory;
+pub mod mailstore;
+pub mod metrics;
+pub mod queue;

@@ -1,0 +1,78 @@
+//! Creates the mailboxes of a new account, and deletes all mail of an account.
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, Result};
+
+use super::mailboxes::insert_mailbox;
+use super::push::set_indexed;
+use crate::mailstore::quota::add_usage;
+use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
+use crate::mailstore::{MailStore, MailboxName, SpecialUse};
+
+impl MailStore {
+    /// Creates INBOX and the standard mailboxes of a new account, all subscribed, in the caller's
+    /// transaction. The account id must never have been used before.
+    pub fn init_account_in(&self, tx: &mut Transaction, account: AccountId, domain: DomainId) {
+        let mut record = MailAccountRecord { domain, next_mailbox: 1, last_uid_validity: 0, deleted: false };
+        let standard = SpecialUse::STANDARD.into_iter().map(|(name, special)| (name, Some(special)));
+        for (name, special_use) in [("INBOX", None)].into_iter().chain(standard) {
+            let name: MailboxName = name.parse().expect("a standard name is valid");
+            tx.set(keys::subscription(account, &name), Bytes::new());
+            insert_mailbox(tx, account, &mut record, name, special_use);
+        }
+        tx.set(keys::account(account), record.encode());
+    }
+
+    /// Like [`MailStore::init_account_in`], in a transaction of its own. Fails with `Exists` if the id was
+    /// used before.
+    pub async fn init_account(&self, account: AccountId, domain: DomainId) -> Result<()> {
+        self.add_accounts(&[(account, domain)]).await
+    }
+
+    /// Like [`MailStore::init_account`], but for several accounts: either all are created or none is. Each
+    /// account adds about 2 KB to the transaction, so a few hundred accounts fit.
+    pub async fn add_accounts(&self, accounts: &[(AccountId, DomainId)]) -> Result<()> {
+        let add = async |tx: &mut Transaction| {
+            for (account, domain) in accounts {
+                if tx.get(&keys::account(*account)).await?.is_some() {
+                    return Err(Error::Exists("account".into()));
+                }
+                self.init_account_in(tx, *account, *domain);
+            }
+            Ok(())
+        };
+        self.inner.db.run_once(OperationId::random(), add).await
+    }
+
+    /// Makes all mail of the account inaccessible at once. A deferred task then deletes the mail. Fails with
+    /// `NotFound` if the account does not exist.
+    pub async fn delete_account(&self, account: AccountId) -> Result<()> {
+        let delete = async |tx: &mut Transaction| {
+            let mut record = read_account(tx, account).await?;
+            record.deleted = true;
+            let mailboxes = tx.range(keys::mailboxes(account), RangeOptions::default()).collect().await?;
+            tx.set(keys::account(account), record.encode());
+            // This read adds a conflict range. Otherwise the octets of a concurrent delivery could remain in
+            // the domain's usage.
+            let usage = tx.get(&keys::usage_octets(account)).await?;
+            let octets =
+                usage.and_then(|value| value.first_chunk().map(|octets| i64::from_le_bytes(*octets)));
+            add_usage(tx, account, record.domain, -octets.unwrap_or(0), 0);
+            tx.clear_range(keys::all_of_account(subspace::COUNTERS, account));
+            tx.clear_range(keys::all_of_account(subspace::MAILBOX_NAME, account));
+            set_indexed(tx, account, false).await?;
+            tx.set(DeferredTask::Erase { account }.key(), Bytes::new());
+            mailboxes.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()
+        };
+        let mailboxes = self.run_exactly_once(delete).await?;
+        mailboxes
+            .into_iter()
+            .for_each(|mailbox| self.inner.views.invalidate(MailboxKey { account, mailbox }));
+        Ok(())
+    }
+}

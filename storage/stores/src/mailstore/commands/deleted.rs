@@ -1,0 +1,205 @@
+//! Lists the expunged messages that are still retained, and restores them. The lists leave out messages that
+//! were expunged by a move within the account, and messages that have already been restored.
+
+use std::collections::BTreeMap;
+
+use futures::{Stream, TryStreamExt as _, stream};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record as _;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{
+    AccountId, Error, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Timestamp, Uid, UidSet,
+};
+
+use super::copy_move::{BATCH_OCTETS, TRANSFER_STEP_MESSAGES};
+use super::list_messages::LISTING_STEP_RECORDS;
+use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
+use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::snapshots::commit_delta::CommitDeltas;
+use crate::mailstore::views::load::read_keywords;
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::write::message_cursor::read_summaries;
+use crate::mailstore::{MailStore, MailboxName, MessageMetadata, Quota};
+
+/// A mailbox from which messages were deleted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeletedMail {
+    /// Id of the mailbox.
+    pub mailbox: MailboxId,
+    /// Its name. For a deleted mailbox, its last name.
+    pub name: MailboxName,
+    /// Its UIDVALIDITY.
+    pub uid_validity: u32,
+    /// Whether the mailbox itself was deleted.
+    pub is_deleted: bool,
+    /// Number of messages that can be restored.
+    pub messages: u64,
+    /// Time of the most recent deletion among the messages that can be restored, by the store clock.
+    pub last: Timestamp,
+}
+
+/// A message that can be restored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeletedMessage {
+    /// When it was deleted, by the store clock.
+    pub at: Timestamp,
+    /// Its metadata at the time of deletion. Pass this value to [`MailStore::read`] to open the message.
+    pub record: MessageMetadata,
+}
+
+impl MailStore {
+    /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox is listed
+    /// once a deferred task has expunged its messages. Fails with `NotFound` if there is no such account.
+    pub async fn deleted_mail(&self, account: AccountId) -> Result<Vec<DeletedMail>> {
+        read_account(&mut self.inner.db.begin(), account).await?;
+        let mut counts = BTreeMap::<MailboxId, (u64, Timestamp)>::new();
+        let mut left = keys::all_of_account(subspace::EXPUNGED, account);
+        loop {
+            let page = self.inner.db.begin().range(left.clone(), page_options(false)).collect().await?;
+            let Some((last, _)) = page.last() else { break };
+            left.begin = KeyRange::key(last).end;
+            for (key, value) in &page {
+                let ExpungedMessage { at, moved: false, .. } = ExpungedMessage::decode(value)? else {
+                    continue;
+                };
+                let (messages, last) =
+                    counts.entry(keys::read_mailbox_id(key, subspace::EXPUNGED)?).or_insert((0, at));
+                (*messages, *last) = (*messages + 1, at.max(*last));
+            }
+        }
+        let mut found = Vec::with_capacity(counts.len());
+        for (mailbox, (messages, last)) in counts {
+            let MailboxRecord { name, uid_validity, deleted, .. } =
+                match self.retained_mailbox(MailboxKey { account, mailbox }).await {
+                    // The mailbox was purged meanwhile.
+                    Err(Error::NotFound(_)) => continue,
+                    record => record?,
+                };
+            found.push(DeletedMail {
+                mailbox,
+                name,
+                uid_validity,
+                is_deleted: deleted.is_some(),
+                messages,
+                last,
+            });
+        }
+        found.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(found)
+    }
+
+    /// Streams the restorable messages of a mailbox, in the order of their UIDs, starting after the UID
+    /// `after`.
+    pub fn deleted_messages(
+        &self,
+        mailbox: MailboxKey,
+        after: Option<Uid>,
+        is_descending: bool,
+    ) -> impl Stream<Item = Result<DeletedMessage>> + Send + 'static {
+        let pages = stream::try_unfold((self.clone(), after), move |(store, after)| async move {
+            let mut left = keys::all_of_mailbox(subspace::EXPUNGED, mailbox);
+            match after.map(|uid| keys::expunged(mailbox, uid.get())) {
+                Some(key) if is_descending => left.end = key,
+                Some(key) => left.begin = KeyRange::key(&key).end,
+                None => {}
+            }
+            let mut tx = store.inner.db.begin();
+            let page = tx.range(left, page_options(is_descending)).collect().await?;
+            let Some((last, _)) = page.last() else { return Ok(None) };
+            let (keywords, mut found) = (read_keywords(&mut tx, mailbox).await?, Vec::new());
+            for (key, value) in &page {
+                if let ExpungedMessage { at, moved: false, message } = ExpungedMessage::decode(value)? {
+                    let flags = keywords.decode_flags(&message.flags);
+                    let record = message.metadata(mailbox, keys::uid_of(key)?, flags);
+                    found.push(Ok(DeletedMessage { at, record }));
+                }
+            }
+            drop(tx);
+            Ok::<_, Error>(Some((stream::iter(found), (store, Some(keys::uid_of(last)?)))))
+        });
+        pages.try_flatten()
+    }
+
+    /// Prepares a restore, and returns the name of the mailbox. If the mailbox itself was deleted, first
+    /// expunges its remaining messages, so that they are all listed as restorable. Fails with `NotFound` if
+    /// the mailbox never existed or was purged.
+    pub async fn begin_restore(&self, mailbox: MailboxKey) -> Result<MailboxName> {
+        let record = self.retained_mailbox(mailbox).await?;
+        let task = DeferredTask::Drain { mailbox };
+        if self.inner.db.begin().get_snapshot(&task.key()).await?.is_some() {
+            self.purge_mailbox(task, mailbox, self.inner.db.now().await?).await?;
+        }
+        Ok(record.name)
+    }
+
+    /// Adds deleted messages to a mailbox of the same account, with new UIDs. They keep their dates and all
+    /// flags except `\Deleted`. Each message is restored only once, so the call can be repeated after an
+    /// error. Returns the number of restored messages. May fail with `NotFound` (the mailbox `to` does not
+    /// exist) or `OverQuota`.
+    pub async fn restore(&self, from: MailboxKey, uids: &[Uid], to: MailboxId, limits: Quota) -> Result<u64> {
+        let to = MailboxKey { account: from.account, mailbox: to };
+        let mut left = uids.to_vec();
+        left.sort_unstable();
+        left.dedup();
+        let (mut left, mut restored) = (&left[..], 0);
+        while !left.is_empty() {
+            let batch = &left[..left.len().min(TRANSFER_STEP_MESSAGES)];
+            let _turn = self.inner.locks.lock(to).await;
+            let restore =
+                async |tx: &mut Transaction| self.restore_batch(tx, (from, to), batch, limits).await;
+            let (count, last) = self.commit_exactly_once(&[to], restore).await?;
+            restored += count;
+            left = &left[left.partition_point(|uid| *uid <= last)..];
+        }
+        Ok(restored)
+    }
+
+    /// Restores as many messages as fit into the transaction. Returns the count, and the last UID that was
+    /// processed.
+    async fn restore_batch(
+        &self,
+        tx: &mut Transaction,
+        (from, to): (MailboxKey, MailboxKey),
+        uids: &[Uid],
+        limits: Quota,
+    ) -> Result<((u64, Uid), CommitDeltas)> {
+        let domain = self.domain(tx, to.account).await?;
+        let mut edit = MailboxEdit::begin(tx, to).await?;
+        // These reads add conflict ranges, so that no purge can drop the bodies before the commit.
+        let wanted: Vec<_> = uids.iter().map(|uid| keys::expunged(from, uid.get())).collect();
+        let mut found = Vec::new();
+        for (uid, value) in uids.iter().zip(tx.get_many(&wanted, false).await?) {
+            let expunged = value.map(|value| ExpungedMessage::decode(&value)).transpose()?;
+            found.extend(expunged.filter(|expunged| !expunged.moved).map(|expunged| (*uid, expunged)));
+        }
+        let set: UidSet = found.iter().map(|(uid, _)| *uid).collect();
+        let summaries = read_summaries(tx, from, &set, BATCH_OCTETS).await?;
+        let is_partial = summaries.len() < found.len();
+        found.truncate(summaries.len());
+        let last = if is_partial { found.last().map(|(uid, _)| *uid) } else { uids.last().copied() };
+        let last = last.ok_or_else(|| Error::Corrupt("an expunged message has no summary".into()))?;
+        let octets = found.iter().map(|(_, expunged)| expunged.message.size_octets).sum();
+        QuotaHeadroom::read(tx, to.account, domain, limits).await?.reserve(octets)?;
+        let (keywords, now, count) = (read_keywords(tx, from).await?, Timestamp::now(), found.len() as u64);
+        for ((uid, expunged), summary) in found.into_iter().zip(summaries) {
+            let mut flags = keywords.decode_flags(&expunged.message.flags);
+            flags.system = flags.system.minus(SystemFlags::EMPTY.with(SystemFlag::Deleted));
+            self.copy_one(tx, &mut edit, (&expunged.message, &summary), (&flags, now)).await?;
+            tx.set(keys::expunged(from, uid.get()), ExpungedMessage { moved: true, ..expunged }.encode());
+        }
+        Ok(((count, last), edit.finish(tx, domain).into_iter().collect()))
+    }
+
+    /// Reads the record of a mailbox, even if the mailbox was deleted.
+    async fn retained_mailbox(&self, mailbox: MailboxKey) -> Result<MailboxRecord> {
+        let value = self.inner.db.begin().get_snapshot(&keys::mailbox(mailbox)).await?;
+        MailboxRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)
+    }
+}
+
+fn page_options(reverse: bool) -> RangeOptions {
+    RangeOptions { limit: Some(LISTING_STEP_RECORDS), reverse, snapshot: true }
+}

@@ -1,0 +1,54 @@
+//! Begins and ends the legal hold of an account. The purge checks for a hold in each of its transactions.
+
+use sterna_storage_kv::record::Record as _;
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{AccountId, Error, Result};
+
+use crate::mailstore::MailStore;
+use crate::mailstore::records::hold::{LegalHold, read_hold};
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::read_account;
+
+/// Maximum length of the reason of a legal hold, in octets.
+const HOLD_REASON_OCTETS: usize = 500;
+
+impl MailStore {
+    /// Returns the hold of an account, if it has one.
+    pub async fn hold(&self, account: AccountId) -> Result<Option<LegalHold>> {
+        read_hold(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Keeps all expunged messages of an account from now on. If the account already has a hold, only its
+    /// reason changes. May fail with `NotFound` or `Invalid`.
+    pub async fn begin_hold(&self, account: AccountId, reason: &str) -> Result<LegalHold> {
+        if reason.len() > HOLD_REASON_OCTETS || reason.chars().any(char::is_control) {
+            let text = format!("the reason exceeds {HOLD_REASON_OCTETS} octets or has control characters");
+            return Err(Error::Invalid(text.into()));
+        }
+        let begin = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
+            // A node that runs an older release would ignore the hold and continue to purge.
+            if !tx.may_write(DataFormat::LEGAL_HOLD) {
+                return Err(Error::Invalid("a legal hold needs all nodes to run this release".into()));
+            }
+            read_account(tx, account).await?;
+            let since = match read_hold(tx, account).await? {
+                Some(known) => known.since,
+                None => tx.now().await?,
+            };
+            let hold = LegalHold { since, reason: reason.to_owned() };
+            tx.set(keys::hold(account), hold.encode());
+            Ok(hold)
+        });
+        begin.await
+    }
+
+    /// Ends the hold of an account, if it has one. The messages that the hold has kept are then purged within
+    /// the time for which expunged messages can be restored (`restore_window`).
+    pub async fn end_hold(&self, account: AccountId) -> Result<()> {
+        let end = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
+            tx.clear(keys::hold(account));
+            Ok(())
+        });
+        end.await
+    }
+}

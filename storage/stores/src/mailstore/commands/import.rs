@@ -1,0 +1,138 @@
+//! Imports messages from other mail servers. The transaction that stores a message also records the message's
+//! import id, so a message that is imported several times is stored only once.
+
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp};
+
+use super::copy_move::{SINGLE_COMMIT_MESSAGES, SINGLE_COMMIT_OCTETS};
+use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::import::ImportRecord;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota};
+
+/// Maximum ids of imported messages that one call looks up.
+pub const IMPORT_LOOKUPS: usize = 1_000;
+
+/// Result of each message in a transaction.
+type Outcomes = Vec<Result<ImportOutcome>>;
+
+impl MailStore {
+    /// For each id, returns the content hash of the message with that id, or `None` if the account has not
+    /// imported that message. Accepts at most [`IMPORT_LOOKUPS`] ids at once.
+    pub async fn imported(&self, account: AccountId, ids: &[ImportId]) -> Result<Vec<Option<ImportId>>> {
+        if ids.len() > IMPORT_LOOKUPS {
+            return Err(Error::TooLarge(
+                format!("lookup of {} import ids, the limit is {IMPORT_LOOKUPS}", ids.len()).into(),
+            ));
+        }
+        let mut tx = self.inner.db.begin();
+        let mut contents = Vec::with_capacity(ids.len());
+        for id in ids {
+            let value = tx.get_snapshot(&keys::imported(account, *id)).await?;
+            contents
+                .push(value.map(|value| ImportRecord::decode(&value)).transpose()?.map(|one| one.content));
+        }
+        Ok(contents)
+    }
+
+    /// Stores the messages that were not imported before, in order, in as many transactions as they need.
+    /// Returns a result for each message; an invalid message does not affect the others. The whole call may
+    /// fail with `NotFound` or `OverQuota`, and can be repeated after any error.
+    pub async fn import(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        messages: &[ImportedMessage],
+        limits: Quota,
+    ) -> Result<Outcomes> {
+        let mailbox = MailboxKey { account, mailbox };
+        let mut outcomes = Vec::with_capacity(messages.len());
+        while outcomes.len() < messages.len() {
+            let rest = &messages[outcomes.len()..];
+            outcomes.extend(self.import_together(mailbox, &rest[..batch_length(rest)], limits).await?);
+        }
+        Ok(outcomes)
+    }
+
+    async fn import_together(
+        &self,
+        mailbox: MailboxKey,
+        messages: &[ImportedMessage],
+        limits: Quota,
+    ) -> Result<Outcomes> {
+        let _turn = self.inner.locks.lock(mailbox).await;
+        let now = Timestamp::now();
+        self.commit_exactly_once(&[mailbox], async |tx| {
+            let domain = self.domain(tx, mailbox.account).await?;
+            let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+            let mut headroom = QuotaHeadroom::read(tx, mailbox.account, domain, limits).await?;
+            let mut outcomes = Vec::with_capacity(messages.len());
+            for imported in messages {
+                outcomes.push(self.import_one(tx, &mut edit, &mut headroom, (imported, now)).await?);
+            }
+            Ok((outcomes, edit.finish(tx, domain).into_iter().collect()))
+        })
+        .await
+    }
+
+    async fn import_one(
+        &self,
+        tx: &mut Transaction,
+        edit: &mut MailboxEdit,
+        headroom: &mut QuotaHeadroom,
+        (imported, now): (&ImportedMessage, Timestamp),
+    ) -> Result<Result<ImportOutcome>> {
+        let account = edit.mailbox.account;
+        let record = ImportRecord { content: imported.content }.encode();
+        let copy = keys::imported(account, imported.copy);
+        let outcome = if tx.get(&copy).await?.is_some() {
+            ImportOutcome::Existed
+        } else if let Some(message) = &imported.message {
+            if let Err(error) = message.check() {
+                return Ok(Err(error));
+            }
+            // Check the keyword limits before anything is written for this message.
+            if let Err(error) = edit.encode_flags(tx, &message.flags).await {
+                return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
+            }
+            headroom.reserve(message.size_octets())?;
+            self.insert_message(tx, edit, message, now).await?;
+            tx.set(copy, record.clone());
+            ImportOutcome::Stored
+        } else {
+            return Ok(Ok(ImportOutcome::TextNeeded));
+        };
+        tx.set(keys::imported(account, imported.source), record);
+        Ok(Ok(outcome))
+    }
+
+    /// Records that the account has imported a folder. [`Self::imported`] then returns `id` for this id.
+    pub async fn record_imported_folder(&self, account: AccountId, id: ImportId) -> Result<()> {
+        let record = self.inner.db.run_idempotent(async |tx| {
+            read_account(tx, account).await?;
+            tx.set(keys::imported(account, id), ImportRecord { content: id }.encode());
+            Ok(())
+        });
+        record.await
+    }
+
+    /// Forgets which messages the account has imported: the next import stores all of them again.
+    pub async fn forget_imports(&self, account: AccountId) -> Result<()> {
+        read_account(&mut self.inner.db.begin(), account).await?;
+        self.inner.db.clear_range_in_batches(keys::all_of_account(subspace::IMPORTED, account)).await
+    }
+}
+
+/// Returns how many of the messages fit into one transaction, at least one.
+fn batch_length(messages: &[ImportedMessage]) -> usize {
+    let mut octets = 0;
+    let fits = |one: &&ImportedMessage| {
+        octets += one.message.as_ref().map_or(0, NewMessage::written_octets);
+        octets <= SINGLE_COMMIT_OCTETS
+    };
+    messages.iter().take(SINGLE_COMMIT_MESSAGES).take_while(fits).count().max(1)
+}

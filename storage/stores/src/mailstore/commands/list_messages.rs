@@ -1,0 +1,242 @@
+//! Lists metadata and summaries of messages.
+//!
+//! Expunged messages are retained for a while, and may never have been shared with the present users of their
+//! mailbox. Only the functions named `…_with_expunged` return them. These must not be given a UID that a client
+//! has chosen, only one that a snapshot or the change log has shown to that client.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use futures::{Stream, TryStreamExt, stream};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid};
+
+use crate::mailstore::records::keys;
+use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, decode_summary};
+use crate::mailstore::views::load::{read_counters, read_keywords};
+use crate::mailstore::{MailStore, MessageMetadata};
+
+/// Maximum records read in one step of a listing. Reading in steps limits memory, and allows a slow reader to
+/// take longer than a transaction's lifetime.
+pub(super) const LISTING_STEP_RECORDS: usize = 512;
+/// Size at which one step of a listing ends, in octets.
+const LISTING_STEP_OCTETS: usize = 512 * 1024;
+
+impl MailStore {
+    /// Returns the metadata of a message that is in the mailbox. Fails with `NotFound` if there is none.
+    pub async fn record(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<MessageMetadata> {
+        let mailbox = MailboxKey { account, mailbox };
+        let mut tx = self.inner.db.begin();
+        let value = read_live(&mut tx, mailbox, uid).await?.ok_or(Error::NotFound("message".into()))?;
+        with_flags(&mut tx, mailbox, uid, StoredMessage::decode(&value)?).await
+    }
+
+    /// Like [`Self::record`], but also finds expunged messages that are still retained.
+    pub async fn record_with_expunged(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        uid: Uid,
+    ) -> Result<MessageMetadata> {
+        let mailbox = MailboxKey { account, mailbox };
+        let mut tx = self.inner.db.begin();
+        let value = tx.get_snapshot(&keys::message(mailbox, uid.get())).await?;
+        let message = match value {
+            Some(value) => StoredMessage::decode(&value)?,
+            None => {
+                let value = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await?;
+                ExpungedMessage::decode(&value.ok_or(Error::NotFound("message".into()))?)?.message
+            }
+        };
+        with_flags(&mut tx, mailbox, uid, message).await
+    }
+
+    /// Streams the metadata of the messages in a range of UIDs, ascending. Each page is read in a transaction
+    /// of its own.
+    pub fn records(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        uids: RangeInclusive<Uid>,
+    ) -> impl Stream<Item = Result<(Uid, MessageMetadata)>> + Send + 'static {
+        let mailbox = MailboxKey { account, mailbox };
+        let store = self.clone();
+        let step = move |first: u32, last: u32| {
+            let store = store.clone();
+            async move { store.records_step(mailbox, first, last).await }
+        };
+        paged_stream(uids, step)
+    }
+
+    async fn records_step(
+        &self,
+        mailbox: MailboxKey,
+        first: u32,
+        last: u32,
+    ) -> Result<ListPage<MessageMetadata>> {
+        let mut tx = self.inner.db.begin();
+        let (pairs, next) = read_step(&mut tx, subspace::MESSAGE, mailbox, (first, last)).await?;
+        let mut table = None;
+        let mut records = Vec::with_capacity(pairs.len());
+        for (uid, value) in pairs {
+            let message = StoredMessage::decode(&value)?;
+            let mut flags = Flags { system: message.flags.system, ..Flags::default() };
+            if !message.flags.keywords.is_empty() {
+                if table.is_none() {
+                    table = Some(read_keywords(&mut tx, mailbox).await?);
+                }
+                flags = table.as_ref().map_or(flags, |table| table.decode_flags(&message.flags));
+            }
+            records.push((uid, message.metadata(mailbox, uid, flags)));
+        }
+        Ok((records, next))
+    }
+
+    /// Streams the summaries of a range of UIDs, in ascending order. A message without a summary yields an
+    /// empty value. Includes expunged messages that are retained.
+    pub fn summaries_with_expunged(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        uids: RangeInclusive<Uid>,
+    ) -> impl Stream<Item = Result<(Uid, Bytes)>> + Send + 'static {
+        let mailbox = MailboxKey { account, mailbox };
+        let store = self.clone();
+        let step = move |first: u32, last: u32| {
+            let store = store.clone();
+            async move { store.summaries_step(mailbox, first, last).await }
+        };
+        paged_stream(uids, step)
+    }
+
+    async fn summaries_step(&self, mailbox: MailboxKey, first: u32, last: u32) -> Result<ListPage<Bytes>> {
+        let mut tx = self.inner.db.begin();
+        let (pairs, next) = read_step(&mut tx, subspace::SUMMARY, mailbox, (first, last)).await?;
+        let summary = |(uid, value): (Uid, Bytes)| Ok((uid, decode_summary(&value)?.1));
+        Ok((pairs.into_iter().map(summary).collect::<Result<_>>()?, next))
+    }
+
+    /// Streams the local headers and summaries of a range of UIDs, as [`Self::summaries_with_expunged`] does.
+    pub fn headers_and_summaries_with_expunged(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        uids: RangeInclusive<Uid>,
+    ) -> impl Stream<Item = Result<(Uid, (Bytes, Bytes))>> + Send + 'static {
+        let mailbox = MailboxKey { account, mailbox };
+        let store = self.clone();
+        let step = move |first: u32, last: u32| {
+            let store = store.clone();
+            async move {
+                let mut tx = store.inner.db.begin();
+                let (pairs, next) = read_step(&mut tx, subspace::SUMMARY, mailbox, (first, last)).await?;
+                let split = |(uid, value): (Uid, Bytes)| Ok((uid, decode_summary(&value)?));
+                Ok((pairs.into_iter().map(split).collect::<Result<_>>()?, next))
+            }
+        };
+        paged_stream(uids, step)
+    }
+
+    /// Returns the summary of a message that is in the mailbox. Returns `None` if there is no such message, or
+    /// if the summary must be derived from the body.
+    pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
+        let mailbox = MailboxKey { account, mailbox };
+        let mut tx = self.inner.db.begin();
+        match read_live(&mut tx, mailbox, uid).await? {
+            Some(_) => read_summary(&mut tx, mailbox, uid).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Like [`Self::summary`], but also finds expunged messages that are still retained.
+    pub async fn summary_with_expunged(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        uid: Uid,
+    ) -> Result<Option<Bytes>> {
+        read_summary(&mut self.inner.db.begin(), MailboxKey { account, mailbox }, uid).await
+    }
+}
+
+/// Returns the stored record of a message. Ignores the records of a deleted mailbox, and those at or above
+/// UIDNEXT, which are not published yet.
+async fn read_live(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
+    match read_counters(tx, mailbox).await {
+        Ok(counters) if uid.get() < counters.uid_next => {
+            tx.get_snapshot(&keys::message(mailbox, uid.get())).await
+        }
+        Ok(_) | Err(Error::NotFound(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+async fn with_flags(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+    uid: Uid,
+    message: StoredMessage,
+) -> Result<MessageMetadata> {
+    let flags = if message.flags.keywords.is_empty() {
+        Flags { system: message.flags.system, ..Flags::default() }
+    } else {
+        read_keywords(tx, mailbox).await?.decode_flags(&message.flags)
+    };
+    Ok(message.metadata(mailbox, uid, flags))
+}
+
+async fn read_summary(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
+    let value = tx.get_snapshot(&keys::summary(mailbox, uid.get())).await?;
+    let summary = value.map(|value| decode_summary(&value)).transpose()?.map(|(_, summary)| summary);
+    Ok(summary.filter(|summary| !summary.is_empty()))
+}
+
+/// One page of a stream, and the UID at which the next one starts.
+pub(in crate::mailstore) type ListPage<T> = (Vec<(Uid, T)>, Option<u32>);
+
+fn paged_stream<T, F, Fut>(uids: RangeInclusive<Uid>, step: F) -> impl Stream<Item = Result<(Uid, T)>> + Send
+where
+    T: Send + 'static,
+    F: Fn(u32, u32) -> Fut + Send + Sync + 'static,
+    Fut: Future<Output = Result<ListPage<T>>> + Send,
+{
+    let last = uids.end().get();
+    let step = std::sync::Arc::new(step);
+    stream::try_unfold(Some(uids.start().get()), move |first| {
+        let step = std::sync::Arc::clone(&step);
+        async move {
+            let Some(first) = first.filter(|first| *first <= last) else { return Ok(None) };
+            let (items, next) = step(first, last).await?;
+            Ok::<_, Error>(Some((stream::iter(items.into_iter().map(Ok)), next)))
+        }
+    })
+    .try_flatten()
+}
+
+/// Reads one page of values from a subspace, for a range of UIDs. Ignores records at or above UIDNEXT,
+/// because they are not published yet.
+pub(in crate::mailstore) async fn read_step(
+    tx: &mut Transaction,
+    space: u8,
+    mailbox: MailboxKey,
+    (first, last): (u32, u32),
+) -> Result<ListPage<Bytes>> {
+    let last = last.min(read_counters(tx, mailbox).await?.uid_next - 1);
+    if first > last {
+        return Ok((Vec::new(), None));
+    }
+    let range = keys::uids(space, mailbox, first, last);
+    let limit = Some(LISTING_STEP_RECORDS);
+    let mut pairs = tx.range(range, RangeOptions { limit, reverse: false, snapshot: true });
+    let (mut items, mut octets) = (Vec::new(), 0);
+    while octets < LISTING_STEP_OCTETS
+        && let Some((key, value)) = pairs.next().await?
+    {
+        octets += value.len();
+        items.push((keys::uid_of(&key)?, value));
+    }
+    let full = items.len() == LISTING_STEP_RECORDS || octets >= LISTING_STEP_OCTETS;
+    let next = items.last().filter(|_| full).map(|(uid, _)| uid.get().saturating_add(1));
+    Ok((items, next))
+}

@@ -1,0 +1,131 @@
+//! Reads and changes annotations (RFC 5464).
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
+
+use super::notifications::names_changed;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
+use crate::mailstore::records::metadata::{self, MetadataRecord};
+
+/// Maximum annotations of one mailbox, counted separately for each user and for the shared annotations.
+/// RFC 5464 §4.1 requires at least ten.
+pub(crate) const METADATA_ENTRIES: usize = 100;
+/// Maximum total octets of a mailbox's shared annotations, and of each user's annotations. One transaction
+/// reads the whole set.
+pub const METADATA_OCTETS: usize = 1 << 20;
+/// Maximum octets of one annotation. It is stored as a single value.
+pub const METADATA_VALUE_OCTETS: usize = 16 << 10;
+
+/// An annotation of a mailbox, or of an account.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MetadataEntry {
+    /// The user that it belongs to; `None` if all users share the annotation.
+    pub user: Option<AccountId>,
+    /// Its name, without the prefix that marks it as private or shared.
+    pub name: String,
+    /// Its value.
+    pub value: Vec<u8>,
+}
+
+/// A change of an annotation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MetadataChange {
+    /// See [`MetadataEntry::user`].
+    pub user: Option<AccountId>,
+    /// See [`MetadataEntry::name`].
+    pub name: String,
+    /// The new value; `None` removes the entry.
+    pub value: Option<Vec<u8>>,
+}
+
+impl MailStore {
+    /// Returns the annotations that a user sees: its own and the shared ones. If `mailbox` is `None`, returns
+    /// the annotations of the account.
+    pub async fn metadata(
+        &self,
+        account: AccountId,
+        mailbox: Option<MailboxId>,
+        user: AccountId,
+    ) -> Result<Vec<MetadataEntry>> {
+        let mut tx = self.inner.db.begin();
+        let mailbox = annotated(account, mailbox);
+        let mut entries = read(&mut tx, mailbox, None).await?;
+        entries.extend(read(&mut tx, mailbox, Some(user)).await?);
+        Ok(entries)
+    }
+
+    /// Changes annotations atomically: after an error, none is changed. May fail with `NotFound` (mailbox) or
+    /// `TooLarge` (too many annotations).
+    pub async fn change_metadata(
+        &self,
+        account: AccountId,
+        mailbox: Option<MailboxId>,
+        changes: &[MetadataChange],
+    ) -> Result<()> {
+        let key = annotated(account, mailbox);
+        let change = async |tx: &mut Transaction| {
+            read_account(tx, account).await?;
+            if mailbox.is_some() {
+                let record = tx.get(&keys::mailbox(key)).await?;
+                let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;
+                if record.is_none_or(|record| record.deleted.is_some()) {
+                    return Err(Error::NotFound("mailbox".into()));
+                }
+            }
+            for MetadataChange { user, name, value } in changes {
+                let at = metadata::entry(key, *user, name);
+                match value {
+                    Some(value) => tx.set(at, MetadataRecord { value: value.clone() }.encode()),
+                    None => tx.clear(at),
+                }
+            }
+            names_changed(tx, account);
+            let mut users: Vec<_> = changes.iter().map(|change| change.user).collect();
+            users.sort_unstable();
+            users.dedup();
+            for user in users {
+                let entries = read(tx, key, user).await?;
+                let octets: usize = entries.iter().map(|entry| entry.name.len() + entry.value.len()).sum();
+                if entries.len() > METADATA_ENTRIES || octets > METADATA_OCTETS {
+                    return Err(Error::TooLarge("too many annotations".into()));
+                }
+            }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(change).await
+    }
+}
+
+fn annotated(account: AccountId, mailbox: Option<MailboxId>) -> MailboxKey {
+    MailboxKey { account, mailbox: mailbox.unwrap_or(keys::WHOLE_ACCOUNT) }
+}
+
+async fn read(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+    user: Option<AccountId>,
+) -> Result<Vec<MetadataEntry>> {
+    let pairs = tx.range(metadata::entries(mailbox, user), RangeOptions::default()).collect().await?;
+    let entry = |(key, value): &(bytes::Bytes, bytes::Bytes)| {
+        let MetadataRecord { value } = MetadataRecord::decode(value)?;
+        Ok(MetadataEntry { user, name: metadata::name_of(key)?, value })
+    };
+    pairs.iter().map(entry).collect()
+}
+
+/// Copies the shared annotations and the owner's private annotations from one mailbox to another.
+pub(in crate::mailstore) async fn copy_metadata(
+    tx: &mut Transaction,
+    from: MailboxKey,
+    to: MailboxKey,
+) -> Result<()> {
+    for user in [None, Some(from.account)] {
+        for MetadataEntry { name, value, .. } in read(tx, from, user).await? {
+            tx.set(metadata::entry(to, user, &name), MetadataRecord { value }.encode());
+        }
+    }
+    Ok(())
+}

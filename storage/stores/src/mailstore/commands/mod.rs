@@ -1,0 +1,31 @@
+//! The operations of the mail store, one per file.
+
+pub(in crate::mailstore) mod accounts;
+pub(in crate::mailstore) mod acl;
+pub(in crate::mailstore) mod append;
+pub(in crate::mailstore) mod changes;
+pub(in crate::mailstore) mod copies;
+pub(crate) mod copy_move;
+pub(in crate::mailstore) mod copy_resealed;
+pub(in crate::mailstore) mod counted_mailboxes;
+pub(in crate::mailstore) mod deleted;
+pub(in crate::mailstore) mod deliver;
+pub(in crate::mailstore) mod expunge;
+mod hold;
+pub(crate) mod import;
+pub(in crate::mailstore) mod list_messages;
+pub(crate) mod logins;
+pub(crate) mod mailboxes;
+mod maildrop_lock;
+pub(crate) mod metadata;
+pub(in crate::mailstore) mod notifications;
+pub(in crate::mailstore) mod own_seen;
+pub(in crate::mailstore) mod push;
+pub(in crate::mailstore) mod read_message;
+pub(in crate::mailstore) mod recent;
+pub(in crate::mailstore) mod replace;
+pub(crate) mod retain;
+pub(in crate::mailstore) mod shared_mailboxes;
+pub(in crate::mailstore) mod store_flags;
+pub(crate) mod subscriptions;
+pub(in crate::mailstore) mod vanished;

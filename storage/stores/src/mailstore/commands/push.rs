@@ -1,0 +1,165 @@
+//! Push subscriptions: one record per account, and an index of the accounts that have subscriptions. The node
+//! that holds the push lease watches the indexed accounts.
+
+use bytes::Bytes;
+use futures::future::select_all;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::lease::Lease;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, Watch};
+use sterna_storage_types::{AccountId, Credential, MailboxKey, Result, Timestamp};
+
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::{MailStore, MailboxName};
+
+const LEASE: u8 = 0;
+const REVISION: u8 = 1;
+const INDEX: u8 = 2;
+
+/// A URL that is notified of changes in an account. This struct is stored inside a record, so fields must not
+/// be added, removed or reordered.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PushSubscription {
+    /// Random id.
+    pub id: [u8; 16],
+    /// Credential of the session that created the subscription.
+    pub credential: Credential,
+    /// Hash that changes when `credential` is revoked.
+    pub credential_mark: [u8; 16],
+    /// Name that the client has chosen for itself.
+    pub device: String,
+    /// URL to which notifications are sent. It is never logged, because it identifies a device.
+    pub url: String,
+    /// The client's public key and authentication secret (RFC 8291), if notifications are encrypted.
+    pub keys: Option<(Vec<u8>, [u8; 16])>,
+    /// Random code that was sent to the URL.
+    pub verification_code: String,
+    /// Whether the client has returned `verification_code`.
+    pub is_verified: bool,
+    /// When the subscription expires, by the wall clock.
+    pub expires: Timestamp,
+    /// Types of objects for which the client wants notifications; `None` for all types.
+    pub types: Option<Vec<String>>,
+    /// Hashes of the states that the client was last notified of.
+    pub notified: Vec<u64>,
+}
+
+/// The push subscriptions of an account. This record is stored, so new fields must be added at the end.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PushSubscriptions {
+    /// The subscriptions, oldest first.
+    pub list: Vec<PushSubscription>,
+    /// Creation times of the most recent subscriptions, by the wall clock. Used for a rate limit.
+    pub created: Vec<Timestamp>,
+}
+
+impl Record for PushSubscriptions {
+    const VERSION: u8 = 1;
+}
+
+fn key(kind: u8) -> KeyWriter {
+    KeyWriter::new(subspace::PUSH).u8(kind)
+}
+
+fn index_key(account: AccountId) -> Bytes {
+    key(INDEX).u64(account.0).finish()
+}
+
+impl MailStore {
+    /// Returns the subscriptions of an account, including expired ones. Fails with `NotFound` if the account
+    /// is deleted.
+    pub async fn push_subscriptions(&self, account: AccountId) -> Result<PushSubscriptions> {
+        read_subscriptions(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Changes the subscriptions of an account. If the transaction is retried, `change` may be called again
+    /// on subscriptions that it has already changed. Fails with `NotFound` if the account is deleted.
+    pub async fn change_push_subscriptions<T: Send>(
+        &self,
+        account: AccountId,
+        change: impl Fn(&mut PushSubscriptions) -> T + Send + Sync,
+    ) -> Result<T> {
+        let write = async |tx: &mut Transaction| {
+            let before = read_subscriptions(tx, account).await?;
+            let mut after = before.clone();
+            let result = change(&mut after);
+            if after != before {
+                tx.set(keys::push_subscriptions(account), after.encode());
+                set_indexed(tx, account, !after.list.is_empty()).await?;
+            }
+            Ok(result)
+        };
+        self.inner.db.run_idempotent(write).await
+    }
+
+    /// Removes a deleted account from the index. This is needed because earlier releases leave the index
+    /// entry behind when they delete an account.
+    pub async fn forget_push_account(&self, account: AccountId) -> Result<()> {
+        self.inner.db.run_idempotent(async |tx| set_indexed(tx, account, false).await).await
+    }
+
+    /// Returns up to `limit` accounts with subscriptions, in ascending order starting after the account
+    /// `after`.
+    pub async fn push_accounts(&self, after: Option<AccountId>, limit: usize) -> Result<Vec<AccountId>> {
+        let mut range = KeyRange::prefix(&key(INDEX).finish());
+        if let Some(after) = after {
+            range.begin = KeyRange::key(&index_key(after)).end;
+        }
+        let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
+        let pairs = self.inner.db.begin().range(range, options).collect().await?;
+        let read = |(key, _): &(Bytes, Bytes)| {
+            let mut reader = KeyReader::new(key, subspace::PUSH)?;
+            reader.u8()?;
+            reader.u64().map(AccountId)
+        };
+        pairs.iter().map(read).collect()
+    }
+
+    /// Returns a value that changes whenever the result of [`Self::push_accounts`] changes, and a watch on
+    /// that value.
+    pub async fn watch_push_accounts(&self) -> Result<(Option<Bytes>, Watch)> {
+        let (mut tx, key) = (self.inner.db.begin(), key(REVISION).finish());
+        Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
+    }
+
+    /// Returns a future that completes on a change to any of these: the account's subscriptions, its message
+    /// count, its mailbox names, or its INBOX. The future may complete spuriously. It uses four watches.
+    pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
+        let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
+        let (mut tx, mut watches) = (self.inner.db.begin(), Vec::new());
+        for key in [
+            keys::push_subscriptions(account),
+            keys::usage_messages(account),
+            keys::names_revision(account),
+            keys::counters(inbox),
+        ] {
+            watches.push(tx.watch(&key).await?);
+        }
+        Ok(Box::pin(async move { select_all(watches).await.0 }))
+    }
+
+    /// Returns the lease of the node that sends notifications.
+    pub fn push_lease(&self) -> Lease {
+        Lease::new(self.inner.db.clone(), key(LEASE).finish(), None, self.inner.config.single_node)
+    }
+}
+
+async fn read_subscriptions(tx: &mut Transaction, account: AccountId) -> Result<PushSubscriptions> {
+    read_account(tx, account).await?;
+    let value = tx.get(&keys::push_subscriptions(account)).await?;
+    value.map_or_else(|| Ok(PushSubscriptions::default()), |value| PushSubscriptions::decode(&value))
+}
+
+/// Adds an account to the index, or removes it.
+pub(super) async fn set_indexed(tx: &mut Transaction, account: AccountId, is_indexed: bool) -> Result<()> {
+    if tx.get(&index_key(account)).await?.is_some() != is_indexed {
+        match is_indexed {
+            true => tx.set(index_key(account), Bytes::new()),
+            false => tx.clear(index_key(account)),
+        }
+        tx.add(key(REVISION).finish(), 1);
+    }
+    Ok(())
+}

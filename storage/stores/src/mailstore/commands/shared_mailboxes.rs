@@ -1,0 +1,99 @@
+//! Lists the mailboxes that other accounts share with a user. These mailboxes count as subscribed until the
+//! user unsubscribes from them.
+
+use std::collections::{BTreeSet, HashSet};
+
+use bytes::Bytes;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, MailboxKey, Result};
+
+use super::mailboxes::Mailbox;
+use super::notifications::names_changed;
+use super::subscriptions::SUBSCRIPTIONS_PER_ACCOUNT;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::{NameAllowance, check_key_count, mailboxes_within};
+use crate::mailstore::sharing::account_rights::AccountRights;
+use crate::mailstore::sharing::rights::Rights;
+
+/// A mailbox of another account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SharedMailbox {
+    /// The mailbox. Its `subscribed` field refers to the user, not to the owner.
+    pub mailbox: Mailbox,
+    /// The user's rights.
+    pub rights: Rights,
+}
+
+impl MailStore {
+    /// Returns the other accounts that grant rights to the user. An access control list may grant them to the
+    /// user directly, or to everyone in the user's domain.
+    pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
+        let mut tx = self.inner.db.begin();
+        let domain = self.domain(&mut tx, user).await?;
+        let mut accounts = BTreeSet::new();
+        for grants in [keys::account_grants(user), keys::domain_grants(domain)] {
+            accounts.extend(granted(&mut tx, grants).await?.into_iter().map(|mailbox| mailbox.account));
+        }
+        accounts.remove(&user);
+        Ok(accounts.into_iter().collect())
+    }
+
+    /// Returns the mailboxes of another account on which the user has any right, sorted by name. Returns an
+    /// empty list if the account was deleted, and `None` if the names of all its mailboxes would take more than
+    /// `octets` of memory.
+    pub async fn mailboxes_shared_with(
+        &self,
+        user: AccountId,
+        account: AccountId,
+        octets: usize,
+    ) -> Result<Option<Vec<SharedMailbox>>> {
+        let mut tx = self.inner.db.begin();
+        let relation = match self.user(&mut tx, user, account).await {
+            Err(Error::NotFound(_)) => return Ok(Some(Vec::new())),
+            relation => relation?,
+        };
+        let Some(mut mailboxes) = mailboxes_within(&mut tx, account, &mut NameAllowance(octets)).await?
+        else {
+            return Ok(None);
+        };
+        let names = mailboxes.iter().map(|(id, record)| (*id, &record.name));
+        let rights = AccountRights::read(&mut tx, relation, account, names).await?;
+        let hidden: HashSet<_> = granted(&mut tx, keys::all_unsubscribed(user)).await?.into_iter().collect();
+        mailboxes.sort_unstable_by(|(_, one), (_, other)| one.name.cmp(&other.name));
+        let shared = mailboxes.into_iter().filter_map(|(mailbox, record)| {
+            let rights = rights.on(&record.name);
+            let subscribed = !hidden.contains(&MailboxKey { account, mailbox });
+            (!rights.is_empty())
+                .then(|| SharedMailbox { mailbox: record.listed(mailbox, subscribed), rights })
+        });
+        Ok(Some(shared.collect()))
+    }
+
+    /// Subscribes or unsubscribes a mailbox of another account. Fails with `TooLarge` if the user has
+    /// unsubscribed from too many mailboxes.
+    pub async fn set_shared_subscribed(
+        &self,
+        user: AccountId,
+        mailbox: MailboxKey,
+        subscribed: bool,
+    ) -> Result<()> {
+        let set = async |tx: &mut Transaction| {
+            names_changed(tx, user);
+            let key = keys::unsubscribed(user, mailbox);
+            if subscribed {
+                tx.clear(key);
+                return Ok(());
+            }
+            tx.set(key, Bytes::new());
+            let all = keys::all_unsubscribed(user);
+            check_key_count(tx, all, SUBSCRIPTIONS_PER_ACCOUNT, "unsubscribed mailboxes of others").await
+        };
+        self.inner.db.run_idempotent(set).await
+    }
+}
+
+async fn granted(tx: &mut Transaction, grants: KeyRange) -> Result<Vec<MailboxKey>> {
+    let grants = tx.range(grants, RangeOptions::SNAPSHOT).collect().await?;
+    grants.iter().map(|(key, _)| keys::granted_mailbox(key)).collect()
+}

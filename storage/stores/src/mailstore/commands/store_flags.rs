@@ -1,0 +1,206 @@
+//! STORE: changes the flags of messages in batches, one commit per batch.
+
+use bytes::Bytes;
+use sterna_storage_kv::Transaction;
+use sterna_storage_types::{
+    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet,
+};
+
+use crate::mailstore::MailStore;
+use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
+use crate::mailstore::records::keywords::StoredFlags;
+use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::snapshots::own_seen::with_seen;
+use crate::mailstore::views::load;
+use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::write::message_cursor::MessageCursor;
+use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
+
+/// A change of flags (RFC 9051 §6.4.6).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FlagChange {
+    /// `+FLAGS`.
+    Add(Flags),
+    /// `-FLAGS`.
+    Remove(Flags),
+    /// `FLAGS`.
+    Replace(Flags),
+    /// `FLAGS` by a user that may change only the flags in the mask. All other flags stay as they are.
+    ReplaceSome(Flags, FlagMask),
+}
+
+/// Result of STORE.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct StoreFlagsResult {
+    /// UID and new MODSEQ of each message that had its flags changed, sorted by UID.
+    pub changed: Vec<(Uid, ModSeq)>,
+    /// Messages that were not changed because their MODSEQ is above `unchanged_since` (MODIFIED, RFC 7162
+    /// §3.1.3).
+    pub modified: UidSet,
+}
+
+/// A change of the flags of several messages.
+#[derive(Debug, Clone, Copy)]
+pub struct StoreFlags<'a> {
+    /// UIDs of the messages to change. UIDs that do not exist are ignored.
+    pub uids: &'a UidSet,
+    /// The change.
+    pub change: &'a FlagChange,
+    /// Messages with a later MODSEQ are left unchanged.
+    pub unchanged_since: Option<ModSeq>,
+    /// If set, a change of `\Seen` applies only to this user's own flag. If `None`, it applies to the common
+    /// `\Seen` flag, which is stored with the message.
+    pub own_seen: Option<AccountId>,
+}
+
+// A flag change in which keywords are encoded as numbers from the mailbox's keyword table.
+enum StoredFlagChange {
+    Add(StoredFlags),
+    Remove(StoredFlags),
+    Replace(StoredFlags, FlagMask),
+}
+
+impl StoredFlagChange {
+    async fn new(tx: &mut Transaction, edit: &mut MailboxEdit, change: &FlagChange) -> Result<Self> {
+        Ok(match change {
+            FlagChange::Add(flags) => Self::Add(edit.encode_flags(tx, flags).await?),
+            FlagChange::Replace(flags) => Self::Replace(edit.encode_flags(tx, flags).await?, FlagMask::ALL),
+            FlagChange::ReplaceSome(flags, mask) => {
+                Self::Replace(edit.encode_flags(tx, &mask.restrict(flags)).await?, *mask)
+            }
+            FlagChange::Remove(flags) if flags.keywords.is_empty() => {
+                Self::Remove(StoredFlags { system: flags.system, ..StoredFlags::default() })
+            }
+            // A keyword that is not in the mailbox's table cannot be set on any message, so it is ignored.
+            FlagChange::Remove(flags) => {
+                let mailbox = edit.mailbox;
+                Self::Remove(edit.keywords.load(tx, mailbox).await?.encode_known(flags))
+            }
+        })
+    }
+
+    /// Returns the new flags. Fails with `TooLarge` if the message would have too many keywords.
+    fn apply(&self, flags: &StoredFlags) -> Result<StoredFlags> {
+        let new = self.merge(flags);
+        match new.keywords.len() > KEYWORDS_PER_MESSAGE.max(flags.keywords.len()) {
+            true => Err(Error::TooLarge("too many keywords on the message".into())),
+            false => Ok(new),
+        }
+    }
+
+    fn merge(&self, flags: &StoredFlags) -> StoredFlags {
+        match self {
+            Self::Replace(new, mask) => StoredFlags {
+                system: flags.system.minus(mask.system).union(new.system),
+                keywords: if mask.keywords { new.keywords.clone() } else { flags.keywords.clone() },
+            },
+            Self::Add(more) => {
+                let mut keywords = flags.keywords.clone();
+                keywords.extend(more.keywords.iter().copied());
+                keywords.sort_unstable();
+                keywords.dedup();
+                StoredFlags { system: flags.system.union(more.system), keywords }
+            }
+            Self::Remove(less) => {
+                let mut keywords = flags.keywords.clone();
+                keywords.retain(|number| !less.keywords.contains(number));
+                StoredFlags { system: flags.system.minus(less.system), keywords }
+            }
+        }
+    }
+}
+
+impl MailStore {
+    /// Changes the flags of the messages in `uids` that exist. If `unchanged_since` is given, skips messages
+    /// with a later MODSEQ. Large sets take several commits; all changes to one message are made in the same
+    /// commit. Fails with `NotFound` if the mailbox does not exist, and with `TooLarge` if the mailbox or a
+    /// message would have too many keywords.
+    #[expect(clippy::too_many_arguments, reason = "account, mailbox, messages, change and condition")]
+    pub async fn store_flags(
+        &self,
+        account: AccountId,
+        mailbox: MailboxId,
+        uids: &UidSet,
+        change: &FlagChange,
+        unchanged_since: Option<ModSeq>,
+    ) -> Result<StoreFlagsResult> {
+        let store = StoreFlags { uids, change, unchanged_since, own_seen: None };
+        self.store_flags_of(MailboxKey { account, mailbox }, store).await
+    }
+
+    /// Like [`Self::store_flags`], but also supports per-user `\Seen` flags; see [`StoreFlags::own_seen`].
+    pub async fn store_flags_of(
+        &self,
+        mailbox: MailboxKey,
+        store: StoreFlags<'_>,
+    ) -> Result<StoreFlagsResult> {
+        let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
+        let mut pick = Some(MessageCursor::new(mailbox, store.uids, counters.uid_next - 1));
+        let mut stored = StoreFlagsResult::default();
+        while let Some(next) = pick {
+            let _turn = self.inner.locks.lock(mailbox).await;
+            let (batch, rest) = self
+                .commit_exactly_once(&[mailbox], async |tx: &mut Transaction| {
+                    let domain = self.domain(tx, mailbox.account).await?;
+                    let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+                    let (messages, rest) = next.read(tx, BATCH_MESSAGES, true).await?;
+                    let batch = store_batch(tx, &mut edit, &messages, store).await?;
+                    Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
+                })
+                .await?;
+            stored.changed.extend(batch.changed);
+            stored.modified.extend(batch.modified.iter());
+            pick = rest;
+        }
+        Ok(stored)
+    }
+}
+
+async fn store_batch(
+    tx: &mut Transaction,
+    edit: &mut MailboxEdit,
+    messages: &[(Uid, Bytes)],
+    StoreFlags { change, unchanged_since, own_seen, .. }: StoreFlags<'_>,
+) -> Result<StoreFlagsResult> {
+    let operation = StoredFlagChange::new(tx, edit, change).await?;
+    let mut own = match (own_seen, messages) {
+        (Some(user), [(first, _), ..]) => {
+            let last = messages.last().map_or(*first, |(last, _)| *last);
+            Some(OwnSeenEdit::read(tx, (edit.mailbox, user), (*first, last)).await?)
+        }
+        _ => None,
+    };
+    let mut batch = StoreFlagsResult::default();
+    for (uid, value) in messages {
+        let (uid, message) = (*uid, StoredMessage::decode(value)?);
+        let common_seen = message.flags.system.contains(SystemFlag::Seen);
+        let (seen, modseq) = own.as_ref().map_or((common_seen, 0), |own| own.of(uid));
+        if unchanged_since.is_some_and(|since| message.modseq.max(modseq) > since.0) {
+            batch.modified.insert(uid);
+            continue;
+        }
+        let known = with_seen(&message.flags, seen);
+        let mut flags = operation.apply(&known)?;
+        if flags == known {
+            continue;
+        }
+        batch.changed.push((uid, edit.modseq()));
+        if let Some(own) = &mut own {
+            let is_seen = flags.system.contains(SystemFlag::Seen);
+            if is_seen != seen {
+                own.set(uid, is_seen);
+            }
+            flags = with_seen(&flags, common_seen);
+        }
+        if flags != message.flags {
+            edit.set_flags(tx, uid, message, flags);
+        }
+    }
+    if let Some(own) = own
+        && own.save(tx, edit.modseq()).await?
+    {
+        edit.own_flags_changed();
+    }
+    Ok(batch)
+}

@@ -1,0 +1,53 @@
+//! Subscribes and unsubscribes mailbox names.
+
+use bytes::Bytes;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Result};
+
+use super::notifications::names_changed;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::{check_key_count, read_account};
+use crate::mailstore::{MailStore, MailboxName};
+
+/// Maximum subscriptions of an account, including names without a mailbox.
+pub(crate) const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
+
+impl MailStore {
+    /// Returns all subscribed names, sorted. A subscribed mailbox need not exist (RFC 9051 §6.3.7).
+    pub async fn subscriptions(&self, account: AccountId) -> Result<Vec<MailboxName>> {
+        read_subscriptions(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Subscribes or unsubscribes a name. Fails with `TooLarge` if there are too many subscriptions.
+    pub async fn set_subscribed(
+        &self,
+        account: AccountId,
+        name: &MailboxName,
+        subscribed: bool,
+    ) -> Result<()> {
+        let set = async |tx: &mut Transaction| {
+            read_account(tx, account).await?;
+            let key = keys::subscription(account, name);
+            if tx.get(&key).await?.is_some() == subscribed {
+                return Ok(());
+            }
+            names_changed(tx, account);
+            if !subscribed {
+                tx.clear(key);
+                return Ok(());
+            }
+            tx.set(key, Bytes::new());
+            check_key_count(tx, keys::subscriptions(account), SUBSCRIPTIONS_PER_ACCOUNT, "subscriptions")
+                .await
+        };
+        self.inner.db.run_idempotent(set).await
+    }
+}
+
+pub(in crate::mailstore) async fn read_subscriptions(
+    tx: &mut Transaction,
+    account: AccountId,
+) -> Result<Vec<MailboxName>> {
+    let pairs = tx.range(keys::subscriptions(account), RangeOptions::SNAPSHOT).collect().await?;
+    pairs.iter().map(|(key, _)| keys::subscription_name(key)).collect()
+}

@@ -1,0 +1,144 @@
+//! Fuzz checks for the stored forms of the mail store. The order of `CHECKS` is part of the fuzz corpus, so
+//! add new checks only at the end.
+
+use bytes::Bytes;
+use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
+use sterna_storage_types::Result;
+
+use super::Counters;
+use super::checkpoints::codec::{self, CheckpointHeader};
+use super::commands::logins::LoginHistory;
+use super::commands::push::PushSubscriptions;
+use super::records::deferred_task::DeferredTask;
+use super::records::hold::LegalHold;
+use super::records::import::ImportRecord;
+use super::records::keywords::KeywordTable;
+use super::records::mailbox::{CountersRecord, MailAccountRecord, MailboxRecord, UidReservation};
+use super::records::message::{self, ExpungedMessage, StoredMessage};
+use super::records::metadata::MetadataRecord;
+use super::records::own_seen::{OwnSeenState, SeenBlock};
+use super::records::{change_log, keys};
+use super::search_index::pattern::SearchPattern;
+use super::search_index::records::{PartRecord, ScheduledRecord};
+use super::search_index::word_table::WordTable;
+use super::sharing::acl::AclRecord;
+use super::snapshots::chunk::Columns;
+use super::snapshots::flag_sets::FlagSetTable;
+
+/// Checks of this module's decoders.
+pub const CHECKS: &[Check] = &[
+    record::<MailAccountRecord>,
+    record::<MailboxRecord>,
+    record::<UidReservation>,
+    record::<CountersRecord>,
+    record::<Counters>,
+    message,
+    expunged,
+    summary,
+    changes,
+    keywords,
+    work,
+    names,
+    record::<CheckpointHeader>,
+    outline,
+    record::<ImportRecord>,
+    record::<AclRecord>,
+    record::<OwnSeenState>,
+    record::<SeenBlock>,
+    record::<MetadataRecord>,
+];
+
+/// Checks of the search index.
+pub const INDEX_CHECKS: &[Check] = &[record::<PartRecord>, record::<ScheduledRecord>, word_table];
+
+/// Check of the legal hold.
+pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
+
+/// Checks of recent logins and push subscriptions.
+pub const DEVICE_CHECKS: &[Check] = &[record::<LoginHistory>, record::<PushSubscriptions>];
+
+fn word_table(octets: &Bytes) -> Result<()> {
+    let table = WordTable::decode(octets)?;
+    for needle in ["", "a", " b", "a b", "中文本"] {
+        // Damaged postings return an error, which is acceptable. Only a panic fails the check.
+        let _ = table.find(&SearchPattern::new(needle));
+    }
+    Ok(())
+}
+
+fn message(octets: &Bytes) -> Result<()> {
+    let message = StoredMessage::decode(octets)?;
+    let head = StoredMessage::decode_flags_and_modseq(octets).expect("a valid record has a valid head");
+    assert_eq!(head, (message.flags.clone(), message.modseq));
+    assert_round_trip(octets, |octets| Ok(StoredMessage::decode(octets)?.encode()))
+}
+
+fn expunged(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| Ok(ExpungedMessage::decode(octets)?.encode()))
+}
+
+fn summary(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| {
+        let (prefix, summary) = message::decode_summary(octets)?;
+        Ok(message::encode_summary(&prefix, &summary))
+    })
+}
+
+fn changes(octets: &Bytes) -> Result<()> {
+    let changes = change_log::decode(octets)?;
+    assert!(changes.iter().all(|run| 0 < run.first && run.first <= run.last));
+    assert!(changes.windows(2).all(|pair| pair[0].last < pair[1].first));
+    let again = change_log::encode(&changes);
+    let read: Vec<_> = again.iter().flat_map(|part| change_log::decode(part).expect("decodes")).collect();
+    assert_eq!(read, changes);
+    Ok(())
+}
+
+fn keywords(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| Ok(KeywordTable::decode(octets)?.encode().into()))
+}
+
+fn work(octets: &Bytes) -> Result<()> {
+    assert_round_trip(octets, |octets| Ok(DeferredTask::decode(octets)?.key()))
+}
+
+fn names(octets: &Bytes) -> Result<()> {
+    let account = sterna_storage_types::AccountId(7);
+    assert_round_trip(octets, |octets| Ok(keys::subscription(account, &keys::subscription_name(octets)?)))
+}
+
+/// Checks a checkpoint block. The first input octet is the block's number, and the rest is its value.
+fn outline(octets: &Bytes) -> Result<()> {
+    let Some((part, value)) = octets.split_first() else { return Ok(()) };
+    let (part, keywords) = (u32::from(*part), KeywordTable::default());
+    let mut table = FlagSetTable::default();
+    let Some(runs) = codec::decode(value, part, (&mut table, &keywords))? else { return Ok(()) };
+    let columns = Columns::from_runs(&runs);
+    let uids = codec::block_uids(part);
+    assert!(columns.uids.is_sorted_by(|one, next| one < next));
+    assert!(columns.uids.iter().all(|uid| uids.contains(uid)));
+    assert_eq!((columns.modseqs.len(), columns.flags.len()), (columns.uids.len(), columns.uids.len()));
+    let again = codec::encode(&columns, part, &table);
+    let runs = codec::decode(&again, part, (&mut table, &keywords)).expect("decodes");
+    let read = Columns::from_runs(&runs.expect("a block with columns"));
+    assert!(read.uids == columns.uids && read.modseqs == columns.modseqs && read.flags == columns.flags);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::KeyWriter;
+    use sterna_storage_kv::fuzzing::check;
+    use sterna_storage_kv::key::subspace;
+
+    use super::*;
+    use crate::mailstore::records::keywords::KEYWORDS_PER_MAILBOX;
+
+    #[test]
+    fn invalid_stored_names_and_keywords_are_corrupt() {
+        let name = KeyWriter::new(subspace::MAILBOX_NAME).u64(7).u8(1).text("a//b").finish();
+        check(names, &name);
+        let too_many: String = (0..=KEYWORDS_PER_MAILBOX).map(|number| format!("k{number} ")).collect();
+        check(keywords, &[&[1], too_many.as_bytes()].concat().into());
+    }
+}

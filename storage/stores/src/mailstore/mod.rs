@@ -1,0 +1,80 @@
+//! The mail store keeps mailboxes and messages in the database, using `kv` transactions. It maintains UIDs,
+//! MODSEQs and UIDVALIDITY as RFC 9051 and RFC 7162 require. The layers above it handle the syntax of the
+//! protocols.
+//!
+//! Reading order:
+//! - names, counters, flags, messages and quota as callers see them
+//! - snapshots: the message list of a mailbox in memory
+//! - stored records: keys, message records, change log, checkpoints
+//! - sharing: rights of users and access control lists
+//! - `MailboxEdit`, which every commit uses; mailbox locks; bulk inserts; reading of UID sets
+//! - views: current snapshots of the open mailboxes
+//! - [`MailStore`] with one operation per file: accounts, mailboxes, subscriptions, delivery, APPEND, import,
+//!   STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal
+//!   hold, recent logins, push subscriptions, maildrop locks
+//! - the search index
+//! - deferred tasks, and recovery after data loss
+
+mod checkpoints;
+mod commands;
+mod deferred;
+mod imported_message;
+mod mailbox_name;
+mod message;
+mod quota;
+mod records;
+mod recovery;
+mod search_index;
+mod sharing;
+mod snapshots;
+mod store;
+mod views;
+mod write;
+
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+#[cfg(test)]
+mod tests;
+
+pub use commands::acl::MailboxAcl;
+pub use commands::append::AppendUid;
+pub use commands::changes::ChangedRange;
+pub use commands::copy_move::{CopyTarget, CopyUid};
+pub use commands::deleted::{DeletedMail, DeletedMessage};
+pub use commands::import::IMPORT_LOOKUPS;
+pub use commands::logins::RECENT_LOGINS;
+pub use commands::logins::{LoginHistory, RecentLogin};
+pub use commands::mailboxes::Mailbox;
+pub use commands::metadata::{METADATA_OCTETS, METADATA_VALUE_OCTETS};
+pub use commands::metadata::{MetadataChange, MetadataEntry};
+pub use commands::push::{PushSubscription, PushSubscriptions};
+pub use commands::read_message::MessageReader;
+pub use commands::shared_mailboxes::SharedMailbox;
+pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
+pub use imported_message::{ImportOutcome, ImportedMessage};
+pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
+pub use mailbox_name::{MailboxName, SpecialUse};
+pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
+pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS};
+pub use quota::{Quota, Usage};
+pub use records::counters::Counters;
+pub use records::hold::LegalHold;
+pub use records::message::internal_date;
+pub use recovery::AccountAfterLoss;
+pub use search_index::pattern::SearchPattern;
+pub use search_index::records::IndexPart;
+pub use search_index::schedule::INDEX_DUE_MESSAGES;
+pub use search_index::schedule::{DueMailbox, IndexReason};
+pub use search_index::search::INDEX_READS_CONCURRENCY;
+pub use search_index::search::{IndexAnswer, TextQuery};
+pub use search_index::write::INDEX_PART_MESSAGES;
+pub use search_index::write::IndexPartWriter;
+pub use sharing::acl::ACL_ENTRIES;
+pub use sharing::acl::{Acl, AclEntry, Grantee, RightsChange};
+pub use sharing::rights::Rights;
+pub use snapshots::diff::SnapshotDiff;
+pub use snapshots::flag_sets::FlagSetId;
+pub use snapshots::snapshot::{MessageEntry, Snapshot};
+pub use store::{MailStore, MailStoreConfig};
+pub use views::user_view::UserView;
+pub use views::view::View;

@@ -1,0 +1,124 @@
+//! Storage usage and quota of accounts and domains. Every transaction keeps the usage exact.
+
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, Result};
+
+use super::records::keys;
+use crate::directory::{Account, Directory};
+
+/// Storage that an account uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Usage {
+    /// Octets of all messages, excluding expunged messages.
+    pub octets: u64,
+    /// Number of messages.
+    pub messages: u64,
+}
+
+impl Usage {
+    pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
+        let octets = read_number(tx, &keys::usage_octets(account)).await?;
+        let messages = read_number(tx, &keys::usage_messages(account)).await?;
+        Ok(Self { octets, messages })
+    }
+}
+
+/// The quota that a call must respect; `None` is unlimited. Concurrent calls can together exceed a limit. The
+/// excess is at most the size of the messages that they add.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Quota {
+    /// Maximum octets of the account.
+    pub account_octets: Option<u64>,
+    /// Maximum octets of all accounts of the domain together.
+    pub domain_octets: Option<u64>,
+}
+
+impl Quota {
+    /// Returns the limits of an account and its domain.
+    pub async fn of(directory: &Directory, account: &Account) -> Result<Self> {
+        let domain = directory.domain_by_id(account.domain).await?;
+        Ok(Self {
+            account_octets: account.quota_octets,
+            domain_octets: domain.and_then(|domain| domain.quota_octets),
+        })
+    }
+}
+
+/// The remaining quota: the caller's limits minus the usage at the transaction's version.
+pub(super) struct QuotaHeadroom {
+    account_octets: Option<u64>,
+    domain_octets: Option<u64>,
+}
+
+impl QuotaHeadroom {
+    pub(super) async fn read(
+        tx: &mut Transaction,
+        account: AccountId,
+        domain: DomainId,
+        limits: Quota,
+    ) -> Result<Self> {
+        let mut room = Self { account_octets: None, domain_octets: None };
+        if let Some(limit) = limits.account_octets {
+            let used = read_number(tx, &keys::usage_octets(account)).await?;
+            room.account_octets = Some(limit.saturating_sub(used));
+        }
+        if let Some(limit) = limits.domain_octets {
+            room.domain_octets = Some(limit.saturating_sub(domain_octets(tx, domain).await?));
+        }
+        Ok(room)
+    }
+
+    /// Deducts the octets of messages that were already accepted, without checking the remaining quota.
+    pub(super) fn deduct(&mut self, octets: u64) {
+        for room in [&mut self.account_octets, &mut self.domain_octets] {
+            *room = room.map(|room| room.saturating_sub(octets));
+        }
+    }
+
+    /// Deducts octets. If the remaining quota is too small, fails with `OverQuota` and deducts nothing.
+    pub(super) fn reserve(&mut self, octets: u64) -> Result<()> {
+        let left = |room: Option<u64>, whose: &'static str| match room {
+            Some(room) if room < octets => Err(Error::OverQuota(whose.into())),
+            room => Ok(room.map(|room| room - octets)),
+        };
+        let account = left(self.account_octets, "account")?;
+        self.domain_octets = left(self.domain_octets, "domain")?;
+        self.account_octets = account;
+        Ok(())
+    }
+}
+
+/// Reads how many octets all accounts of the domain use.
+pub(super) async fn domain_octets(tx: &mut Transaction, domain: DomainId) -> Result<u64> {
+    let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
+    let shards = tx.range(keys::domain_usages(domain), options).collect().await?;
+    // The usage counter is split into shards. One shard may be negative, so only the sum is clamped at zero.
+    let sum = shards.iter().map(|(_, value)| number(value)).fold(0i64, i64::wrapping_add);
+    Ok(sum.max(0) as u64)
+}
+
+async fn read_number(tx: &mut Transaction, key: &[u8]) -> Result<u64> {
+    Ok(tx.get_snapshot(key).await?.map_or(0, |value| number(&value)).max(0) as u64)
+}
+
+fn number(value: &[u8]) -> i64 {
+    value.first_chunk::<8>().map_or(0, |octets| i64::from_le_bytes(*octets))
+}
+
+/// Adds to the usage of the account and its domain.
+pub(in crate::mailstore) fn add_usage(
+    tx: &mut Transaction,
+    account: AccountId,
+    domain: DomainId,
+    octets: i64,
+    messages: i64,
+) {
+    if octets != 0 {
+        tx.add(keys::usage_octets(account), octets);
+        let shard = (account.0 % u64::from(keys::USAGE_SHARDS)) as u8;
+        tx.add(keys::domain_usage(domain, shard), octets);
+    }
+    if messages != 0 {
+        tx.add(keys::usage_messages(account), messages);
+    }
+}

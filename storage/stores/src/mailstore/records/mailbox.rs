@@ -1,0 +1,175 @@
+//! Stored records of accounts and mailboxes, encoded with `postcard`.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, Timestamp};
+
+use super::keys;
+use crate::mailstore::{Counters, MailboxName, SpecialUse};
+
+/// `A acct 0`: domain and id counters of an account.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::mailstore) struct MailAccountRecord {
+    pub(in crate::mailstore) domain: DomainId,
+    pub(in crate::mailstore) next_mailbox: u64,
+    // Upper bound of all UIDVALIDITY values ever assigned in the account. It ensures that a reused mailbox
+    // name gets a greater UIDVALIDITY.
+    pub(in crate::mailstore) last_uid_validity: u32,
+    pub(in crate::mailstore) deleted: bool,
+}
+
+impl Record for MailAccountRecord {
+    const VERSION: u8 = 1;
+}
+
+/// Reads the record of an account. Fails with `NotFound` if there is none, or if the account was deleted.
+pub(in crate::mailstore) async fn read_account(
+    tx: &mut Transaction,
+    account: AccountId,
+) -> Result<MailAccountRecord> {
+    let value = tx.get(&keys::account(account)).await?;
+    let record = MailAccountRecord::decode(&value.ok_or(Error::NotFound("account".into()))?)?;
+    if record.deleted { Err(Error::NotFound("account".into())) } else { Ok(record) }
+}
+
+/// `F acct mailbox`: name, special use and UIDVALIDITY of a mailbox.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::mailstore) struct MailboxRecord {
+    pub(in crate::mailstore) name: MailboxName,
+    pub(in crate::mailstore) special_use: Option<SpecialUse>,
+    pub(in crate::mailstore) uid_validity: u32,
+    // Set when the mailbox is deleted. The record stays until its expunged messages are purged.
+    pub(in crate::mailstore) deleted: Option<Timestamp>,
+}
+
+impl Record for MailboxRecord {
+    const VERSION: u8 = 1;
+}
+
+/// UIDs and one MODSEQ reserved for a bulk insert in progress.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct UidReservation {
+    // Until the bulk insert is published, first_uid >= uid_next and modseq > highest_modseq.
+    pub(in crate::mailstore) first_uid: u32,
+    pub(in crate::mailstore) count: u32,
+    pub(in crate::mailstore) modseq: u64,
+    // The process that runs the bulk insert; 0 once it is being rolled back.
+    pub(in crate::mailstore) owner: u64,
+    pub(in crate::mailstore) since: Timestamp,
+}
+
+impl Record for UidReservation {
+    const VERSION: u8 = 1;
+}
+
+/// `G acct mailbox 0`: counters of a mailbox, and its bulk insert in progress.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::mailstore) struct CountersRecord {
+    pub(in crate::mailstore) counters: Counters,
+    pub(in crate::mailstore) reservation: Option<UidReservation>,
+}
+
+impl Record for CountersRecord {
+    const VERSION: u8 = 1;
+}
+
+/// Returns the mailbox with that name, whether the name is stored in composed or decomposed Unicode form.
+pub(in crate::mailstore) async fn find(
+    tx: &mut Transaction,
+    account: AccountId,
+    name: &MailboxName,
+) -> Result<Option<(MailboxKey, MailboxRecord)>> {
+    let Some(mailbox) = find_id(tx, account, name).await? else { return Ok(None) };
+    let key = MailboxKey { account, mailbox };
+    let record = tx.get(&keys::mailbox(key)).await?.ok_or_else(super::varint::corrupt)?;
+    Ok(Some((key, MailboxRecord::decode(&record)?)))
+}
+
+/// Returns the id of the mailbox with that name, whether the name is stored in composed or decomposed form.
+pub(in crate::mailstore) async fn find_id(
+    tx: &mut Transaction,
+    account: AccountId,
+    name: &MailboxName,
+) -> Result<Option<MailboxId>> {
+    let mut id = tx.get(&keys::name(account, name)).await?;
+    if id.is_none() && !name.as_str().is_ascii() {
+        for other in [name.composed(), name.decomposed()] {
+            if id.is_none() && other != *name {
+                id = tx.get(&keys::name(account, &other)).await?;
+            }
+        }
+    }
+    let Some(id) = id else { return Ok(None) };
+    Ok(Some(MailboxId(u64::from_be_bytes(*id.first_chunk().ok_or_else(super::varint::corrupt)?))))
+}
+
+/// Returns all mailboxes of the account, except deleted ones. If a mailbox is created or renamed before this
+/// transaction commits, the commit fails with a conflict.
+pub(in crate::mailstore) async fn all_mailboxes(
+    tx: &mut Transaction,
+    account: AccountId,
+) -> Result<Vec<(MailboxId, MailboxRecord)>> {
+    Ok(mailboxes_within(tx, account, &mut NameAllowance(usize::MAX)).await?.unwrap_or_default())
+}
+
+/// The memory that further names may take, in octets.
+pub(in crate::mailstore) struct NameAllowance(pub(in crate::mailstore) usize);
+
+impl NameAllowance {
+    /// Subtracts the memory of a name, with its place in a list and one copy. Returns `None` if too little is
+    /// left.
+    pub(in crate::mailstore) fn take(&mut self, name: &MailboxName) -> Option<()> {
+        self.0 = self.0.checked_sub(2 * (name.as_str().len() + 64))?;
+        Some(())
+    }
+}
+
+/// Like [`all_mailboxes`], but returns `None` as soon as the names exceed the allowance.
+pub(in crate::mailstore) async fn mailboxes_within(
+    tx: &mut Transaction,
+    account: AccountId,
+    allowance: &mut NameAllowance,
+) -> Result<Option<Vec<(MailboxId, MailboxRecord)>>> {
+    let mut found = Vec::new();
+    // Skips deleted mailboxes while reading, because there may be far more deleted mailboxes than existing
+    // ones.
+    let mut records = tx.range(keys::mailboxes(account), RangeOptions::default());
+    while let Some((key, value)) = records.next().await? {
+        let record = MailboxRecord::decode(&value)?;
+        if record.deleted.is_none() {
+            let Some(()) = allowance.take(&record.name) else { return Ok(None) };
+            found.push((keys::mailbox_of(&key)?, record));
+        }
+    }
+    Ok(Some(found))
+}
+
+/// Returns the mailbox with that name and all its inferiors.
+pub(in crate::mailstore) async fn subtree(
+    tx: &mut Transaction,
+    account: AccountId,
+    name: &MailboxName,
+) -> Result<Vec<(MailboxId, MailboxRecord)>> {
+    let mut found = all_mailboxes(tx, account).await?;
+    found.retain(|(_, record)| record.name == *name || record.name.is_inferior_to(name));
+    Ok(found)
+}
+
+/// Fails with `TooLarge` if the range has more than `most` keys. `what` names them in the error.
+pub(in crate::mailstore) async fn check_key_count(
+    tx: &mut Transaction,
+    range: KeyRange,
+    most: usize,
+    what: &str,
+) -> Result<()> {
+    let options = RangeOptions { limit: Some(most + 1), ..RangeOptions::SNAPSHOT };
+    let (mut pairs, mut count) = (tx.range(range, options), 0);
+    while pairs.next().await?.is_some() {
+        count += 1;
+    }
+    if count > most {
+        return Err(Error::TooLarge(format!("more than {most} {what}").into()));
+    }
+    Ok(())
+}

@@ -1,0 +1,224 @@
+//! Stored records of messages, in a compact format that is read without allocation.
+
+use bytes::Bytes;
+use smallvec::SmallVec;
+use sterna_storage_kv::Transaction;
+use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, Result, SystemFlags, Timestamp, Uid};
+
+use super::keys;
+use super::keywords::StoredFlags;
+use super::varint::{self, Reader};
+use crate::mailstore::{MessageMetadata, NewMessage};
+
+const MESSAGE_VERSION: u8 = 1;
+const EXPUNGED_VERSION: u8 = 1;
+const SUMMARY_VERSION: u8 = 1;
+
+/// `M acct mailbox uid`: a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::mailstore) struct StoredMessage {
+    pub(in crate::mailstore) flags: StoredFlags,
+    pub(in crate::mailstore) modseq: u64,
+    pub(in crate::mailstore) internal_date: Timestamp,
+    pub(in crate::mailstore) save_date: Timestamp,
+    // Size of the local header and the body together.
+    pub(in crate::mailstore) size_octets: u64,
+    pub(in crate::mailstore) prefix_octets: u32,
+    pub(in crate::mailstore) body: BodyId,
+}
+
+pub(in crate::mailstore) fn put_flags(out: &mut Vec<u8>, flags: &StoredFlags) {
+    out.push(flags.system.bits());
+    varint::put(out, flags.keywords.len() as u64);
+    flags.keywords.iter().for_each(|number| varint::put(out, u64::from(*number)));
+}
+
+pub(in crate::mailstore) fn take_flags(from: &mut Reader<'_>) -> Result<StoredFlags> {
+    let system = SystemFlags::from_bits(from.u8()?);
+    let mut keywords = SmallVec::new();
+    for _ in 0..from.number()? {
+        keywords.push(from.small()?);
+    }
+    Ok(StoredFlags { system, keywords })
+}
+
+impl StoredMessage {
+    /// Returns the record of a new message. The caller sets flags and MODSEQ.
+    pub(in crate::mailstore) fn from_new(message: &NewMessage, now: Timestamp) -> Self {
+        Self {
+            flags: StoredFlags::default(),
+            modseq: 0,
+            internal_date: message.internal_date,
+            save_date: now,
+            size_octets: message.size_octets(),
+            prefix_octets: message.local_header.len() as u32,
+            body: message.body.id(),
+        }
+    }
+
+    pub(in crate::mailstore) fn encode(&self) -> Bytes {
+        let mut out = Vec::with_capacity(56 + 2 * self.flags.keywords.len());
+        self.encode_into(&mut out);
+        out.into()
+    }
+
+    fn encode_into(&self, out: &mut Vec<u8>) {
+        out.push(MESSAGE_VERSION);
+        put_flags(out, &self.flags);
+        varint::put(out, self.modseq);
+        varint::put_signed(out, self.internal_date.as_millis());
+        varint::put_signed(out, self.save_date.as_millis().wrapping_sub(self.internal_date.as_millis()));
+        varint::put(out, self.size_octets);
+        varint::put(out, u64::from(self.prefix_octets));
+        out.extend_from_slice(&self.body.0);
+    }
+
+    pub(in crate::mailstore) fn decode(value: &[u8]) -> Result<Self> {
+        let mut from = Reader::versioned(value, MESSAGE_VERSION)?;
+        let flags = take_flags(&mut from)?;
+        let modseq = from.number()?;
+        let internal = from.signed()?;
+        let saved = internal.wrapping_add(from.signed()?);
+        Ok(Self {
+            flags,
+            modseq,
+            internal_date: Timestamp::from_millis(internal),
+            save_date: Timestamp::from_millis(saved),
+            size_octets: from.number()?,
+            prefix_octets: from.small()?,
+            body: BodyId(from.fixed()?),
+        })
+    }
+
+    /// Decodes only the flags and the MODSEQ, because a view keeps no other fields of the record.
+    pub(in crate::mailstore) fn decode_flags_and_modseq(value: &[u8]) -> Result<(StoredFlags, u64)> {
+        let mut from = Reader::versioned(value, MESSAGE_VERSION)?;
+        Ok((take_flags(&mut from)?, from.number()?))
+    }
+
+    /// Returns the metadata for callers. `flags` are the decoded flags of the message.
+    pub(in crate::mailstore) fn metadata(
+        &self,
+        mailbox: MailboxKey,
+        uid: Uid,
+        flags: Flags,
+    ) -> MessageMetadata {
+        MessageMetadata {
+            account: mailbox.account,
+            mailbox: mailbox.mailbox,
+            uid,
+            flags,
+            modseq: ModSeq(self.modseq),
+            internal_date: self.internal_date,
+            save_date: self.save_date,
+            size_octets: self.size_octets,
+            local_header_octets: self.prefix_octets,
+            body: self.body,
+        }
+    }
+}
+
+/// Returns a message's INTERNALDATE, or `None` if there is no such message.
+pub async fn internal_date(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Timestamp>> {
+    let value = tx.get_snapshot(&keys::message(mailbox, uid.get())).await?;
+    value.map(|value| Ok(StoredMessage::decode(&value)?.internal_date)).transpose()
+}
+
+/// `Y acct mailbox uid`: an expunged message that is retained for restore.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::mailstore) struct ExpungedMessage {
+    pub(in crate::mailstore) at: Timestamp,
+    // Set if the message was moved to another mailbox of the account, or was already restored. Then a restore
+    // should not bring it back.
+    pub(in crate::mailstore) moved: bool,
+    pub(in crate::mailstore) message: StoredMessage,
+}
+
+impl ExpungedMessage {
+    pub(in crate::mailstore) fn encode(&self) -> Bytes {
+        let mut out = Vec::with_capacity(64);
+        out.push(EXPUNGED_VERSION);
+        out.push(u8::from(self.moved));
+        varint::put_signed(&mut out, self.at.as_millis());
+        self.message.encode_into(&mut out);
+        out.into()
+    }
+
+    pub(in crate::mailstore) fn decode(value: &[u8]) -> Result<Self> {
+        let mut from = Reader::versioned(value, EXPUNGED_VERSION)?;
+        let moved = from.u8()? != 0;
+        let at = Timestamp::from_millis(from.signed()?);
+        Ok(Self { at, moved, message: StoredMessage::decode(from.0)? })
+    }
+}
+
+/// Encodes the value of `E acct mailbox uid`: the local header, then the summary, which is opaque here.
+pub(in crate::mailstore) fn encode_summary(prefix: &[u8], summary: &[u8]) -> Bytes {
+    let mut out = Vec::with_capacity(4 + prefix.len() + summary.len());
+    out.push(SUMMARY_VERSION);
+    varint::put(&mut out, prefix.len() as u64);
+    out.extend_from_slice(prefix);
+    out.extend_from_slice(summary);
+    out.into()
+}
+
+/// Returns local header and summary of an `E` value.
+pub(in crate::mailstore) fn decode_summary(value: &Bytes) -> Result<(Bytes, Bytes)> {
+    let mut from = Reader::versioned(value, SUMMARY_VERSION)?;
+    let prefix: usize = from.small()?;
+    if prefix > from.0.len() {
+        return Err(varint::corrupt());
+    }
+    let at = value.len() - from.0.len();
+    Ok((value.slice(at..at + prefix), value.slice(at + prefix..)))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn message() -> impl Strategy<Value = StoredMessage> {
+        let flags = (0u8..32, prop::collection::btree_set(any::<u16>(), 0..6));
+        let numbers = (any::<u64>(), any::<i64>(), any::<i64>(), any::<u64>(), any::<u32>());
+        (flags, numbers, any::<[u8; 16]>()).prop_map(|((system, keywords), numbers, body)| StoredMessage {
+            flags: StoredFlags {
+                system: SystemFlags::from_bits(system),
+                keywords: keywords.into_iter().collect(),
+            },
+            modseq: numbers.0,
+            internal_date: Timestamp::from_millis(numbers.1),
+            save_date: Timestamp::from_millis(numbers.2),
+            size_octets: numbers.3,
+            prefix_octets: numbers.4,
+            body: BodyId(body),
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn message_records_round_trip(message in message(), at in any::<i64>(), moved in any::<bool>()) {
+            let value = message.encode();
+            prop_assert_eq!(&StoredMessage::decode(&value).expect("decodes"), &message);
+            let head = StoredMessage::decode_flags_and_modseq(&value).expect("decodes");
+            prop_assert_eq!(head, (message.flags.clone(), message.modseq));
+            let expunged = ExpungedMessage { at: Timestamp::from_millis(at), moved, message };
+            prop_assert_eq!(ExpungedMessage::decode(&expunged.encode()).expect("decodes"), expunged);
+        }
+
+        #[test]
+        fn stored_summaries_round_trip(prefix: Vec<u8>, summary: Vec<u8>) {
+            let value = encode_summary(&prefix, &summary);
+            let (first, second) = decode_summary(&value).expect("decodes");
+            prop_assert_eq!((&first[..], &second[..]), (&prefix[..], &summary[..]));
+        }
+
+        #[test]
+        fn arbitrary_message_records_never_panic(value: Vec<u8>) {
+            // Either result is fine as long as nothing panics.
+            let _ = (StoredMessage::decode(&value), ExpungedMessage::decode(&value));
+            let _ = decode_summary(&Bytes::from(value));
+        }
+    }
+}

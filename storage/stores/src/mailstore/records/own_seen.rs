@@ -1,0 +1,162 @@
+//! The `\Seen` flags that a user has in another user's mailbox. UIDs are divided into blocks, so that a
+//! change writes only a small amount of data.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, KeyWriter};
+use sterna_storage_types::{AccountId, MailboxKey, Result};
+
+use crate::mailstore::records::{keys, varint};
+
+/// UIDs per block.
+pub(in crate::mailstore) const BLOCK_UIDS: u32 = 1024;
+/// Number of recent changes that [`OwnSeenState`] keeps. A reader that has missed more changes reads all
+/// blocks.
+const KEPT_CHANGES: usize = 32;
+
+/// `G account mailbox 3 user`: this record exists if the user has its own `\Seen` flags in this mailbox.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct OwnSeenState {
+    /// MODSEQ of the last change.
+    pub(in crate::mailstore) modseq: u64,
+    /// The most recent changes, each as its MODSEQ and the first and last block that it affected.
+    changes: Vec<(u64, u32, u32)>,
+}
+
+impl Record for OwnSeenState {
+    const VERSION: u8 = 1;
+}
+
+impl OwnSeenState {
+    pub(in crate::mailstore) fn add(&mut self, modseq: u64, (first, last): (u32, u32)) {
+        if self.changes.len() >= KEPT_CHANGES {
+            self.changes.remove(0);
+        }
+        self.changes.push((modseq, first, last));
+        self.modseq = modseq;
+    }
+
+    /// Returns the blocks that may have changed since the MODSEQ `known`.
+    pub(in crate::mailstore) fn changed_since(&self, known: u64) -> (u32, u32) {
+        let reaches_back = self.changes.first().is_some_and(|oldest| oldest.0 <= known);
+        let missed = self.changes.iter().filter(|change| change.0 > known);
+        match reaches_back {
+            true => {
+                missed.fold((u32::MAX, 0), |(first, last), change| (first.min(change.1), last.max(change.2)))
+            }
+            false => (0, u32::MAX),
+        }
+    }
+}
+
+/// A run of messages in a block that have adjacent UIDs and the same state. A message that is not in any run
+/// is unseen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct SeenRun {
+    /// Offset of the first UID within the block.
+    first: u16,
+    messages: u16,
+    pub(in crate::mailstore) seen: bool,
+    /// MODSEQ of the user's last change; 0 if the message already had the common `\Seen` flag when the user
+    /// opened the mailbox for the first time.
+    pub(in crate::mailstore) modseq: u64,
+}
+
+/// `G account mailbox 3 user block`: runs in ascending order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct SeenBlock {
+    runs: Vec<SeenRun>,
+}
+
+impl Record for SeenBlock {
+    const VERSION: u8 = 1;
+}
+
+impl SeenBlock {
+    /// Returns whether the user has seen the message, and the MODSEQ of the user's last change to it.
+    pub(in crate::mailstore) fn of(&self, uid: u32) -> (bool, u64) {
+        let at = uid % BLOCK_UIDS;
+        let next = self.runs.partition_point(|run| u32::from(run.first) <= at);
+        let run = next.checked_sub(1).map(|before| self.runs[before]);
+        run.filter(|run| at < u32::from(run.first) + u32::from(run.messages))
+            .map_or((false, 0), |run| (run.seen, run.modseq))
+    }
+
+    /// Applies changes, each given as (UID, seen, MODSEQ). All UIDs must belong to this block.
+    pub(in crate::mailstore) fn set(&mut self, changes: impl IntoIterator<Item = (u32, bool, u64)>) {
+        let mut states: Vec<_> = (0..BLOCK_UIDS).map(|at| self.of(at)).collect();
+        for (uid, seen, modseq) in changes {
+            states[(uid % BLOCK_UIDS) as usize] = (seen, modseq);
+        }
+        self.runs.clear();
+        let mut first = 0;
+        for alike in states.chunk_by(|one, other| one == other) {
+            let ((seen, modseq), messages) = (alike[0], alike.len() as u16);
+            if alike[0] != (false, 0) {
+                self.runs.push(SeenRun { first, messages, seen, modseq });
+            }
+            first += messages;
+        }
+    }
+}
+
+fn of_user(mailbox: MailboxKey, user: AccountId) -> KeyWriter {
+    keys::own_seen(mailbox).u64(user.0)
+}
+
+pub(in crate::mailstore) fn state(mailbox: MailboxKey, user: AccountId) -> Bytes {
+    of_user(mailbox, user).finish()
+}
+
+pub(in crate::mailstore) fn block(mailbox: MailboxKey, user: AccountId, block: u32) -> Bytes {
+    of_user(mailbox, user).u32(block).finish()
+}
+
+/// Returns the keys of the blocks `first` to `last`, both included.
+pub(in crate::mailstore) fn blocks(
+    mailbox: MailboxKey,
+    user: AccountId,
+    (first, last): (u32, u32),
+) -> KeyRange {
+    let begin = of_user(mailbox, user).u32(first).finish();
+    KeyRange::new(begin, of_user(mailbox, user).u32(last).u8(0).finish())
+}
+
+/// Reads the block number from a key of [`blocks`].
+pub(in crate::mailstore) fn block_of(key: &[u8]) -> Result<u32> {
+    key.last_chunk::<4>().map(|octets| u32::from_be_bytes(*octets)).ok_or_else(varint::corrupt)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn block_keeps_latest_change_of_each_message(
+            changes in prop::collection::vec((1024u32..2048, any::<bool>(), 1u64..5), 0..200),
+        ) {
+            let (mut block, mut naive) = (SeenBlock::default(), std::collections::BTreeMap::new());
+            for (uid, seen, modseq) in changes {
+                block.set([(uid, seen, modseq)]);
+                naive.insert(uid, (seen, modseq));
+            }
+            let decoded = SeenBlock::decode(&block.encode()).expect("decodes");
+            for uid in 1024..2048 {
+                prop_assert_eq!(decoded.of(uid), naive.get(&uid).copied().unwrap_or_default());
+            }
+        }
+    }
+
+    #[test]
+    fn state_names_changed_blocks() {
+        let mut state = OwnSeenState::default();
+        assert_eq!(state.changed_since(0), (0, u32::MAX));
+        (1..=40).for_each(|modseq| state.add(modseq * 10, (modseq as u32, modseq as u32 + 1)));
+        assert_eq!(state.changed_since(380), (39, 41));
+        assert_eq!(state.changed_since(80), (0, u32::MAX));
+    }
+}

@@ -1,0 +1,123 @@
+//! Recovery after data loss: UIDs, MODSEQs, UIDVALIDITY and mailbox ids continue above all values that
+//! clients may have seen (`docs/develop/decisions/0015`). The store does not trust MODSEQs that clients remember from
+//! before the loss.
+
+use bytes::Bytes;
+use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
+
+use super::commands::mailboxes::pass_over_mailboxes;
+use super::records::deferred_task::DeferredTask;
+use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
+use super::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
+use super::records::{at_loss, keys};
+use super::{Counters, MailStore};
+
+/// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
+/// UIDs, even though each very large COPY leaves a gap of `BULK_INSERT_UID_GAP`.
+pub(super) const SKIPPED_UIDS: u32 = 1 << 24;
+/// Maximum mailbox and account records changed in one transaction that skips ids after a data loss. Fewer in
+/// unit tests, which have few records.
+pub(super) const SKIPPED_STEP_RECORDS: usize = if cfg!(test) { 3 } else { 4_096 };
+
+/// State of an account after data loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AccountAfterLoss {
+    /// Its mailboxes exist.
+    Intact,
+    /// It was deleted.
+    Deleted,
+    /// The mail store has no record of it: the account was created later than the recovered state.
+    Missing,
+}
+
+impl MailStore {
+    /// Returns whether a data loss has been recorded and the possibly lost ids have not been skipped yet. No
+    /// client may be served until they have been skipped.
+    pub async fn has_lost_ids(&self) -> Result<bool> {
+        let pending = async |tx: &mut Transaction| PendingSkip::of(tx, IdAllocator::Mail).await;
+        Ok(self.inner.db.run(pending).await?.is_some())
+    }
+
+    /// Skips all ids that may have been lost, in several transactions. If a call is interrupted, the next
+    /// call continues the work. Must be called before any client is served.
+    pub async fn skip_lost_ids(&self) -> Result<()> {
+        // Roll back unfinished bulk inserts first, because their unpublished messages occupy the next UIDs.
+        let blocks =
+            self.inner.db.begin().range(DeferredTask::blocks(), RangeOptions::default()).collect().await?;
+        for (key, value) in blocks {
+            if let DeferredTask::Block { mailbox } = DeferredTask::decode(&key)? {
+                self.roll_back_bulk_insert(mailbox, UidReservation::decode(&value)?).await?;
+            }
+        }
+        while self.inner.db.run_idempotent(async |tx| pass_over_some(tx).await).await? {}
+        Ok(())
+    }
+
+    /// Returns the number of the first recorded data loss after loss number `losses`. Returns `None` if no
+    /// recovery has recorded UIDNEXT of all mailboxes since.
+    pub async fn next_recorded_loss(&self, losses: u64) -> Result<Option<u64>> {
+        at_loss::next_recorded(&mut self.inner.db.begin(), losses).await
+    }
+
+    /// Returns the first UID of a mailbox that may have been lost in data loss number `loss`; 1 if the
+    /// mailbox was created after that loss.
+    pub async fn first_lost_uid(&self, loss: u64, mailbox: MailboxKey) -> Result<Uid> {
+        at_loss::first_lost_uid(&mut self.inner.db.begin(), loss, mailbox).await
+    }
+
+    /// Returns the mail store's state for an account that the directory lists.
+    pub async fn remains_of(&self, account: AccountId) -> Result<AccountAfterLoss> {
+        let value = self.inner.db.begin().get_snapshot(&keys::account(account)).await?;
+        Ok(match value.map(|value| MailAccountRecord::decode(&value)).transpose()? {
+            None => AccountAfterLoss::Missing,
+            Some(MailAccountRecord { deleted: true, .. }) => AccountAfterLoss::Deleted,
+            Some(_) => AccountAfterLoss::Intact,
+        })
+    }
+}
+
+// Skips the lost ids in the next batch of accounts or mailboxes. Returns whether there is more to do.
+async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
+    let Some(pending) = PendingSkip::of(tx, IdAllocator::Mail).await? else { return Ok(false) };
+    let spaces = [subspace::ACCOUNT, subspace::COUNTERS].map(|space| KeyRange::prefix(&[space]));
+    let rest = spaces.into_iter().find(|space| pending.next < space.end);
+    let Some(mut rest) = rest else {
+        at_loss::finish(tx, pending.loss());
+        pending.save_progress(tx, None);
+        return Ok(false);
+    };
+    rest.begin = rest.begin.max(Bytes::copy_from_slice(&pending.next));
+    let options =
+        RangeOptions { limit: Some(SKIPPED_STEP_RECORDS), snapshot: true, ..RangeOptions::default() };
+    let pairs = tx.range(rest.clone(), options).collect().await?;
+    for (key, value) in &pairs {
+        if let Some(mailbox) = keys::counters_of(key) {
+            let mut record = CountersRecord::decode(value)?;
+            at_loss::record(tx, pending.loss(), mailbox, record.counters.uid_next);
+            record.counters.pass_over_lost();
+            tx.set(key.clone(), record.encode());
+        } else if keys::is_account(key) {
+            let mut record = MailAccountRecord::decode(value)?;
+            pass_over_mailboxes(&mut record);
+            tx.set(key.clone(), record.encode());
+        }
+    }
+    let next = match pairs.last() {
+        Some((last, _)) if pairs.len() == SKIPPED_STEP_RECORDS => KeyRange::key(last).end,
+        _ => rest.end,
+    };
+    pending.save_progress(tx, Some(next.to_vec()));
+    Ok(true)
+}
+
+impl Counters {
+    pub(super) fn pass_over_lost(&mut self) {
+        let left = Uid::MAX.get() - self.uid_next;
+        self.uid_next += SKIPPED_UIDS.min(left / 2);
+        self.highest_modseq = ModSeq((loss_epoch(self.highest_modseq) + 1) << SKIPPED_MODSEQ_BITS);
+    }
+}

@@ -1,0 +1,162 @@
+//! Collects the words of messages and encodes them as a word table. The search index is divided into parts,
+//! and each part has one word table.
+
+use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
+
+use foldhash::fast::RandomState;
+use sterna_storage_types::Uid;
+
+use super::word_table::{IN_BODY, IN_HEADER, Trailer};
+use super::words::words;
+use crate::mailstore::records::varint;
+
+/// Estimated memory overhead of a word, in addition to the word's own octets.
+const WORD_OVERHEAD_OCTETS: usize = 112;
+
+/// The words of the messages that have been added so far.
+#[derive(Debug, Default)]
+pub(super) struct WordTableBuilder {
+    /// Words of up to 16 octets, which are almost all words. Their keys need no allocation and no pointer.
+    short_words: HashMap<ShortWord, Postings, RandomState>,
+    long_words: HashMap<Box<str>, Postings, RandomState>,
+    docs: Vec<u8>,
+    messages: u32,
+    last_uid: u32,
+    text_octets: u64,
+    memory_octets: usize,
+}
+
+/// The octets of a word, padded with zeros. No word contains a zero octet.
+#[derive(Debug, PartialEq, Eq)]
+struct ShortWord([u8; 16]);
+
+impl ShortWord {
+    /// Returns `None` if the word is too long.
+    fn new(word: &str) -> Option<Self> {
+        let mut padded = [0; 16];
+        padded.get_mut(..word.len())?.copy_from_slice(word.as_bytes());
+        Some(Self(padded))
+    }
+
+    fn octets(&self) -> &[u8] {
+        &self.0[..self.0.iter().position(|octet| *octet == 0).unwrap_or(self.0.len())]
+    }
+}
+
+impl Hash for ShortWord {
+    // The derived implementation would also hash the array's length.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u128(u128::from_le_bytes(self.0));
+    }
+}
+
+/// Where a word occurs.
+#[derive(Debug, Default)]
+struct Postings {
+    /// Encoded postings of all messages except the last one.
+    encoded: Vec<u8>,
+    previous: u32,
+    last: u32,
+    /// Bit set of the sections (header, body) in which the word occurs in the message `last`.
+    sections: u8,
+}
+
+impl Postings {
+    fn add(&mut self, doc: u32, section: u8) {
+        if self.sections != 0 && self.last != doc {
+            self.end();
+        }
+        self.last = doc;
+        self.sections |= section;
+    }
+
+    fn end(&mut self) {
+        let distance = u64::from(self.last - self.previous);
+        varint::put(&mut self.encoded, distance << 2 | u64::from(self.sections));
+        (self.previous, self.sections) = (self.last, 0);
+    }
+}
+
+impl WordTableBuilder {
+    /// Adds a message. UIDs must ascend.
+    pub(super) fn push(&mut self, uid: Uid, header: &str, body: &str) {
+        let doc = self.messages;
+        for (text, section) in [(header, IN_HEADER), (body, IN_BODY)] {
+            words(text, |word| {
+                let new = || {
+                    self.memory_octets += word.len() + WORD_OVERHEAD_OCTETS;
+                    Postings::default()
+                };
+                let postings = match ShortWord::new(word) {
+                    Some(short) => self.short_words.entry(short).or_insert_with(new),
+                    None => self.long_words.entry(word.into()).or_insert_with(new),
+                };
+                postings.add(doc, section);
+            });
+        }
+        varint::put(&mut self.docs, u64::from(uid.get() - self.last_uid));
+        varint::put(&mut self.docs, header.len() as u64);
+        varint::put(&mut self.docs, body.len() as u64);
+        self.last_uid = uid.get();
+        self.messages += 1;
+        self.text_octets += (header.len() + body.len()) as u64;
+    }
+
+    pub(super) fn messages(&self) -> u32 {
+        self.messages
+    }
+
+    pub(super) fn text_octets(&self) -> u64 {
+        self.text_octets
+    }
+
+    /// Returns roughly how much memory the words take.
+    pub(super) fn memory_octets(&self) -> usize {
+        self.memory_octets + self.docs.len()
+    }
+
+    /// Returns the word table.
+    pub(super) fn finish(mut self) -> Vec<u8> {
+        let short = self.short_words.iter_mut().map(|(word, postings)| (word.octets(), postings));
+        let long = self.long_words.iter_mut().map(|(word, postings)| (word.as_bytes(), postings));
+        let mut words: Vec<_> = short.chain(long).collect();
+        words.sort_unstable_by_key(|(word, _)| *word);
+        let mut out = vec![b'\n'];
+        for (word, _) in &words {
+            out.extend_from_slice(word);
+            out.push(b'\n');
+        }
+        let mut trailer = Trailer {
+            word_octets: out.len() as u32,
+            words: words.len() as u32,
+            messages: self.messages,
+            text_octets: self.text_octets,
+            ..Trailer::default()
+        };
+        let mut postings = Vec::new();
+        for (_, one) in words {
+            one.end();
+            varint::put(&mut out, one.encoded.len() as u64);
+            postings.extend_from_slice(&one.encoded);
+        }
+        trailer.length_octets = out.len() as u32 - trailer.word_octets;
+        trailer.posting_octets = postings.len() as u32;
+        out.extend_from_slice(&postings);
+        out.extend_from_slice(&self.docs);
+        trailer.encode(&mut out);
+        out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_and_long_words_are_sorted_together() {
+        let mut builder = WordTableBuilder::default();
+        builder.push(Uid::MIN, "b abcdefghijklmnopq a\0b", "abcdefghijklmnop abcdefghijklmnopq abd");
+        assert!(builder.finish().starts_with(b"\na\nabcdefghijklmnop\nabcdefghijklmnopq\nabd\nb\n"));
+    }
+}

@@ -1,0 +1,82 @@
+//! Merges parts of the search index into one part that contains only the messages that still exist.
+
+use futures::StreamExt as _;
+use sterna_storage_types::{Error, Result, UidSet};
+
+use super::records::IndexPart;
+use super::word_table::IndexedMessage;
+use super::write::IndexPartWriter;
+use crate::mailstore::MailStore;
+
+/// A purged message's text must be removed from the search index within this many days.
+pub(super) const INDEX_EXPUNGED_DAYS: u32 = 30;
+
+impl MailStore {
+    /// Rewrites neighbouring parts of a mailbox as a single part, without the messages that were expunged.
+    /// Fails with the same errors as [`IndexPartWriter::commit`]. If a part is damaged or missing, it is
+    /// removed and the error is returned.
+    pub async fn merge_index_parts(&self, parts: &[IndexPart]) -> Result<()> {
+        let (Some(first), Some(last)) = (parts.first(), parts.last()) else { return Ok(()) };
+        let uids = first.first..=last.last();
+        let present = self.uids(first.mailbox, uids.clone()).await?;
+        let mut writer = self.write_index_part(first.mailbox, first.first, first.record.text_version).await?;
+        for part in parts {
+            let copied = self.copy_texts(part, &present, &mut writer).await;
+            if let Err(Error::Corrupt(_) | Error::NotFound(_)) = copied {
+                self.remove_index_part(part).await?;
+            }
+            copied?;
+        }
+        writer.commit(uids, parts).await
+    }
+
+    /// Returns whether the part is at least [`INDEX_EXPUNGED_DAYS`] old and still contains the text of
+    /// expunged messages. Such a part must be rewritten.
+    pub async fn has_expired_text(&self, part: &IndexPart) -> Result<bool> {
+        // Compare whole days, because a mailbox becomes due for indexing at midnight. If exact times were
+        // compared, the part could at that moment still be a few hours too young to be rewritten.
+        if part.record.written_at.day() + INDEX_EXPUNGED_DAYS > self.inner.db.now().await?.day() {
+            return Ok(false);
+        }
+        let present = self.uids(part.mailbox, part.first..=part.last()).await?;
+        let table = self.word_table(part).await?;
+        Ok(table.messages.iter().any(|message| !present.contains(message.uid)))
+    }
+
+    async fn copy_texts(
+        &self,
+        part: &IndexPart,
+        present: &UidSet,
+        writer: &mut IndexPartWriter,
+    ) -> Result<()> {
+        let table = self.word_table(part).await?;
+        let mut pieces =
+            self.inner.bodies.open_body(part.record.body).await?.read(0..part.record.text_octets);
+        let mut octets = Vec::new();
+        for message in &table.messages {
+            let length = (message.header_octets + message.body_octets) as usize;
+            while octets.len() < length {
+                let piece = pieces.next().await.ok_or_else(too_short)?;
+                octets.extend_from_slice(&piece?);
+            }
+            if present.contains(message.uid) {
+                let (header, body) = texts(message, &octets[..length])?;
+                writer.push(message.uid, header.to_owned(), body.to_owned()).await?;
+                tokio::task::yield_now().await;
+            }
+            octets.drain(..length);
+        }
+        Ok(())
+    }
+}
+
+fn texts<'t>(message: &IndexedMessage, octets: &'t [u8]) -> Result<(&'t str, &'t str)> {
+    let (header, body) = octets.split_at(message.header_octets as usize);
+    let text =
+        |octets| std::str::from_utf8(octets).map_err(|_| Error::Corrupt("text of the search index".into()));
+    Ok((text(header)?, text(body)?))
+}
+
+fn too_short() -> Error {
+    Error::Corrupt("text of the search index is too short".into())
+}

@@ -1,0 +1,222 @@
+//! The lists of mailboxes that are due for indexing. A mailbox is added only once per [`INDEX_DUE_MESSAGES`]
+//! new messages, so that the index adds almost no work to deliveries. Mailboxes that have received messages
+//! with attached documents are added to a separate list immediately, because the text of documents can be
+//! searched only through the index.
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::lease::Lease;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
+
+use super::merge::INDEX_EXPUNGED_DAYS;
+use super::records::{self, ScheduledRecord};
+use super::write::DEFERRED_STEP_MESSAGES;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::CountersRecord;
+use crate::mailstore::views::load::read_counters;
+
+/// Number of new messages that makes a mailbox due for indexing. Below this number, searching the messages
+/// without the index takes only a few milliseconds.
+pub const INDEX_DUE_MESSAGES: u32 = 256;
+
+/// A mailbox that is due for indexing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DueMailbox {
+    /// The mailbox.
+    pub mailbox: MailboxKey,
+    /// Why it is due.
+    pub reason: IndexReason,
+    /// The day on which the mailbox was found in the list, in days since 1970 by the store clock.
+    pub today: u32,
+    // The key under which the mailbox is listed as due.
+    key: Bytes,
+}
+
+/// Why a mailbox is due for indexing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IndexReason {
+    /// Enough messages were added.
+    NewMessages,
+    /// The text of expunged messages must be removed from the index, or indexing was postponed. The mailbox
+    /// may also contain documents that are not indexed.
+    ExpungedText,
+    /// The mailbox may contain documents that are not indexed. It is due even if it has only a few new
+    /// messages.
+    Documents,
+}
+
+/// Lists the mailbox as due if, with this commit, its UIDNEXT reaches or passes the next multiple of
+/// [`INDEX_DUE_MESSAGES`].
+pub(in crate::mailstore) fn schedule_after_commit(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+    (before, after): (u32, u32),
+) {
+    if before / INDEX_DUE_MESSAGES != after / INDEX_DUE_MESSAGES {
+        tx.set(records::due(0, mailbox), Bytes::new());
+    }
+}
+
+/// Adds the mailbox to the list of mailboxes with new documents. The documents are indexed later.
+pub(in crate::mailstore) fn schedule_documents(tx: &mut Transaction, mailbox: MailboxKey) {
+    tx.set(records::documents(true, mailbox), Bytes::new());
+}
+
+/// Schedules the removal of purged messages' text from the index: the mailbox becomes due in
+/// [`INDEX_EXPUNGED_DAYS`] days. Does nothing if the mailbox has no index.
+pub(in crate::mailstore) async fn schedule_after_purge(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+) -> Result<()> {
+    let options = RangeOptions { limit: Some(1), reverse: false, snapshot: true };
+    if !tx.range(records::parts_of_mailbox(mailbox), options).collect().await?.is_empty() {
+        let day = tx.now().await?.day() + INDEX_EXPUNGED_DAYS;
+        tx.set(records::due(day, mailbox), Bytes::new());
+    }
+    Ok(())
+}
+
+impl MailStore {
+    /// Returns a handle to the lease of the node that writes the search index.
+    pub fn index_lease(&self) -> Lease {
+        self.inner.bodies.lease_of(records::lease())
+    }
+
+    /// Returns mailboxes that are due for indexing, at most `limit`. If `with_new_documents` is true,
+    /// includes mailboxes that got new documents since they were last indexed.
+    pub async fn due_for_indexing(&self, limit: usize, with_new_documents: bool) -> Result<Vec<DueMailbox>> {
+        self.due_for_indexing_after(None, limit, with_new_documents).await
+    }
+
+    /// Like [`Self::due_for_indexing`], but continues the list behind `after`.
+    pub async fn due_for_indexing_after(
+        &self,
+        after: Option<&DueMailbox>,
+        limit: usize,
+        with_new_documents: bool,
+    ) -> Result<Vec<DueMailbox>> {
+        // The keys of the second list sort behind those of the first.
+        let rest = |range: KeyRange| match after.map(|after| KeyRange::key(&after.key).end) {
+            Some(begin) => KeyRange::new(begin.clamp(range.begin, range.end.clone()), range.end),
+            None => range,
+        };
+        let mut tx = self.inner.db.begin();
+        let today = tx.now().await?.day();
+        let options = RangeOptions { limit: Some(limit), reverse: false, snapshot: true };
+        let pairs = tx.range(rest(records::due_until(today)), options).collect().await?;
+        let due = |(key, _): &(Bytes, Bytes)| {
+            let (day, mailbox) = records::read_due(key)?;
+            let reason = if day > 0 { IndexReason::ExpungedText } else { IndexReason::NewMessages };
+            Ok(DueMailbox { mailbox, reason, today, key: key.clone() })
+        };
+        let mut all = pairs.iter().map(due).collect::<Result<Vec<_>>>()?;
+        if all.len() < limit {
+            let options = RangeOptions { limit: Some(limit - all.len()), ..options };
+            for (key, _) in
+                tx.range(rest(records::all_documents(with_new_documents)), options).collect().await?
+            {
+                let mailbox = records::read_documents(&key)?;
+                all.push(DueMailbox { mailbox, reason: IndexReason::Documents, today, key });
+            }
+        }
+        Ok(all)
+    }
+
+    /// Removes a mailbox from the list of due mailboxes. The caller has indexed all its messages below
+    /// `uid_next`. The mailbox stays in the list if it has meanwhile received enough new messages to be due
+    /// again.
+    pub async fn indexing_finished(&self, due: &DueMailbox, uid_next: u32) -> Result<()> {
+        let finish = self.inner.db.run_idempotent(async |tx| {
+            let now = match read_counters(tx, due.mailbox).await {
+                Ok(counters) => counters.uid_next,
+                Err(sterna_storage_types::Error::NotFound(_)) => uid_next,
+                Err(error) => return Err(error),
+            };
+            let enough = if due.reason == IndexReason::Documents { 1 } else { INDEX_DUE_MESSAGES };
+            if now / enough == uid_next / enough {
+                tx.clear(due.key.clone());
+            }
+            Ok(())
+        });
+        finish.await
+    }
+
+    /// Postpones the indexing of a mailbox to the next day. Its reason becomes
+    /// [`IndexReason::ExpungedText`].
+    pub async fn postpone_indexing(&self, due: &DueMailbox) -> Result<()> {
+        let postpone = self.inner.db.run_idempotent(async |tx| {
+            let tomorrow = tx.now().await?.day() + 1;
+            tx.clear(due.key.clone());
+            tx.set(records::due(tomorrow, due.mailbox), Bytes::new());
+            Ok(())
+        });
+        postpone.await
+    }
+
+    /// Lists all mailboxes as due, unless that was already done for `text_version`, the version of the text
+    /// extraction. The call is needed after an upgrade, when existing mail either has no index or was indexed
+    /// with another version of the text extraction.
+    pub async fn schedule_existing_mail(&self, text_version: u8) -> Result<()> {
+        let done = self.inner.db.begin().get_snapshot(&records::scheduled()).await?;
+        let done = done.map(|value| ScheduledRecord::decode(&value)).transpose()?;
+        if done.is_some_and(|done| done.text_version == text_version) {
+            return Ok(());
+        }
+        self.schedule_range(KeyRange::prefix(&[subspace::COUNTERS])).await?;
+        let finish = self.inner.db.run_idempotent(async |tx| {
+            tx.set(records::scheduled(), ScheduledRecord { text_version }.encode());
+            Ok(())
+        });
+        finish.await
+    }
+
+    /// Removes the search index of an account, or of all accounts, and lists the mailboxes as due for
+    /// indexing. Until they are indexed again, their messages are searched directly.
+    pub async fn rebuild_index(&self, account: Option<AccountId>) -> Result<()> {
+        let (parts, counters) = match account {
+            Some(account) => {
+                (records::parts_of_account(account), keys::all_of_account(subspace::COUNTERS, account))
+            }
+            None => (records::all_parts(), KeyRange::prefix(&[subspace::COUNTERS])),
+        };
+        self.remove_index(parts).await?;
+        self.schedule_range(counters).await
+    }
+
+    /// Schedules indexing for every mailbox with a counters record in `range`.
+    async fn schedule_range(&self, mut range: KeyRange) -> Result<()> {
+        loop {
+            let from = range.clone();
+            let schedule = async |tx: &mut Transaction| {
+                let options =
+                    RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: true };
+                let pairs = tx.range(from.clone(), options).collect().await?;
+                for (key, value) in &pairs {
+                    let Some(mailbox) = mailbox_of_counters(key) else { continue };
+                    let uid_next = CountersRecord::decode(value)?.counters.uid_next;
+                    if uid_next > INDEX_DUE_MESSAGES {
+                        tx.set(records::due(0, mailbox), Bytes::new());
+                    }
+                    if uid_next > 1 {
+                        tx.set(records::documents(false, mailbox), Bytes::new());
+                    }
+                }
+                Ok(pairs.last().filter(|_| pairs.len() == DEFERRED_STEP_MESSAGES).map(|(key, _)| key.clone()))
+            };
+            match self.inner.db.run_idempotent(schedule).await? {
+                Some(last) => range.begin = KeyRange::key(&last).end,
+                None => return Ok(()),
+            }
+        }
+    }
+}
+
+/// Returns the mailbox of a counters record, or `None` for the other keys of the subspace.
+fn mailbox_of_counters(key: &[u8]) -> Option<MailboxKey> {
+    let mut key = sterna_storage_kv::KeyReader::new(key, subspace::COUNTERS).ok()?;
+    let mailbox = MailboxKey { account: AccountId(key.u64().ok()?), mailbox: MailboxId(key.u64().ok()?) };
+    (key.rest() == [0]).then_some(mailbox)
+}

@@ -1,0 +1,119 @@
+//! Reads and writes access control lists within a transaction. Also maintains an index from each user to the
+//! lists that name that user.
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
+
+use super::acl::{Acl, AclRecord, Grantee};
+use crate::mailstore::MailboxName;
+use crate::mailstore::records::keys;
+use crate::mailstore::records::mailbox::{MailAccountRecord, check_key_count, find_id};
+
+/// Maximum number of access control lists in which one user or domain can have an entry. LIST reads all of
+/// them.
+pub(crate) const GRANTS_PER_USER: usize = 10_000;
+
+/// The list that applies to a mailbox.
+pub(in crate::mailstore) struct EffectiveAcl {
+    /// The mailbox that the list belongs to. [`keys::WHOLE_ACCOUNT`] if the account-wide list applies.
+    pub(in crate::mailstore) source: MailboxId,
+    pub(in crate::mailstore) acl: Acl,
+}
+
+/// Returns the mailbox's own list.
+pub(in crate::mailstore) async fn own_acl(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Option<Acl>> {
+    let value = tx.get(&keys::acl(mailbox)).await?;
+    value.map(|value| AclRecord::decode(&value).map(Acl::from)).transpose()
+}
+
+/// Returns the list of the mailbox with that name, or of its nearest superior that has a list. The mailbox
+/// need not exist.
+pub(in crate::mailstore) async fn effective_acl(
+    tx: &mut Transaction,
+    account: AccountId,
+    name: &MailboxName,
+) -> Result<EffectiveAcl> {
+    let mut next = Some(name.clone());
+    while let Some(name) = next {
+        if let Some(source) = find_id(tx, account, &name).await?
+            && let Some(acl) = own_acl(tx, MailboxKey { account, mailbox: source }).await?
+        {
+            return Ok(EffectiveAcl { source, acl });
+        }
+        next = name.parent();
+    }
+    let source = keys::WHOLE_ACCOUNT;
+    let acl = own_acl(tx, MailboxKey { account, mailbox: source }).await?.unwrap_or_default();
+    Ok(EffectiveAcl { source, acl })
+}
+
+/// Replaces the list of a mailbox; `None` removes it. `domain` is the owner's domain. Fails with `TooLarge`
+/// if the list adds a user that is already named in too many other lists.
+pub(in crate::mailstore) async fn write_acl(
+    tx: &mut Transaction,
+    domain: DomainId,
+    mailbox: MailboxKey,
+    new: Option<&Acl>,
+) -> Result<()> {
+    let old = own_acl(tx, mailbox).await?.unwrap_or_default();
+    let grantees = |acl: &Acl| acl.entries().iter().map(|entry| entry.grantee).collect::<Vec<_>>();
+    let (before, after) = (grantees(&old), new.map(grantees).unwrap_or_default());
+    for gone in before.iter().filter(|grantee| !after.contains(grantee)) {
+        tx.clear(grant_key(*gone, domain, mailbox));
+    }
+    for added in after.iter().filter(|grantee| !before.contains(grantee)) {
+        tx.set(grant_key(*added, domain, mailbox), Bytes::new());
+        match added {
+            Grantee::Account(user) => check_grants(tx, *user, domain).await?,
+            Grantee::Domain => {
+                check_key_count(tx, keys::domain_grants(domain), GRANTS_PER_USER, GRANTS).await?
+            }
+        }
+    }
+    match new {
+        Some(acl) => tx.set(keys::acl(mailbox), AclRecord::from(acl).encode()),
+        None => tx.clear(keys::acl(mailbox)),
+    }
+    tx.add(keys::acl_revision(mailbox.account), 1);
+    Ok(())
+}
+
+const GRANTS: &str = "mailboxes for one user";
+
+/// Fails with `TooLarge` if too many lists name the user, after an owner in `domain` has added one. The lists
+/// of the user's own domain and those of all other domains are counted separately, so that other domains
+/// cannot use up what the user's colleagues need.
+async fn check_grants(tx: &mut Transaction, user: AccountId, domain: DomainId) -> Result<()> {
+    let grants = tx.range(keys::account_grants(user), RangeOptions::SNAPSHOT).collect().await?;
+    if grants.len() <= GRANTS_PER_USER {
+        return Ok(());
+    }
+    let owners = grants.iter().map(|(key, _)| Ok(keys::granted_mailbox(key)?.account));
+    let owners = owners.collect::<Result<Vec<_>>>()?;
+    let own_domain = domain_of(tx, user).await?;
+    let mut counted = 0;
+    for lists in owners.chunk_by(|one, other| one == other) {
+        if (domain_of(tx, lists[0]).await? == own_domain) == (Some(domain) == own_domain) {
+            counted += lists.len();
+        }
+    }
+    match counted > GRANTS_PER_USER {
+        true => Err(Error::TooLarge(format!("more than {GRANTS_PER_USER} {GRANTS}").into())),
+        false => Ok(()),
+    }
+}
+
+/// Returns `None` if the account was deleted.
+async fn domain_of(tx: &mut Transaction, account: AccountId) -> Result<Option<DomainId>> {
+    let record = tx.get_snapshot(&keys::account(account)).await?;
+    record.map(|record| Ok(MailAccountRecord::decode(&record)?.domain)).transpose()
+}
+
+fn grant_key(grantee: Grantee, domain: DomainId, mailbox: MailboxKey) -> Bytes {
+    match grantee {
+        Grantee::Account(account) => keys::account_grant(account, mailbox),
+        Grantee::Domain => keys::domain_grant(domain, mailbox),
+    }
+}

@@ -1,0 +1,225 @@
+//! Reads a whole mailbox: from its checkpoint and the change log, or from the message records.
+
+use std::sync::Arc;
+
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_types::{Error, MailboxKey, ModSeq, Result};
+
+use crate::mailstore::Counters;
+use crate::mailstore::checkpoints::codec::{self, CheckpointHeader};
+use crate::mailstore::records::keywords::KeywordTable;
+use crate::mailstore::records::mailbox::CountersRecord;
+use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::{change_log, keys};
+use crate::mailstore::snapshots::chunk::RunWriter;
+use crate::mailstore::snapshots::flag_sets::FlagSetTable;
+use crate::mailstore::snapshots::run::Run;
+use crate::mailstore::snapshots::snapshot::Snapshot;
+use crate::mailstore::snapshots::update::{Changes, replay};
+
+/// Maximum commits in a mailbox's change log. If a client's state is older than the log, QRESYNC returns a
+/// superset of the changes.
+pub(crate) const CHANGE_LOG_COMMITS: usize = 16 * 1024;
+/// A view that lags by more than this many commits reloads the whole mailbox.
+pub(super) const VIEW_CATCH_UP_COMMITS: usize = 4 * 1024;
+/// Maximum octets of changes that a view replays. With more changes, the view reloads the whole mailbox.
+const VIEW_CATCH_UP_OCTETS: usize = 4 << 20;
+/// Maximum messages read in one transaction while loading a whole mailbox. A step takes a few milliseconds.
+/// Fewer in unit tests, so that a test can change a mailbox between two steps.
+const LOAD_STEP_MESSAGES: usize = if cfg!(test) { 64 } else { 8 * 1024 };
+
+/// Reads the current state of a mailbox. Fails with `NotFound` if it does not exist, and with `Overloaded` if
+/// it changes faster than it can be read.
+pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Result<Snapshot> {
+    let mut tx = db.begin();
+    let counters = read_counters(&mut tx, mailbox).await?;
+    match from_checkpoint(&mut tx, mailbox, counters).await {
+        Ok(Some(snapshot)) => return Ok(snapshot),
+        Ok(None) => {}
+        Err(Error::Corrupt(reason)) => {
+            tracing::warn!(%reason, account = %mailbox.account, mailbox = %mailbox.mailbox, "ignoring unusable checkpoint");
+        }
+        Err(error) => return Err(error),
+    }
+    from_records(db, tx, mailbox, counters).await
+}
+
+/// Reads the checkpoint and replays the change log. Returns `None` if there is no checkpoint, or the change
+/// log does not reach back to it. Fails with `Corrupt` if the result disagrees with the counters.
+pub(in crate::mailstore) async fn from_checkpoint(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+    counters: Counters,
+) -> Result<Option<Snapshot>> {
+    let Some(head) = tx.get_snapshot(&keys::outline_head(mailbox)).await? else { return Ok(None) };
+    let CheckpointHeader { modseq } = CheckpointHeader::decode(&head)?;
+    let until = counters.highest_modseq;
+    let Some(changes) = read_changes(tx, mailbox, (modseq, until), VIEW_CATCH_UP_COMMITS).await? else {
+        return Ok(None);
+    };
+    let keywords = read_keywords(tx, mailbox).await?;
+    let mut reading = SnapshotLoader::new(mailbox);
+    let mut values = Vec::new();
+    let mut parts = tx.range(keys::outline_parts(mailbox), RangeOptions::SNAPSHOT);
+    while let Some((key, value)) = parts.next().await? {
+        values.push((keys::outline_part_of(&key)?, value));
+    }
+    drop(parts);
+    for (part, value) in values {
+        if let Some(runs) = codec::decode(&value, part, (&mut reading.table, &keywords))? {
+            runs.into_iter().for_each(|run| reading.chunks.push(run, &reading.table));
+        } else {
+            let (first, last) = codec::block_uids(part).into_inner();
+            reading.records(tx, (first, last.min(counters.uid_next - 1)), None, &keywords).await?;
+        }
+    }
+    let keywords = Arc::new(keywords);
+    let base = reading.finish(counters, Arc::clone(&keywords), modseq);
+    let snapshot =
+        if modseq == until { base } else { replay(&base, &changes, keywords, counters.uid_next, until) };
+    let counted = (snapshot.len(), snapshot.unseen(), snapshot.deleted());
+    let is_whole = counted == (counters.messages, counters.unseen, counters.deleted)
+        && snapshot.chunks.last().is_none_or(|chunk| chunk.last_uid() < counters.uid_next);
+    if is_whole {
+        Ok(Some(snapshot))
+    } else {
+        Err(Error::Corrupt("checkpoint disagrees with the mailbox counters".into()))
+    }
+}
+
+// Reads in steps, each in a transaction of its own. Changes made between the steps are taken from the change
+// log.
+async fn from_records(
+    db: &Database,
+    mut tx: Transaction,
+    mailbox: MailboxKey,
+    counters: Counters,
+) -> Result<Snapshot> {
+    let mut reading = SnapshotLoader::new(mailbox);
+    let (mut first, last) = (1, counters.uid_next - 1);
+    loop {
+        // Read the keyword table again in each step, because new messages may have new keywords.
+        let keywords = read_keywords(&mut tx, mailbox).await?;
+        let limit = Some(LOAD_STEP_MESSAGES);
+        let next = reading.records(&mut tx, (first, last), limit, &keywords).await?;
+        let Some(next) = next else {
+            let now = read_counters(&mut tx, mailbox).await?;
+            let keywords = Arc::new(keywords);
+            let base = reading.finish(now, Arc::clone(&keywords), counters.highest_modseq);
+            let until = now.highest_modseq;
+            if until == counters.highest_modseq {
+                return Ok(base);
+            }
+            let span = (counters.highest_modseq, until);
+            let changes = read_changes(&mut tx, mailbox, span, CHANGE_LOG_COMMITS).await?;
+            let changes = changes
+                .ok_or_else(|| Error::Overloaded("a mailbox changes faster than it can be read".into()))?;
+            return Ok(replay(&base, &changes, keywords, now.uid_next, until));
+        };
+        first = next;
+        tx = db.begin();
+        tokio::task::yield_now().await;
+    }
+}
+
+// A partly loaded snapshot.
+struct SnapshotLoader {
+    mailbox: MailboxKey,
+    table: FlagSetTable,
+    chunks: RunWriter,
+}
+
+impl SnapshotLoader {
+    fn new(mailbox: MailboxKey) -> Self {
+        Self { mailbox, table: FlagSetTable::default(), chunks: RunWriter::default() }
+    }
+
+    // Appends up to `limit` messages of a range of UIDs. Returns the next UID to read if there may be more.
+    async fn records(
+        &mut self,
+        tx: &mut Transaction,
+        (first, last): (u32, u32),
+        limit: Option<usize>,
+        keywords: &KeywordTable,
+    ) -> Result<Option<u32>> {
+        let (mut count, mut uid) = (0, 0);
+        let range = keys::uids(subspace::MESSAGE, self.mailbox, first, last);
+        let mut messages = tx.range(range, RangeOptions { limit, ..RangeOptions::SNAPSHOT });
+        while let Some((key, value)) = messages.next().await? {
+            let (flags, modseq) = StoredMessage::decode_flags_and_modseq(&value)?;
+            (count, uid) = (count + 1, keys::uid_of(&key)?.get());
+            let flags = self.table.intern(&flags, keywords);
+            self.chunks.push(Run::single(uid, modseq, flags), &self.table);
+        }
+        Ok((limit == Some(count)).then(|| uid + 1))
+    }
+
+    fn finish(self, counters: Counters, keywords: Arc<KeywordTable>, modseq: ModSeq) -> Snapshot {
+        let mut snapshot = Snapshot::empty(counters.uid_validity);
+        let chunks = self.chunks.finish(&self.table);
+        snapshot.uid_next = counters.uid_next;
+        snapshot.highest_modseq = modseq;
+        snapshot.table = Arc::new(self.table);
+        snapshot.keywords = keywords;
+        snapshot.with_chunks(chunks)
+    }
+}
+
+/// Returns the changes after `known`, up to and including `until`. Returns `None` if the log does not reach
+/// back to `known`. Also `None` if the range is too large: more than `most` entries, or too many octets.
+pub(in crate::mailstore) async fn read_changes(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+    (known, until): (ModSeq, ModSeq),
+    most: usize,
+) -> Result<Option<Changes>> {
+    if known == until {
+        return Ok(Some(Changes::new()));
+    }
+    if read_low_water(tx, mailbox).await? > known {
+        return Ok(None);
+    }
+    let range = keys::changes(mailbox, known, until);
+    let mut pairs = tx.range(range, RangeOptions { limit: Some(most + 1), ..RangeOptions::SNAPSHOT });
+    let (mut changes, mut entries, mut octets) = (Vec::new(), 0, 0);
+    while let Some((key, value)) = pairs.next().await? {
+        (entries, octets) = (entries + 1, octets + value.len());
+        if entries > most || octets > VIEW_CATCH_UP_OCTETS {
+            return Ok(None);
+        }
+        let modseq = keys::modseq_of(&key)?.0;
+        changes.extend(change_log::decode(&value)?.into_iter().map(|change| (modseq, change)));
+    }
+    Ok(Some(changes))
+}
+
+/// Reads the counters of a mailbox. Fails with `NotFound` if there is no such mailbox.
+pub(in crate::mailstore) async fn read_counters(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+) -> Result<Counters> {
+    let value = tx.get_snapshot(&keys::counters(mailbox)).await?;
+    Ok(CountersRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)?.counters)
+}
+
+pub(in crate::mailstore) async fn read_keywords(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+) -> Result<KeywordTable> {
+    match tx.get_snapshot(&keys::keywords(mailbox)).await? {
+        Some(value) => KeywordTable::decode(&value),
+        None => Ok(KeywordTable::default()),
+    }
+}
+
+/// Returns the MODSEQ up to which the change log was trimmed.
+pub(in crate::mailstore) async fn read_low_water(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+) -> Result<ModSeq> {
+    let value = tx.get_snapshot(&keys::trimmed_through(mailbox)).await?;
+    let octets = value.as_deref().and_then(|value| value.first_chunk::<8>());
+    Ok(ModSeq(octets.map_or(0, |octets| u64::from_le_bytes(*octets))))
+}

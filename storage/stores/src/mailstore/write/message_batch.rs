@@ -1,0 +1,50 @@
+//! Reads messages that are copied or moved, in batches of limited size.
+
+use bytes::Bytes;
+use sterna_storage_kv::Transaction;
+use sterna_storage_types::{Flags, Result, Uid};
+
+use super::message_cursor::{MessageCursor, read_summaries};
+use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
+use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::views::load;
+
+/// Messages with their summaries.
+pub(in crate::mailstore) struct MessageBatch {
+    pub(in crate::mailstore) messages: Vec<(Uid, StoredMessage)>,
+    pub(in crate::mailstore) summaries: Vec<Bytes>,
+    keywords: Option<KeywordTable>,
+}
+
+impl MessageBatch {
+    /// Reads up to `most_messages` messages, with summaries of about `most_octets` in total, and returns the
+    /// position after them. The reads add conflict ranges, so that the commit succeeds only if the messages
+    /// still exist. Their bodies then exist too.
+    pub(in crate::mailstore) async fn read<'a>(
+        tx: &mut Transaction,
+        pick: MessageCursor<'a>,
+        (most_messages, most_octets): (usize, usize),
+    ) -> Result<(Self, Option<MessageCursor<'a>>)> {
+        let (values, mut rest) = pick.read(tx, most_messages, false).await?;
+        let mut messages = Vec::with_capacity(values.len());
+        for (uid, value) in values {
+            messages.push((uid, StoredMessage::decode(&value)?));
+        }
+        let uids = messages.iter().map(|(uid, _)| *uid).collect();
+        let summaries = read_summaries(tx, pick.mailbox, &uids, most_octets).await?;
+        if summaries.len() < messages.len() {
+            messages.truncate(summaries.len());
+            rest = messages.last().map(|(uid, _)| pick.resume_after(*uid));
+        }
+        let tagged = messages.iter().any(|(_, message)| !message.flags.keywords.is_empty());
+        let keywords = if tagged { Some(load::read_keywords(tx, pick.mailbox).await?) } else { None };
+        Ok((Self { messages, summaries, keywords }, rest))
+    }
+
+    pub(in crate::mailstore) fn flags(&self, stored: &StoredFlags) -> Flags {
+        match &self.keywords {
+            Some(table) => table.decode_flags(stored),
+            None => Flags { system: stored.system, ..Flags::default() },
+        }
+    }
+}

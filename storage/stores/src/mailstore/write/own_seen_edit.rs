@@ -1,0 +1,65 @@
+//! Changes the `\Seen` flags that a user has in another user's mailbox. The commits of a mailbox are
+//! serialized by the read conflict on its counters, so the flags can be read without a conflict.
+
+use std::collections::BTreeMap;
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
+
+use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
+
+/// A user's flags within a transaction.
+pub(in crate::mailstore) struct OwnSeenEdit {
+    mailbox: MailboxKey,
+    user: AccountId,
+    blocks: BTreeMap<u32, SeenBlock>,
+    changes: BTreeMap<u32, Vec<(u32, bool)>>,
+}
+
+impl OwnSeenEdit {
+    /// Reads the flags of messages from `first` to `last`.
+    pub(in crate::mailstore) async fn read(
+        tx: &mut Transaction,
+        (mailbox, user): (MailboxKey, AccountId),
+        (first, last): (Uid, Uid),
+    ) -> Result<Self> {
+        let range = (first.get() / BLOCK_UIDS, last.get() / BLOCK_UIDS);
+        let pairs =
+            tx.range(own_seen::blocks(mailbox, user, range), RangeOptions::SNAPSHOT).collect().await?;
+        let mut blocks = BTreeMap::new();
+        for (key, value) in &pairs {
+            blocks.insert(own_seen::block_of(key)?, SeenBlock::decode(value)?);
+        }
+        Ok(Self { mailbox, user, blocks, changes: BTreeMap::new() })
+    }
+
+    /// Returns whether the user has seen the message, and the MODSEQ of the user's last change to it.
+    pub(in crate::mailstore) fn of(&self, uid: Uid) -> (bool, u64) {
+        let block = self.blocks.get(&(uid.get() / BLOCK_UIDS));
+        block.map_or((false, 0), |block| block.of(uid.get()))
+    }
+
+    /// Changes the flag of a message.
+    pub(in crate::mailstore) fn set(&mut self, uid: Uid, seen: bool) {
+        self.changes.entry(uid.get() / BLOCK_UIDS).or_default().push((uid.get(), seen));
+    }
+
+    /// Writes the changes. Returns whether there were any.
+    pub(in crate::mailstore) async fn save(mut self, tx: &mut Transaction, modseq: ModSeq) -> Result<bool> {
+        let (Some(first), Some(last)) = (self.changes.keys().next(), self.changes.keys().next_back()) else {
+            return Ok(false);
+        };
+        let key = own_seen::state(self.mailbox, self.user);
+        let state = tx.get_snapshot(&key).await?;
+        let mut state = state.map(|state| OwnSeenState::decode(&state)).transpose()?.unwrap_or_default();
+        state.add(modseq.0, (*first, *last));
+        tx.set(key, state.encode());
+        for (number, changes) in self.changes {
+            let block = self.blocks.entry(number).or_default();
+            block.set(changes.into_iter().map(|(uid, seen)| (uid, seen, modseq.0)));
+            tx.set(own_seen::block(self.mailbox, self.user, number), block.encode());
+        }
+        Ok(true)
+    }
+}

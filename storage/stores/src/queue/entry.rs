@@ -1,0 +1,329 @@
+//! Stored form of an entry. A small header changes with each claim. The payload is stored in separate pieces,
+//! which are rewritten only when the payload changes. An entry also has at most one index key, by due time or
+//! by claim.
+
+use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, Error, QueueId, Result, Timestamp};
+
+/// Longest payload of a queue entry, in octets: about 10,000 recipients with their state.
+pub const QUEUE_PAYLOAD_OCTETS: usize = 2 << 20;
+/// Size of one value of a queue payload, in octets.
+const QUEUE_PIECE_OCTETS: usize = 90_000;
+
+/// Number of shards of the due index. The shards spread entries with the same due time, and each node starts
+/// its search at a different shard.
+pub(super) const SHARDS: u8 = 64;
+/// Number of counters that wake waiting workers.
+pub(super) const SIGNALS: u8 = 8;
+/// Takes the place of the shard number in the keys of claimed entries, which are grouped by incarnation.
+const CLAIMED: u8 = 0xff;
+/// Takes the place of the shard number in the keys of the wake-up counters.
+const SIGNAL: u8 = 0xfe;
+
+/// A message that waits for delivery.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entry {
+    /// Id of the entry, as reported in the SMTP `250` reply.
+    pub id: QueueId,
+    /// When the message was accepted, by the store clock ([`super::Queue::now`]).
+    pub created: Timestamp,
+    /// Time of the next attempt, by the store clock.
+    pub due: Timestamp,
+    /// Body of the message.
+    pub body: BodyId,
+    /// Length of the body in octets.
+    pub body_size: u64,
+    /// The caller's record: envelope and state of each recipient. At most [`QUEUE_PAYLOAD_OCTETS`].
+    pub payload: Bytes,
+    /// Whether an administrator has put the entry on hold.
+    pub held: bool,
+}
+
+impl Entry {
+    /// Creates an entry that is due at `now`. `body_size` is in octets.
+    pub fn new(id: QueueId, now: Timestamp, (body, body_size): (BodyId, u64), payload: Bytes) -> Self {
+        Self { id, created: now, due: now, body, body_size, payload, held: false }
+    }
+}
+
+/// An entry with its claim state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedEntry {
+    /// The entry.
+    pub entry: Entry,
+    /// Whether a worker has claimed it.
+    pub claimed: bool,
+}
+
+/// Random id of one run of a node. A restarted node gets a new one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Incarnation(pub(crate) [u8; 16]);
+
+/// An entry without its payload. Invariant: it has a claim key while claimed, a due key while neither claimed
+/// nor held, and never has both keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct EntryHeader {
+    pub(super) created: Timestamp,
+    pub(super) due: Timestamp,
+    pub(super) body: BodyId,
+    pub(super) body_size: u64,
+    pub(super) held: bool,
+    /// Incarnation that has claimed the entry.
+    pub(super) claim: Option<Incarnation>,
+    /// Number of claims so far. Distinguishes a later claim of the same incarnation from an earlier claim.
+    pub(super) epoch: u64,
+    /// Number of times that a node stopped while it had claimed the entry, since the last complete attempt.
+    #[serde(default)]
+    pub(super) crashes: u8,
+    /// Weight of the evidence that the entry makes nodes crash (see `crashes`).
+    #[serde(default)]
+    pub(super) blame: u8,
+    /// Incarnation that has set `blame`.
+    #[serde(default)]
+    pub(super) blamed_by: Option<Incarnation>,
+    /// Whether `blame` is the only reason for `held`.
+    #[serde(default)]
+    pub(super) is_held_for_crashes: bool,
+}
+
+impl Record for EntryHeader {
+    const VERSION: u8 = 1;
+}
+
+impl EntryHeader {
+    pub(super) fn of(entry: &Entry) -> Self {
+        let Entry { created, due, body, body_size, held, .. } = *entry;
+        Self {
+            created,
+            due,
+            body,
+            body_size,
+            held,
+            claim: None,
+            epoch: 0,
+            crashes: 0,
+            blame: 0,
+            blamed_by: None,
+            is_held_for_crashes: false,
+        }
+    }
+
+    pub(super) fn without_blame(&self) -> Self {
+        Self { blame: 0, blamed_by: None, is_held_for_crashes: false, ..self.clone() }
+    }
+
+    pub(super) fn with(&self, id: QueueId, payload: Bytes) -> Entry {
+        let Self { created, due, body, body_size, held, .. } = *self;
+        Entry { id, created, due, body, body_size, payload, held }
+    }
+
+    /// Writes the header and its index key, and clears the index key of `before`.
+    pub(super) fn replace(&self, tx: &mut Transaction, id: QueueId, before: Option<&Self>) {
+        if let Some(key) = before.and_then(|before| before.index_key(id)) {
+            tx.clear(key);
+        }
+        if let Some(key) = self.index_key(id) {
+            tx.set(key, Bytes::new());
+        }
+        if self.claim.is_none() && !self.held {
+            tx.add(wakeup_key(id.0[9] % SIGNALS), 1);
+        }
+        tx.set(head_key(id), self.encode());
+    }
+
+    pub(super) fn index_key(&self, id: QueueId) -> Option<Bytes> {
+        match self.claim {
+            Some(incarnation) => Some(claim_key(incarnation, id)),
+            None if self.held => None,
+            None => Some(due_key(self.due, id)),
+        }
+    }
+}
+
+/// `Q id`: header of an entry.
+pub(super) fn head_key(id: QueueId) -> Bytes {
+    KeyWriter::new(subspace::QUEUE).fixed(&id.0).finish()
+}
+
+/// Returns the range of `Q` keys after the entry `after`. In this range, each header is followed by its
+/// payload.
+pub(super) fn entries(after: Option<QueueId>) -> KeyRange {
+    let mut range = KeyRange::prefix(&[subspace::QUEUE]);
+    if let Some(after) = after {
+        range.begin = KeyRange::prefix(&head_key(after)).end;
+    }
+    range
+}
+
+/// Returns the id of the entry that a `Q` key belongs to, and whether the key is that entry's header key.
+pub(super) fn entry_of(key: &[u8]) -> Result<(QueueId, bool)> {
+    let mut reader = KeyReader::new(key, subspace::QUEUE)?;
+    let id = QueueId(reader.fixed()?);
+    Ok((id, reader.rest().is_empty()))
+}
+
+fn payload_key(id: QueueId, number: u32) -> Bytes {
+    KeyWriter::new(subspace::QUEUE).fixed(&id.0).u32(number).finish()
+}
+
+fn payload_keys(id: QueueId) -> KeyRange {
+    let all = KeyRange::prefix(&head_key(id));
+    KeyRange::new(payload_key(id, 0), all.end)
+}
+
+/// `D shard due id`: the entry is due at this time.
+fn due_key(due: Timestamp, id: QueueId) -> Bytes {
+    KeyWriter::new(subspace::DUE).u8(id.0[9] % SHARDS).u64(due_millis(due)).fixed(&id.0).finish()
+}
+
+fn due_millis(due: Timestamp) -> u64 {
+    due.as_millis().max(0) as u64
+}
+
+/// Returns the key range of a shard's entries that are due at `now`, or of all its entries if `now` is
+/// `None`.
+pub(super) fn shard(shard: u8, now: Option<Timestamp>) -> KeyRange {
+    let key = |millis| KeyWriter::new(subspace::DUE).u8(shard).u64(millis).finish();
+    KeyRange::new(key(0), key(now.map_or(u64::MAX, |now| due_millis(now) + 1)))
+}
+
+/// Returns the due time and the entry id in a `D` key.
+pub(super) fn due_of(key: &[u8]) -> Result<(Timestamp, QueueId)> {
+    let mut reader = KeyReader::new(key, subspace::DUE)?;
+    reader.u8()?;
+    let due = Timestamp::from_millis(reader.u64()? as i64);
+    Ok((due, QueueId(reader.fixed()?)))
+}
+
+fn claim_key(incarnation: Incarnation, id: QueueId) -> Bytes {
+    KeyWriter::new(subspace::DUE).u8(CLAIMED).fixed(&incarnation.0).fixed(&id.0).finish()
+}
+
+/// Returns the key range of all claims of an incarnation.
+pub(super) fn claims(incarnation: Incarnation) -> KeyRange {
+    KeyRange::prefix(&KeyWriter::new(subspace::DUE).u8(CLAIMED).fixed(&incarnation.0).finish())
+}
+
+/// Returns the key range of all claims.
+pub(super) fn all_claims() -> KeyRange {
+    // `CLAIMED` is 0xff, the highest possible octet, so the range extends to the end of the subspace.
+    KeyRange::new(Bytes::from_static(&[subspace::DUE, CLAIMED]), Bytes::from_static(&[subspace::DUE + 1]))
+}
+
+/// Returns the incarnation and the entry id in a claim's key.
+pub(super) fn claim_of(key: &[u8]) -> Result<(Incarnation, QueueId)> {
+    let mut reader = KeyReader::new(key, subspace::DUE)?;
+    reader.u8()?;
+    Ok((Incarnation(reader.fixed()?), QueueId(reader.fixed()?)))
+}
+
+/// Returns the key of wake-up counter `number`. A counter is incremented when an entry is added, rescheduled
+/// or released. The last octet of the entry's id, modulo [`SIGNALS`], selects the counter.
+pub(super) fn wakeup_key(number: u8) -> Bytes {
+    KeyWriter::new(subspace::DUE).u8(SIGNAL).u8(number).finish()
+}
+
+/// Reads all wake-up counters; 0 for one that does not exist yet.
+pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; SIGNALS as usize]> {
+    let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
+    let range = KeyRange::prefix(&[subspace::DUE, SIGNAL]);
+    let mut signals = [0; SIGNALS as usize];
+    for (key, value) in tx.range(range, options).collect().await? {
+        let number = key.last().map_or(0, |number| usize::from(*number));
+        if let (Some(signal), Ok(count)) = (signals.get_mut(number), value[..].try_into()) {
+            *signal = u64::from_le_bytes(count);
+        }
+    }
+    Ok(signals)
+}
+
+/// Reads the entry's header with a conflict range. Fails with `NotFound` if there is no such entry.
+pub(super) async fn head(tx: &mut Transaction, id: QueueId) -> Result<EntryHeader> {
+    match tx.get(&head_key(id)).await? {
+        Some(value) => EntryHeader::decode(&value),
+        None => Err(Error::NotFound(format!("queue entry {id}").into())),
+    }
+}
+
+/// Reads at most `limit` headers after the entry `after`, oldest first, and skips the payloads between them.
+/// Passes the headers that cannot be decoded to `on_unreadable`.
+pub(super) async fn read_heads(
+    tx: &mut Transaction,
+    after: Option<QueueId>,
+    limit: usize,
+    mut on_unreadable: impl FnMut(QueueId, &Error),
+) -> Result<Vec<(QueueId, EntryHeader)>> {
+    let mut heads = Vec::new();
+    let mut reader = tx.range(entries(after), RangeOptions::SNAPSHOT);
+    while heads.len() < limit
+        && let Some((key, value)) = reader.next().await?
+    {
+        let (id, is_head) = entry_of(&key)?;
+        if !is_head {
+            continue;
+        }
+        match EntryHeader::decode(&value) {
+            Ok(head) => heads.push((id, head)),
+            Err(error) => on_unreadable(id, &error),
+        }
+    }
+    Ok(heads)
+}
+
+/// Reads the entry's payload.
+pub(super) async fn payload(tx: &mut Transaction, id: QueueId) -> Result<Bytes> {
+    let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
+    let mut reader = tx.range(payload_keys(id), options);
+    let Some((_, first)) = reader.next().await? else { return Ok(Bytes::new()) };
+    let Some((_, second)) = reader.next().await? else { return Ok(first) };
+    let mut payload = BytesMut::from(&first[..]);
+    payload.extend_from_slice(&second);
+    while let Some((_, piece)) = reader.next().await? {
+        payload.extend_from_slice(&piece);
+    }
+    Ok(payload.freeze())
+}
+
+/// Writes the payload and replaces any earlier payload. Fails with `TooLarge` if the payload exceeds
+/// [`QUEUE_PAYLOAD_OCTETS`].
+pub(super) fn set_payload(tx: &mut Transaction, id: QueueId, payload: &Bytes, is_new: bool) -> Result<()> {
+    if payload.len() > QUEUE_PAYLOAD_OCTETS {
+        let text = format!("queue payload of {} octets, {QUEUE_PAYLOAD_OCTETS} at most", payload.len());
+        return Err(Error::TooLarge(text.into()));
+    }
+    if !is_new {
+        tx.clear_range(payload_keys(id));
+    }
+    for (number, at) in (0..).zip((0..payload.len()).step_by(QUEUE_PIECE_OCTETS)) {
+        let end = payload.len().min(at + QUEUE_PIECE_OCTETS);
+        tx.set(payload_key(id, number), payload.slice(at..end));
+    }
+    Ok(())
+}
+
+/// Deletes the entry with all its keys.
+pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
+    if let Some(key) = head.index_key(id) {
+        tx.clear(key);
+    }
+    tx.clear(head_key(id));
+    tx.clear_range(payload_keys(id));
+}
+
+/// Deletes an entry whose header cannot be decoded. Without the header, the index key can only be found by
+/// searching for the id, so this function reads all claims and the entry's shard.
+pub(super) async fn clear_unreadable(tx: &mut Transaction, id: QueueId) -> Result<()> {
+    let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
+    for range in [shard(id.0[9] % SHARDS, None), all_claims()] {
+        let keys = tx.range(range, options).collect().await?;
+        // Both kinds of index keys end with the id.
+        keys.into_iter().filter(|(key, _)| key.ends_with(&id.0)).for_each(|(key, _)| tx.clear(key));
+    }
+    tx.clear(head_key(id));
+    tx.clear_range(payload_keys(id));
+    Ok(())
+}

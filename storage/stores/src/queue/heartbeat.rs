@@ -1,0 +1,42 @@
+//! Heartbeats: each incarnation (one run of a node) regularly changes its own heartbeat. If another node sees
+//! a heartbeat stay unchanged for long enough, it takes over the claims of that incarnation. The observing
+//! node measures the time on its own monotonic clock, so no wall clock is involved. If the observed
+//! incarnation was merely slow and is still running, it notices at its next write that it has lost its
+//! claims.
+//!
+//! A heartbeat also states which data format the process that wrote it can read.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::liveness::LastSeen;
+use sterna_storage_kv::{DataFormat, KeyWriter, Transaction};
+
+use super::entry::Incarnation;
+
+/// Heartbeats of other incarnations; `None` for an incarnation that has claims but no heartbeat.
+pub(super) type HeartbeatHistory = HashMap<Incarnation, LastSeen<Option<Bytes>>>;
+
+/// `N incarnation`: a heartbeat.
+pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
+    KeyWriter::new(subspace::NODE).fixed(&incarnation.0).finish()
+}
+
+/// Octets of the random number in a heartbeat. The number is followed by the data format, except in
+/// heartbeats that the first release wrote.
+const NUMBER_OCTETS: usize = 8;
+
+/// Changes the incarnation's heartbeat. The value is random, so that a node never repeats an earlier value. A
+/// counter would not ensure this, because other nodes may delete the heartbeat of a node that is still
+/// running.
+pub(super) fn beat(tx: &mut Transaction, incarnation: Incarnation) {
+    let mut value = rand::random::<[u8; NUMBER_OCTETS]>().to_vec();
+    value.push(DataFormat::CURRENT.octet());
+    tx.set(heartbeat_key(incarnation), value);
+}
+
+/// Returns the data format that the process with this heartbeat can read.
+pub(super) fn data_format(heartbeat: &[u8]) -> DataFormat {
+    DataFormat::stated(heartbeat.get(NUMBER_OCTETS))
+}

@@ -1,0 +1,35 @@
+//! Durable queue of messages that were accepted and are not yet delivered. A claim gives one worker in the
+//! cluster exclusive access to an entry. The caller decides when to retry, and what the payload of an entry
+//! contains.
+//!
+//! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
+//! them), heartbeats and the takeover of claims (when a node has stopped), entries that cause crashes, entries
+//! that cannot be read, entries that may be committed late, the index of due times, and the wait for the next
+//! due entry. The module also stores the counts of external recipients, and the ids of the entries that were
+//! in the queue after a data loss.
+
+mod claim;
+mod crashes;
+mod due_index;
+mod entry;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+mod heartbeat;
+mod known_ids;
+mod late_entries;
+mod sent;
+mod store;
+mod takeover;
+mod unreadable;
+mod wait;
+
+#[cfg(test)]
+mod tests;
+
+pub use claim::Claim;
+pub use entry::QUEUE_PAYLOAD_OCTETS;
+pub use entry::{Entry, Incarnation, ListedEntry};
+pub(crate) use heartbeat::heartbeat_key;
+pub use known_ids::read_entries;
+pub use sent::{DailyLimit, RecipientCounter, SentRecipients};
+pub use store::{Counts, Queue, QueueConfig};

@@ -1,0 +1,239 @@
+//! Counts the external recipients of the mail of each account, of its scripts and of each group, so that all
+//! nodes enforce the same daily limits. A count changes in the transaction that queues the message, or that
+//! records the recipients as counted.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `s counter` | when counting began, and the recipients of the first message |
+//! | `s counter since` | recipients since then, a counter to which messages add without conflict |
+//!
+//! `counter` is an account's id, or `OTHER_COUNTERS`, a letter and the id of an account or group.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key::{KeyWriter, subspace};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, Transaction};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp};
+
+use super::Queue;
+
+/// Length of a counting period. A period begins with its first message.
+const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
+/// Number of messages of one account that may be committed concurrently without an exact count. An exact
+/// count needs a read conflict on the counter. The transaction omits this read conflict if the account's
+/// remaining allowance is at least `PARALLEL` times the message's number of recipients.
+const PARALLEL: u64 = 100;
+
+/// Takes the place of the account's id in the keys of scripts and groups. No account has this id.
+const OTHER_COUNTERS: u64 = u64::MAX;
+
+/// What external recipients are counted against. This enum is stored with queued mail, so only append
+/// variants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum RecipientCounter {
+    /// The mail that an account submits.
+    Sender(AccountId),
+    /// The mail that scripts redirect or write for an account.
+    Scripts(AccountId),
+    /// The mail that the group with this id distributes.
+    Group(u64),
+}
+
+/// A counter and its limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DailyLimit {
+    /// The counter.
+    pub counter: RecipientCounter,
+    /// Maximum number of external recipients within a day.
+    pub max_per_day: u32,
+}
+
+/// The number of external recipients of one message, and the daily limit of its sender.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SentRecipients {
+    /// The account that sends the message.
+    pub account: AccountId,
+    /// Number of recipients at other systems. With 0 nothing is counted, but the limit must not be reached.
+    pub recipients: u32,
+    /// Maximum number of external recipients that the account may have within a day.
+    pub max_per_day: u32,
+}
+
+/// Value of the key `s account`: the start of the account's counting period, by the store clock, and a
+/// number of recipients. The period's other recipients are in the counter under `s account since`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct SentRecord {
+    since: Timestamp,
+    /// Recipients that the counter does not include, such as those of the period's first message.
+    recipients: u32,
+}
+
+impl Record for SentRecord {
+    const VERSION: u8 = 1;
+}
+
+fn key_writer(counter: RecipientCounter) -> KeyWriter {
+    let writer = KeyWriter::new(subspace::SENT);
+    match counter {
+        RecipientCounter::Sender(account) => writer.u64(account.0),
+        RecipientCounter::Scripts(account) => writer.u64(OTHER_COUNTERS).u8(b's').u64(account.0),
+        RecipientCounter::Group(group) => writer.u64(OTHER_COUNTERS).u8(b'g').u64(group),
+    }
+}
+
+fn key(counter: RecipientCounter) -> Bytes {
+    key_writer(counter).finish()
+}
+
+fn counter_key(counter: RecipientCounter, since: Timestamp) -> Bytes {
+    key_writer(counter).u64(since.as_millis().max(0) as u64).finish()
+}
+
+fn count_of(value: &[u8]) -> Result<u64> {
+    let octets = value.try_into().map_err(|_| {
+        Error::Corrupt("the counter of an account's external recipients has an invalid length".into())
+    })?;
+    Ok(u64::from_le_bytes(octets))
+}
+
+impl SentRecipients {
+    /// Adds the recipients to the account's count. Fails with `OverQuota` if the daily limit would be
+    /// exceeded.
+    pub async fn count_in(&self, tx: &mut Transaction) -> Result<()> {
+        let counter = RecipientCounter::Sender(self.account);
+        DailyLimit { counter, max_per_day: self.max_per_day }.count_in(tx, self.recipients).await
+    }
+}
+
+impl DailyLimit {
+    /// Returns how many more recipients the limit allows in the current period.
+    pub async fn left(&self, tx: &mut Transaction) -> Result<u64> {
+        Ok(self.read(tx).await?.1)
+    }
+
+    /// Returns the key to which the current period's recipients are added, if a period has begun, and how
+    /// many more recipients the limit allows.
+    async fn read(&self, tx: &mut Transaction) -> Result<(Option<Bytes>, u64)> {
+        let now = tx.now().await?;
+        let stored = tx.get_snapshot(&key(self.counter)).await?;
+        let stored = stored.map(|value| SentRecord::decode(&value)).transpose()?;
+        let known = stored.filter(|known| now.since(known.since) < PERIOD);
+        let counter = known.as_ref().map(|known| counter_key(self.counter, known.since));
+        let counted = match &counter {
+            Some(counter) => tx.get_snapshot(counter).await?.map_or(Ok(0), |value| count_of(&value))?,
+            None => 0,
+        };
+        let sent = counted.saturating_add(known.map_or(0, |known| known.recipients.into()));
+        Ok((counter, u64::from(self.max_per_day).saturating_sub(sent)))
+    }
+
+    /// Adds recipients to the count. Fails with `OverQuota` if the limit is reached or would be exceeded.
+    pub async fn count_in(&self, tx: &mut Transaction, recipients: u32) -> Result<()> {
+        let (key, now) = (key(self.counter), tx.now().await?);
+        let (counter, left) = self.read(tx).await?;
+        if u64::from(recipients.max(1)) > left {
+            return Err(Error::OverQuota("the daily limit of external recipients is reached".into()));
+        }
+        match counter {
+            _ if recipients == 0 => {}
+            Some(counter) => {
+                if u64::from(recipients) * PARALLEL > left {
+                    tx.add_read_conflict(KeyRange::prefix(&key));
+                }
+                tx.add(counter, recipients.into());
+            }
+            None => {
+                tx.add_read_conflict(KeyRange::key(&key));
+                // Delete the counter of the previous period.
+                tx.clear_range(KeyRange::prefix(&key));
+                tx.set(key, SentRecord { since: now, recipients }.encode());
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Queue {
+    /// Returns the time until the account's counting period ends and its count is reset.
+    pub async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
+        let mut tx = self.inner.db.begin();
+        let now = tx.now().await?;
+        let stored = tx.get_snapshot(&key(RecipientCounter::Sender(account))).await?;
+        let since = stored.map(|value| SentRecord::decode(&value)).transpose()?.map(|known| known.since);
+        Ok(since.map_or(Duration::ZERO, |since| PERIOD.saturating_sub(now.since(since))))
+    }
+
+    /// Removes the counts of a deleted account.
+    pub async fn forget_sent(&self, account: AccountId) -> Result<()> {
+        let forget = async |tx: &mut Transaction| {
+            for counter in [RecipientCounter::Sender(account), RecipientCounter::Scripts(account)] {
+                tx.clear_range(KeyRange::prefix(&key(counter)));
+            }
+            Ok(())
+        };
+        self.inner.db.run(forget).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::queue::tests::Fixture;
+
+    #[tokio::test]
+    async fn recipients_per_day_are_counted_for_all_nodes() {
+        let fixture = Fixture::new().await;
+        let [one, other] = [fixture.queue(false).await, fixture.queue(false).await];
+        let count = async |account: u64, recipients| {
+            let sent = SentRecipients { account: AccountId(account), recipients, max_per_day: 10 };
+            fixture.db.run(async |tx| sent.count_in(tx).await).await
+        };
+        assert_eq!(one.time_until_sending(AccountId(1)).await.expect("reads"), Duration::ZERO);
+        count(1, 6).await.expect("within the limit");
+        assert!(matches!(count(1, 5).await, Err(Error::OverQuota(_))));
+        count(1, 4).await.expect("refused recipients do not count");
+        assert!(matches!(count(1, 1).await, Err(Error::OverQuota(_))));
+        count(2, 10).await.expect("another account");
+        let wait = other.time_until_sending(AccountId(1)).await.expect("reads");
+        assert!(wait > Duration::from_secs(86_000) && wait <= Duration::from_secs(86_400), "{wait:?}");
+        other.forget_sent(AccountId(1)).await.expect("removed");
+        count(1, 10).await.expect("the count was reset");
+    }
+
+    #[tokio::test]
+    async fn sender_scripts_and_group_are_counted_apart() {
+        let fixture = Fixture::new().await;
+        let (sender, scripts) =
+            (RecipientCounter::Sender(AccountId(1)), RecipientCounter::Scripts(AccountId(1)));
+        let limits = [scripts, RecipientCounter::Group(1), sender]
+            .map(|counter| DailyLimit { counter, max_per_day: 10 });
+        for (limit, recipients) in limits.iter().zip(1..) {
+            fixture.db.run(async |tx| limit.count_in(tx, recipients).await).await.expect("within the limit");
+        }
+        for (limit, left) in limits.iter().zip([9, 8, 7]) {
+            assert_eq!(limit.left(&mut fixture.db.begin()).await.expect("reads"), left);
+        }
+    }
+
+    #[tokio::test]
+    async fn parallel_messages_conflict_only_near_limit() {
+        let fixture = Fixture::new().await;
+        let sent = SentRecipients { account: AccountId(1), recipients: 1, max_per_day: 300 };
+        let count = async |sent: SentRecipients| fixture.db.run(async |tx| sent.count_in(tx).await).await;
+        count(sent).await.expect("the first message");
+        for (recipients, is_exact) in [(200, false), (50, true)] {
+            let [mut one, mut other] = [fixture.db.begin(), fixture.db.begin()];
+            sent.count_in(&mut one).await.expect("within the limit");
+            sent.count_in(&mut other).await.expect("within the limit");
+            one.commit().await.expect("the first commit succeeds");
+            assert_eq!(matches!(other.commit().await, Err(Error::Conflict)), is_exact);
+            count(SentRecipients { recipients, ..sent }).await.expect("within the limit");
+        }
+        // 1 + 2 + 200 + 1 + 50 recipients.
+        assert!(matches!(count(SentRecipients { recipients: 47, ..sent }).await, Err(Error::OverQuota(_))));
+        count(SentRecipients { recipients: 46, ..sent }).await.expect("exactly the limit");
+    }
+}

@@ -1,0 +1,217 @@
+//! Writes this node's heartbeat. If another node's heartbeat stops, releases that node's claims, so that the
+//! remaining nodes process its entries.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::liveness::LastSeen;
+use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_types::{Error, QueueId, Result};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::entry::{self, EntryHeader, Incarnation};
+use super::heartbeat::{self, heartbeat_key};
+use super::late_entries::QUEUE_CLAIMED_BATCH;
+use super::store::Queue;
+
+impl Queue {
+    /// Returns the id under which this process writes its heartbeat.
+    pub fn incarnation(&self) -> Incarnation {
+        self.inner.incarnation
+    }
+
+    /// Until shutdown, updates this node's heartbeat and takes over the claims of stopped nodes. At shutdown,
+    /// releases this node's claims.
+    pub fn spawn_heartbeat(&self, tasks: &TaskTracker, stop: CancellationToken) {
+        let queue = self.clone();
+        tasks.spawn(async move {
+            let mut every = tokio::time::interval(queue.inner.config.heartbeat_interval);
+            every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            while stop.run_until_cancelled(every.tick()).await.is_some() {
+                if let Err(error) = queue.beat_and_take_over(Instant::now).await {
+                    tracing::warn!(%error, "queue heartbeat or takeover of claims failed");
+                }
+            }
+            if let Err(error) = queue.release_claims().await {
+                tracing::warn!(%error, "releasing queue claims failed, they are taken over when the heartbeat expires");
+            }
+        });
+    }
+
+    /// Updates this node's heartbeat, and takes over the claims of incarnations that have stopped. Returns
+    /// the number of entries released that way. `clock` must be monotonic.
+    pub async fn beat_and_take_over(&self, clock: impl Fn() -> Instant) -> Result<usize> {
+        let beat = self.inner.db.run(async |tx| {
+            heartbeat::beat(tx, self.inner.incarnation);
+            Ok(())
+        });
+        let (begun, outcome) = (clock(), beat.await);
+        if outcome.is_err() || clock() - begun > 2 * self.inner.config.heartbeat_interval {
+            // The store was unavailable, perhaps for the other nodes too, so the duration of the outage must
+            // not count towards their takeover timeout.
+            self.inner.sightings.lock().clear();
+        }
+        outcome?;
+        let mut freed = 0;
+        for (incarnation, seen) in self.expired(clock, self.inner.config.takeover_timeout).await? {
+            freed += self.take_over(incarnation, seen).await?;
+        }
+        Ok(freed)
+    }
+
+    /// Releases the claims of all other incarnations at once. Only for a queue that a single node uses.
+    pub(super) async fn take_over_all(&self) -> Result<usize> {
+        let mut freed = 0;
+        for (incarnation, seen) in self.expired(Instant::now, Duration::ZERO).await? {
+            freed += self.take_over(incarnation, seen).await?;
+        }
+        Ok(freed)
+    }
+
+    /// Releases all claims of this incarnation and deletes its heartbeat. Call this at the end of a
+    /// shutdown, after the workers have stopped.
+    pub async fn release_claims(&self) -> Result<()> {
+        let own = self.inner.incarnation;
+        let seen = self.inner.db.begin().get_snapshot(&heartbeat_key(own)).await?;
+        self.take_over(own, seen).await.map(|_| ())
+    }
+
+    /// Returns the other incarnations whose heartbeat has been unchanged, or missing, for at least `after`.
+    async fn expired(
+        &self,
+        clock: impl Fn() -> Instant,
+        after: Duration,
+    ) -> Result<Vec<(Incarnation, Option<Bytes>)>> {
+        let begun = clock();
+        let heartbeats = heartbeats(&mut self.inner.db.begin()).await?;
+        let now = clock();
+        self.inner
+            .db
+            .formats()
+            .set_running(heartbeats.values().flatten().map(|value| heartbeat::data_format(value)));
+        let mut sightings = self.inner.sightings.lock();
+        sightings.retain(|incarnation, _| heartbeats.contains_key(incarnation));
+        let mut stopped = Vec::new();
+        for (incarnation, value) in heartbeats {
+            if incarnation == self.inner.incarnation {
+                continue;
+            }
+            let seen = sightings.entry(incarnation).or_insert_with(|| LastSeen::new(value.clone(), now));
+            if !seen.update(value.clone(), now) && seen.unchanged_for(begun) >= after {
+                stopped.push((incarnation, value));
+            }
+        }
+        Ok(stopped)
+    }
+
+    /// Releases the incarnation's claims as long as its heartbeat still equals `seen`, then deletes the
+    /// heartbeat.
+    async fn take_over(&self, incarnation: Incarnation, seen: Option<Bytes>) -> Result<usize> {
+        let (mut freed, mut left) = (0, entry::claims(incarnation));
+        loop {
+            let from = left.clone();
+            let run =
+                self.inner.db.run(async |tx| self.free_batch(tx, incarnation, seen.as_ref(), &from).await);
+            let batch = run.await?;
+            freed += batch.freed;
+            match batch.last {
+                Some(last) => left.begin = KeyRange::key(&last).end,
+                None => break,
+            }
+        }
+        if freed > 0 {
+            tracing::info!(freed, "released queue entries that a stopped node had claimed");
+        }
+        Ok(freed)
+    }
+
+    /// Releases one batch of the incarnation's claims in the key range `left`. If no claims remain, deletes
+    /// the incarnation's heartbeat. Does nothing if the heartbeat has changed.
+    async fn free_batch(
+        &self,
+        tx: &mut Transaction,
+        incarnation: Incarnation,
+        seen: Option<&Bytes>,
+        left: &KeyRange,
+    ) -> Result<FreedBatch> {
+        let heartbeat = heartbeat_key(incarnation);
+        if tx.get(&heartbeat).await?.as_ref() != seen {
+            return Ok(FreedBatch::default());
+        }
+        let options = RangeOptions { limit: Some(QUEUE_CLAIMED_BATCH), ..RangeOptions::default() };
+        let claims = tx.range(left.clone(), options).collect().await?;
+        let mut freed = 0;
+        for (key, _) in &claims {
+            let (_, id) = entry::claim_of(key)?;
+            match free(tx, incarnation, id, key, incarnation != self.inner.incarnation).await {
+                // The entry cannot be read, so its claim stays. A node that can read the entry releases the
+                // claim later.
+                Err(error @ Error::Corrupt(_)) => self.inner.unreadable.add(id, &error),
+                done => {
+                    done?;
+                    freed += 1;
+                }
+            }
+        }
+        if claims.is_empty() && seen.is_some() {
+            tx.clear(heartbeat);
+        }
+        Ok(FreedBatch { freed, last: claims.last().map(|(key, _)| key.clone()) })
+    }
+}
+
+/// Result of releasing some claims.
+#[derive(Default)]
+struct FreedBatch {
+    /// Number of claims released.
+    freed: usize,
+    /// Key of the last claim in the batch; `None` if no claims are left.
+    last: Option<Bytes>,
+}
+
+/// Reads all heartbeats. Incarnations with claims but without a heartbeat get `None`.
+async fn heartbeats(tx: &mut Transaction) -> Result<HashMap<Incarnation, Option<Bytes>>> {
+    let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
+    let mut heartbeats = HashMap::new();
+    for (key, value) in tx.range(KeyRange::prefix(&[subspace::NODE]), options).collect().await? {
+        let incarnation = Incarnation(KeyReader::new(&key, subspace::NODE)?.fixed()?);
+        heartbeats.insert(incarnation, Some(value));
+    }
+    let mut left = entry::all_claims();
+    let first = RangeOptions { limit: Some(1), ..options };
+    while let Some((key, _)) = tx.range(left.clone(), first).next().await? {
+        let (incarnation, _) = entry::claim_of(&key)?;
+        heartbeats.entry(incarnation).or_insert(None);
+        left.begin = entry::claims(incarnation).end.max(KeyRange::key(&key).end);
+    }
+    Ok(heartbeats)
+}
+
+/// Releases one claim. `has_crashed` is false if the incarnation releases the claim itself, at shutdown.
+async fn free(
+    tx: &mut Transaction,
+    incarnation: Incarnation,
+    id: QueueId,
+    key: &Bytes,
+    has_crashed: bool,
+) -> Result<()> {
+    match entry::head(tx, id).await {
+        Ok(before) if before.claim == Some(incarnation) => {
+            let head = match has_crashed {
+                true => EntryHeader { crashes: before.crashes.saturating_add(1), ..before.clone() },
+                false if before.blamed_by == Some(incarnation) => before.without_blame(),
+                false => before.clone(),
+            };
+            EntryHeader { claim: None, ..head }.replace(tx, id, Some(&before));
+        }
+        // The entry is gone or has been claimed again. If this key stayed, every takeover would find it
+        // again.
+        Ok(_) | Err(Error::NotFound(_)) => tx.clear(key.clone()),
+        Err(error) => return Err(error),
+    }
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! Opens a backup so that the stores can read it as they read a running installation.
+
+use sterna_storage_kv::{DataFormat, Database};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_types::{Error, Result, Timestamp};
+
+use super::engine::BackupEngine;
+use super::records::BackupSummary;
+use super::sealing::BlobId;
+use super::target::BackupTarget;
+use crate::migrate::InstallationDatabases;
+
+/// Octets of decrypted bodies that an open backup keeps in memory.
+const CACHE_OCTETS: u64 = 4 << 20;
+
+/// An open backup. Its stores are read-only.
+pub struct BackupContents {
+    /// Summary of the backup's content.
+    pub summary: BackupSummary,
+    /// The metadata in the backup.
+    pub databases: InstallationDatabases,
+    /// Mailboxes.
+    pub mail: MailStore,
+    /// Message bodies.
+    pub bodies: BodyStore,
+    /// Domains, accounts, aliases.
+    pub directory: Directory,
+    pub(super) target: BackupTarget,
+    /// Id of the object list, which names the objects that hold message bodies.
+    pub(super) objects: BlobId,
+}
+
+impl BackupTarget {
+    /// Returns the summaries of all complete backups, oldest first. A backup that cannot be read is listed
+    /// with an error instead of a summary.
+    pub async fn list(&self) -> Result<Vec<(Timestamp, Result<BackupSummary>)>> {
+        let mut summaries = Vec::new();
+        for at in self.times().await? {
+            match self.manifest(at).await {
+                Ok(manifest) => summaries.push((at, Ok(manifest.summary))),
+                Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => summaries.push((at, Err(error))),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(summaries)
+    }
+
+    /// Opens the newest backup that was taken at or before `at`, or the newest of all if `at` is `None`.
+    /// Fails with `NotFound` if there is none.
+    pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
+        let times = self.times().await?;
+        let found = times.into_iter().rfind(|time| at.is_none_or(|at| time.as_secs() <= at.as_secs()));
+        let found = found.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
+        let manifest = self.manifest(found).await?;
+        if manifest.data_format > DataFormat::CURRENT {
+            return Err(Error::Invalid("the backup was made by a newer release: use that release".into()));
+        }
+        let mail = Database::new(BackupEngine::open(self, manifest.mail).await?);
+        let config = Database::new(BackupEngine::open(self, manifest.directory).await?);
+        let settings = BodyStoreConfig { cache_octets: CACHE_OCTETS, ..BodyStoreConfig::default() };
+        let bodies =
+            BodyStore::open_copy(mail.clone(), self.bucket.clone(), self.cluster_key.clone(), settings)
+                .await?;
+        let settings = MailStoreConfig { single_node: true, ..MailStoreConfig::default() };
+        Ok(BackupContents {
+            summary: manifest.summary,
+            mail: MailStore::new(mail.clone(), bodies.clone(), settings),
+            directory: Directory::open(config.clone()).await?.with_cluster_key(self.cluster_key.clone()),
+            databases: InstallationDatabases { mail, config },
+            bodies,
+            target: self.clone(),
+            objects: manifest.objects,
+        })
+    }
+}

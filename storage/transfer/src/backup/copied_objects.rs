@@ -1,0 +1,217 @@
+//! Tracks which body objects a backup target already contains, and copies the missing ones.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_kv::Database;
+use sterna_storage_stores::bodies::objects::{ObjectClient, ObjectName};
+use sterna_storage_types::{Error, Result};
+
+use super::foreign_message::is_damage;
+use super::recorded_copier::{BACKUP_TARGET, RecordedCopier};
+use super::records::CopiedObject;
+use super::sealing::BlobId;
+use super::table::{Chunker, Pair, decode_pairs};
+use super::target::{BACKUP_CONCURRENCY, BackupTarget, TableWriter, WrittenBlobs};
+
+/// A running backup saves its progress each time it has copied this many objects.
+const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
+
+/// Objects that exist in the target, with the hashes of their content.
+pub(super) struct CopiedObjects {
+    copier: RecordedCopier,
+    known: HashMap<ObjectName, CopiedObject>,
+    /// Octets copied by this run.
+    pub(super) octets: u64,
+}
+
+impl CopiedObjects {
+    /// Reads which objects were copied by the last backup and, if there is one, by an unfinished backup.
+    /// Aborts the multipart uploads of the unfinished backup.
+    pub(super) async fn load(
+        source: Arc<ObjectClient>,
+        target: &BackupTarget,
+        db: Database,
+        written: &WrittenBlobs,
+    ) -> Result<Self> {
+        let rate = written.rate.clone();
+        let copier = RecordedCopier::new(source, target.objects.clone(), rate, (db, BACKUP_TARGET));
+        let recorded = read_lists(target, written).await?;
+        let mut known = HashMap::new();
+        for folder in &ObjectName::FOLDERS[..2] {
+            let mut listed = target.objects.list(folder);
+            while let Some((path, octets)) = listed.try_next().await? {
+                let Some(name) = ObjectName::from_path(&path) else { continue };
+                if let Some(copied) = recorded.get(&name).filter(|copied| copied.octets == octets) {
+                    known.insert(name, *copied);
+                }
+            }
+        }
+        copier.abort_uploads().await?;
+        Ok(Self { copier, known, octets: 0 })
+    }
+
+    /// Copies the body objects again that a verification has marked as damaged. Removes damaged pieces of
+    /// metadata from `written`, so that the backup writes them again if it needs them. A marker stays for as
+    /// long as a backup could reuse the damaged object.
+    pub(super) async fn repair(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
+        for path in target.damaged().await? {
+            if let Some(name) = ObjectName::from_path(&path) {
+                // An object that is not known is copied anyway if the backup needs it.
+                if let Some(copied) = self.known.get(&name).copied() {
+                    if !self.copier.repair(name, copied).await? {
+                        continue;
+                    }
+                    self.octets += copied.octets;
+                }
+            } else if let Some(id) = path.filename().and_then(BlobId::parse) {
+                match target.blob(id).await {
+                    Ok(_) | Err(Error::NotFound(_)) => {}
+                    Err(Error::Corrupt(_)) => {
+                        written.known.lock().remove(&id);
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            target.unmark_damaged(&path).await?;
+        }
+        Ok(())
+    }
+
+    /// Copies the objects that the target lacks. Returns the objects that could not be copied because the
+    /// source no longer has them.
+    pub(super) async fn add_missing(
+        &mut self,
+        wanted: &BTreeMap<ObjectName, Option<u64>>,
+        target: &BackupTarget,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<BTreeSet<ObjectName>> {
+        let missing: Vec<_> = wanted
+            .iter()
+            .filter(|(name, _)| !self.known.contains_key(name))
+            .map(|(name, octets)| (*name, *octets))
+            .collect();
+        progress((wanted.len() - missing.len()) as u64);
+        let (mut gone, mut added) = (BTreeSet::new(), BTreeMap::new());
+        let this = &*self;
+        let copies = missing.into_iter().map(|(name, octets)| async move {
+            let copied = this.copier.copy(name, octets).await?;
+            Ok::<_, Error>((name, copied))
+        });
+        let mut copies = stream::iter(copies).buffer_unordered(BACKUP_CONCURRENCY);
+        let (mut all, mut outcome) = (Vec::new(), Ok(()));
+        loop {
+            match copies.try_next().await {
+                Ok(Some((name, Some(copied)))) => {
+                    added.insert(name, copied);
+                    progress(1);
+                }
+                Ok(Some((name, None))) => drop(gone.insert(name)),
+                Ok(None) => break,
+                Err(error) => {
+                    outcome = Err(error);
+                    break;
+                }
+            }
+            if added.len() >= BACKUP_PROGRESS_OBJECTS {
+                save_progress(target, &added).await?;
+                all.extend(std::mem::take(&mut added));
+            }
+        }
+        drop(copies);
+        if !added.is_empty() {
+            save_progress(target, &added).await?;
+            all.extend(added);
+        }
+        self.octets += all.iter().map(|(_, copied)| copied.octets).sum::<u64>();
+        self.known.extend(all);
+        outcome.map(|()| gone)
+    }
+
+    /// Writes a list of the objects in `names` to the target. Returns the list's id and the objects' total
+    /// length in octets.
+    pub(super) async fn write_list(
+        &self,
+        names: impl Iterator<Item = ObjectName>,
+        target: &BackupTarget,
+        written: &WrittenBlobs,
+    ) -> Result<(BlobId, u64)> {
+        let (mut table, mut octets) = (TableWriter::default(), 0);
+        let copied: Vec<_> = names.filter_map(|name| Some((name, *self.known.get(&name)?))).collect();
+        for part in copied.chunks(BACKUP_PROGRESS_OBJECTS) {
+            octets += part.iter().map(|(_, copied)| copied.octets).sum::<u64>();
+            table.add(target, &part.iter().map(pair).collect::<Vec<_>>(), written).await?;
+        }
+        Ok((table.finish(target, written).await?, octets))
+    }
+}
+
+/// Reads the object lists of unfinished backups and of the last readable backup. Objects in a damaged part of
+/// a list are left out. Damaged pieces are removed from `written`, so that the new backup writes them again.
+async fn read_lists(
+    target: &BackupTarget,
+    written: &WrittenBlobs,
+) -> Result<HashMap<ObjectName, CopiedObject>> {
+    let forget = |id: BlobId| {
+        written.known.lock().remove(&id);
+    };
+    let mut recorded = HashMap::new();
+    for at in target.times().await?.into_iter().rev() {
+        let Some(manifest) = skip_damage(target.manifest(at).await)? else { continue };
+        let Some(table) = skip_damage(target.table(manifest.objects).await)? else {
+            forget(manifest.objects);
+            continue;
+        };
+        for chunk in table.chunks {
+            match skip_damage(target.pairs(chunk.id).await)? {
+                Some(pairs) => add_pairs(&mut recorded, pairs)?,
+                None => forget(chunk.id),
+            }
+        }
+        break;
+    }
+    for list in target.unfinished().await? {
+        let pairs = skip_damage(target.read(&list).await.and_then(decode_pairs))?;
+        add_pairs(&mut recorded, pairs.unwrap_or_default())?;
+    }
+    Ok(recorded)
+}
+
+/// Returns `None` if an object of the target is damaged or missing.
+fn skip_damage<T>(read: Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(error) if is_damage(&error) => {
+            tracing::warn!(%error, "earlier backup is damaged, run `sterna backup verify`");
+            Ok(None)
+        }
+        read => read.map(Some),
+    }
+}
+
+fn pair((name, copied): &(ObjectName, CopiedObject)) -> Pair {
+    (name.key(), copied.encode())
+}
+
+fn add_pairs(objects: &mut HashMap<ObjectName, CopiedObject>, pairs: Vec<Pair>) -> Result<()> {
+    for (key, value) in pairs {
+        objects.insert(ObjectName::of_key(&key)?, CopiedObject::decode(&value)?);
+    }
+    Ok(())
+}
+
+/// Saves which objects were copied, so that an interrupted backup need not copy them again.
+async fn save_progress(target: &BackupTarget, added: &BTreeMap<ObjectName, CopiedObject>) -> Result<()> {
+    let mut chunker = Chunker::default();
+    for (name, copied) in added {
+        let (key, value) = pair(&(*name, *copied));
+        if let Some(chunk) = chunker.push(&key, &value) {
+            target.put_unfinished(&chunk.content).await?;
+        }
+    }
+    match chunker.finish() {
+        Some(chunk) => target.put_unfinished(&chunk.content).await,
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,70 @@
+//! Deletes old backups, then everything that no backup needs any more.
+
+use std::collections::HashSet;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_stores::bodies::objects::ObjectName;
+use sterna_storage_types::Result;
+
+use super::keep_rule::KeepRule;
+use super::sealing::BlobId;
+use super::target::{BACKUP_CONCURRENCY, BackupTarget};
+
+/// The pieces of metadata and the body objects that the remaining backups need.
+#[derive(Default)]
+struct Needed {
+    blobs: HashSet<BlobId>,
+    objects: HashSet<ObjectName>,
+}
+
+/// Deletes the backups that the retention rule `keep` does not retain. Then deletes the objects that were
+/// needed only by deleted or unfinished backups. Must not run while a backup is being made. If a remaining
+/// backup cannot be read, nothing that it may need is deleted.
+pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
+    let times = target.times().await?;
+    let kept = keep.select(&times);
+    for at in times.iter().filter(|at| !kept.contains(at)) {
+        target.delete_manifest(*at).await?;
+    }
+    let mut needed = Needed::default();
+    for at in &kept {
+        let manifest = target.manifest(*at).await?;
+        needed.add_table(target, manifest.mail, false).await?;
+        needed.add_table(target, manifest.directory, false).await?;
+        needed.add_table(target, manifest.objects, true).await?;
+    }
+    for list in target.unfinished().await? {
+        target.objects.delete_named(&list).await?;
+    }
+    let blobs = target.blobs().await?.into_iter().filter(|id| !needed.blobs.contains(id));
+    let deletions = blobs.map(|id| target.delete_blob(id));
+    stream::iter(deletions).buffer_unordered(BACKUP_CONCURRENCY).try_collect::<Vec<()>>().await?;
+    for folder in &ObjectName::FOLDERS[..2] {
+        let listed = target.objects.list(folder);
+        let unneeded = listed.try_filter_map(async |(path, _)| {
+            Ok(ObjectName::from_path(&path).filter(|name| !needed.objects.contains(name)))
+        });
+        let unneeded: Vec<_> = unneeded.try_collect().await?;
+        for name in unneeded {
+            target.objects.delete(name).await?;
+        }
+    }
+    Ok(())
+}
+
+impl Needed {
+    async fn add_table(&mut self, target: &BackupTarget, id: BlobId, lists_objects: bool) -> Result<()> {
+        if !self.blobs.insert(id) {
+            return Ok(());
+        }
+        for chunk in target.table(id).await?.chunks {
+            // Backups share most pieces, so each piece is read only once.
+            if self.blobs.insert(chunk.id) && lists_objects {
+                for (key, _) in target.pairs(chunk.id).await? {
+                    self.objects.insert(ObjectName::of_key(&key)?);
+                }
+            }
+        }
+        Ok(())
+    }
+}

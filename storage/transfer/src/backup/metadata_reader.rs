@@ -1,0 +1,124 @@
+//! Reads all metadata of a database in key order. It reads at a single version if the engine supports that,
+//! and otherwise in as few transactions as possible.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::range::key_after;
+use sterna_storage_kv::{Database, KeyRange, PairScan, RangeOptions, Transaction};
+use sterna_storage_types::{Backoff, Error, Result};
+use tokio::time::Instant;
+
+use super::table::Pair;
+use crate::migrate::retry::MIGRATION_TIMEOUT;
+
+/// Octets of metadata that a backup reads at once.
+const BACKUP_PAGE_OCTETS: usize = 4 << 20;
+/// Pairs that a backup reads at once.
+const BACKUP_PAGE_PAIRS: usize = 16 * 1024;
+
+/// Reads a database page by page.
+pub(super) enum MetadataReader {
+    /// Reads everything at one version.
+    Scan(Option<PairScan>),
+    /// Reads in one or more transactions.
+    Pages(Box<PagedReader>),
+}
+
+pub(super) struct PagedReader {
+    db: Database,
+    tx: Option<Transaction>,
+    // First key that has not been read yet.
+    begin: Bytes,
+    transactions: u32,
+}
+
+impl MetadataReader {
+    pub(super) async fn open(db: &Database) -> Result<Self> {
+        Ok(match db.full_scan().await? {
+            Some(scan) => Self::Scan(Some(scan)),
+            None => Self::Pages(Box::new(PagedReader {
+                db: db.clone(),
+                tx: None,
+                begin: Bytes::from_static(&[0]),
+                transactions: 0,
+            })),
+        })
+    }
+
+    /// Returns whether all pairs so far were read at the same version.
+    pub(super) fn is_exact(&self) -> bool {
+        match self {
+            Self::Scan(_) => true,
+            Self::Pages(pages) => pages.transactions <= 1,
+        }
+    }
+
+    /// Returns the next pairs. The result is empty at the end.
+    pub(super) async fn next(&mut self) -> Result<Vec<Pair>> {
+        match self {
+            Self::Pages(pages) => pages.next().await,
+            Self::Scan(scan) => {
+                let Some(reader) = scan.take() else { return Ok(Vec::new()) };
+                let page = tokio::task::spawn_blocking(move || read_page(reader)).await;
+                let (pairs, rest) = page.map_err(|error| Error::Unavailable(error.to_string().into()))??;
+                *scan = rest;
+                Ok(pairs)
+            }
+        }
+    }
+}
+
+/// Returns the next pairs and, unless the scan has ended, the scan for the next call.
+fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, Option<PairScan>)> {
+    let (mut pairs, mut octets) = (Vec::new(), 0);
+    while octets < BACKUP_PAGE_OCTETS && pairs.len() < BACKUP_PAGE_PAIRS {
+        let Some(pair) = scan.next().transpose()? else { return Ok((pairs, None)) };
+        octets += pair.0.len() + pair.1.len();
+        pairs.push(pair);
+    }
+    Ok((pairs, Some(scan)))
+}
+
+impl PagedReader {
+    /// Reads the next page. The same transaction is used for as long as the engine keeps its read version.
+    /// Retries while the database is unavailable.
+    async fn next(&mut self) -> Result<Vec<Pair>> {
+        let begun = Instant::now();
+        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
+        loop {
+            match self.read().await {
+                Err(error) if error.is_retryable() => self.tx = None,
+                Err(error) if error.is_temporary() && begun.elapsed() < MIGRATION_TIMEOUT => {
+                    self.tx = None;
+                    tokio::time::sleep(backoff.next_delay()).await;
+                }
+                page => return page,
+            }
+        }
+    }
+
+    async fn read(&mut self) -> Result<Vec<Pair>> {
+        if self.tx.is_none() {
+            self.transactions += 1;
+        }
+        let tx = self.tx.get_or_insert_with(|| self.db.begin());
+        let range = KeyRange::new(self.begin.clone(), Bytes::from_static(&[subspace::ENGINE]));
+        let options =
+            RangeOptions { limit: Some(BACKUP_PAGE_PAIRS), snapshot: true, ..RangeOptions::default() };
+        let (mut pairs, mut octets) = (Vec::new(), 0);
+        let mut reader = tx.range(range, options);
+        while octets < BACKUP_PAGE_OCTETS
+            && let Some((key, value)) = reader.next().await?
+        {
+            octets += key.len() + value.len();
+            pairs.push((key, value));
+        }
+        drop(reader);
+        if let Some((last, _)) = pairs.last() {
+            self.begin = key_after(last);
+        }
+        Ok(pairs)
+    }
+}

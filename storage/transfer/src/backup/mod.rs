@@ -1,0 +1,48 @@
+//! Backs up a running installation to another bucket or folder, and restores from such backups.
+//!
+//! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
+//! metadata is cut into pieces. Each piece is named by a hash of its content, so that a backup writes only
+//! the pieces that have changed. Body objects are immutable, so each is copied only once.
+//!
+//! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
+//! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with
+//! `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
+//! backup like a database), `foreign_message`, `missing` and `restore` (accounts), `restore_objects` (a whole
+//! installation); `state` and `lease` (shared by the nodes).
+
+mod contents;
+mod copied_objects;
+mod engine;
+mod expiry;
+pub(crate) mod foreign_message;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
+mod inventory;
+mod keep_rule;
+mod lease;
+mod metadata_reader;
+mod missing;
+mod recorded_copier;
+mod records;
+pub(crate) mod restore;
+mod restore_objects;
+mod run;
+mod sealing;
+pub(crate) mod state;
+mod table;
+mod target;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+pub use contents::BackupContents;
+pub use keep_rule::KeepRule;
+pub use lease::BackupLease;
+pub(crate) use recorded_copier::RecordedCopier;
+pub use records::BackupSummary;
+pub(crate) use records::CopiedObject;
+pub use restore::{AccountRestore, HeaderFilter, RestoreTotals, RestoreWish, RestoredFolder};
+pub use run::{BackupProgress, BackupRun, BackupSource};
+pub use state::{BackupState, FailedBackup};
+pub use target::BackupTarget;
+pub use verify::{BackupProblem, BackupVerification};

@@ -1,0 +1,96 @@
+//! Stored records of backups: the summary, the index of a table's pieces, and the entry for a copied object.
+
+use bytes::{Buf, BufMut, Bytes};
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Error, Result, Timestamp};
+
+use super::sealing::BlobId;
+
+/// A piece of a table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ChunkEntry {
+    /// Its first key.
+    pub(super) first: Vec<u8>,
+    pub(super) id: BlobId,
+}
+
+/// The pieces of a table, in key order.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct TableIndex {
+    pub(super) chunks: Vec<ChunkEntry>,
+}
+
+impl Record for TableIndex {
+    const VERSION: u8 = 1;
+}
+
+/// What a backup contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupSummary {
+    /// When its snapshot of the metadata was taken, by the wall clock. Identifies the backup.
+    pub at: Timestamp,
+    /// When the backup was completed.
+    pub finished: Timestamp,
+    /// Number of accounts.
+    pub accounts: u64,
+    /// Number of messages in mailboxes.
+    pub messages: u64,
+    /// Octets of the metadata.
+    pub metadata_octets: u64,
+    /// Number of objects with message bodies.
+    pub objects: u64,
+    /// Total length of those objects, in octets.
+    pub object_octets: u64,
+    /// Octets that this backup has written to the target. The rest of its data is shared with earlier
+    /// backups.
+    pub written_octets: u64,
+    /// Number of objects that the metadata refers to but the body storage did not have. Their mail was
+    /// already lost before the backup.
+    pub missing_objects: u64,
+    /// Whether all metadata was read at one version. If not, mail that was moved or delivered during the
+    /// backup may be missing.
+    pub is_exact: bool,
+}
+
+/// A complete backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    /// Newest data format of the release that wrote the backup. Releases that know only older formats cannot
+    /// read the backup.
+    pub(super) data_format: DataFormat,
+    pub(super) summary: BackupSummary,
+    /// Id of the index (a `TableIndex`) of the table that holds the mail database.
+    pub(super) mail: BlobId,
+    /// Id of the index of the table that holds the directory database.
+    pub(super) directory: BlobId,
+    /// Id of the index of the table that lists the body objects.
+    pub(super) objects: BlobId,
+}
+
+impl Record for Manifest {
+    const VERSION: u8 = 1;
+}
+
+/// An object that was copied and read back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct CopiedObject {
+    pub(crate) octets: u64,
+    pub(crate) hash: [u8; 32],
+}
+
+impl CopiedObject {
+    pub(crate) fn encode(self) -> Bytes {
+        let mut out = Vec::with_capacity(40);
+        out.put_u64(self.octets);
+        out.put_slice(&self.hash);
+        out.into()
+    }
+
+    pub(crate) fn decode(mut value: &[u8]) -> Result<Self> {
+        let corrupt = || Error::Corrupt("entry of an object in a backup".into());
+        let octets = value.try_get_u64().map_err(|_| corrupt())?;
+        Ok(Self { octets, hash: value.try_into().map_err(|_| corrupt())? })
+    }
+}

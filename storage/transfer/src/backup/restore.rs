@@ -1,0 +1,492 @@
+//! Restores an account, a mailbox or single messages into the running installation. Adds what is missing, and
+//! changes nothing that already exists.
+
+use std::sync::Arc;
+
+use futures::TryStreamExt;
+use sterna_storage_stores::bodies::BodyStore;
+use sterna_storage_stores::directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript};
+use sterna_storage_stores::mailstore::{
+    BodyRef, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota, SpecialUse,
+};
+use sterna_storage_types::{AccountId, Address, BodyId, DomainId, Error, MailboxId, Result, Uid};
+
+use super::contents::BackupContents;
+use super::foreign_message::{self, CopiedBody, hash, is_damage};
+use super::missing::{CopiesByText, MessageCopy, match_bodies};
+
+/// Messages that a restore adds to a mailbox in one commit.
+pub(crate) const RESTORED_MESSAGES_BATCH: usize = 50;
+/// Size at which a batch of restored messages ends, in octets of bodies.
+pub(crate) const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
+
+/// Number of octets from the start of a message that a filter receives. These octets contain the header, or
+/// the first part of a very long header.
+const HEADER_OCTETS: u64 = 64 << 10;
+
+/// Decides from the first octets of a message whether the message is restored.
+pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
+
+/// What to restore.
+#[derive(Clone)]
+pub struct RestoreWish {
+    /// Address of the account.
+    pub address: Address,
+    /// If set, only this mailbox and the mailboxes below it are restored.
+    pub folder: Option<MailboxName>,
+    /// If set, only the messages that this filter accepts are restored.
+    pub filter: Option<HeaderFilter>,
+    /// If set, the messages go into mailboxes below this mailbox. A message is then restored even if the
+    /// account still has it in another mailbox.
+    pub into: Option<MailboxName>,
+}
+
+/// Result of the restore for one mailbox.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RestoredFolder {
+    /// Name of the mailbox to which the messages were restored.
+    pub name: MailboxName,
+    /// Messages restored.
+    pub restored: u64,
+    /// Messages that the account already had.
+    pub present: u64,
+    /// Messages that could not be read from the backup.
+    pub unreadable: u64,
+}
+
+/// Result of a restore.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RestoreTotals {
+    /// Whether the account had been deleted and was created again.
+    pub is_account_new: bool,
+    /// The result for each mailbox.
+    pub folders: Vec<RestoredFolder>,
+}
+
+/// Restores accounts from an open backup.
+pub struct AccountRestore<'a> {
+    /// The backup.
+    pub backup: &'a BackupContents,
+    /// The installation's directory of domains and accounts.
+    pub directory: &'a Directory,
+    /// The installation's mailboxes.
+    pub mail: &'a MailStore,
+    /// The installation's message bodies.
+    pub bodies: &'a BodyStore,
+    /// Progress callback. Receives the number of messages that were compared or restored.
+    pub progress: &'a (dyn Fn(u64) + Send + Sync),
+}
+
+/// A mailbox in the backup, and the current mailbox to which its messages are restored.
+struct Folder {
+    old: Mailbox,
+    name: MailboxName,
+    /// Id of the mailbox in the running installation; `None` if it does not exist yet.
+    now: Option<MailboxId>,
+}
+
+/// Whether a message of the backup must be restored. Determined only for messages that `match_bodies` has
+/// left unmatched.
+enum MessageState {
+    Missing,
+    /// An earlier restore has already added the message.
+    Present,
+    /// The filter does not accept the message.
+    Unwanted,
+}
+
+/// Reads and writes the messages of one account.
+struct Messages<'a> {
+    restore: &'a AccountRestore<'a>,
+    wish: &'a RestoreWish,
+    /// The mailboxes that the account has now.
+    present: &'a [Mailbox],
+    old: AccountId,
+    account: AccountId,
+    domain: DomainId,
+}
+
+impl AccountRestore<'_> {
+    /// Restores what is missing. Can be repeated after an interruption. Fails with `NotFound` if the backup
+    /// does not have the account or the mailbox. Two restores of the same account must not run at the same
+    /// time.
+    pub async fn run(&self, wish: &RestoreWish) -> Result<RestoreTotals> {
+        let (old, found) = self.accounts(&wish.address).await?;
+        let is_account_new = found.is_none();
+        let account = match found {
+            Some(account) => account,
+            None => self.create_account(&old).await?,
+        };
+        // A backup that was made after the interruption has only the incomplete account.
+        if !is_same_account(&old, &account) && self.directory.is_restore_unfinished(account.id).await? {
+            self.restore_scripts(old.id, account.id).await?;
+            self.restore_aliases(&old, &account).await?;
+            self.directory.finish_restore(account.id).await?;
+        }
+        let present = self.mail.mailboxes(account.id).await?;
+        let folders = self.folders(wish, (&old, &account), &present).await?;
+        let messages = Messages {
+            restore: self,
+            wish,
+            present: &present,
+            old: old.id,
+            account: account.id,
+            domain: account.domain,
+        };
+        let (missing, mut by_text) = messages.compare(&folders).await?;
+        let mut totals = RestoreTotals { is_account_new, folders: Vec::new() };
+        for (number, folder) in folders.into_iter().enumerate() {
+            if !wish.includes(&folder.old.name) {
+                continue;
+            }
+            let of_folder = missing.iter().filter(|copy| copy.folder == Some(number)).copied().collect();
+            let restored = messages.restore_folder(folder, of_folder, &mut by_text).await?;
+            totals.folders.push(restored);
+        }
+        Ok(totals)
+    }
+
+    /// Returns the account as stored in the backup and, if it still exists, the current account. The two may
+    /// have different addresses, since an account can be renamed after the backup.
+    async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
+        let same_in = async |directory: &Directory, account: &Account| {
+            Ok::<_, Error>(
+                directory.account(account.id).await?.filter(|found| is_same_account(found, account)),
+            )
+        };
+        let present = self.directory.account_by_address(address).await?;
+        if let Some(account) = &present
+            && let Some(old) = same_in(&self.backup.directory, account).await?
+        {
+            return Ok((old, present));
+        }
+        let old = self.backup.directory.account_by_address(address).await?;
+        let old = old.ok_or_else(|| Error::NotFound(format!("account {address} in the backup").into()))?;
+        let renamed = same_in(self.directory, &old).await?;
+        Ok((old, renamed.or(present)))
+    }
+
+    /// Finds, for each mailbox of the backup, the current mailbox to which its messages are restored.
+    async fn folders(
+        &self,
+        wish: &RestoreWish,
+        (old, account): (&Account, &Account),
+        present: &[Mailbox],
+    ) -> Result<Vec<Folder>> {
+        let may_match_ids = is_same_account(old, account) && wish.into.is_none();
+        let mut folders = Vec::new();
+        for mailbox in self.backup.mail.mailboxes(old.id).await? {
+            // A mailbox keeps its id when it is renamed.
+            let is_same = |other: &&Mailbox| may_match_ids && other.id == mailbox.id;
+            let name = match &wish.into {
+                Some(above) => format!("{above}{}{}", MailboxName::SEPARATOR, mailbox.name).parse()?,
+                None => mailbox.name.clone(),
+            };
+            let now =
+                present.iter().find(is_same).or_else(|| present.iter().find(|other| other.name == name));
+            let name = now.map_or(name, |now| now.name.clone());
+            folders.push(Folder { old: mailbox, name, now: now.map(|now| now.id) });
+        }
+        if !folders.iter().any(|folder| wish.includes(&folder.old.name)) {
+            let name = wish.folder.as_ref().map_or("", MailboxName::as_str);
+            return Err(Error::NotFound(format!("mailbox {name:?} in the backup").into()));
+        }
+        Ok(folders)
+    }
+
+    /// Creates a deleted account again, with its password, second factor and settings.
+    async fn create_account(&self, old: &Account) -> Result<Arc<Account>> {
+        let factor = self.backup.directory.second_factor(old.id).await?.filter(|factor| factor.is_confirmed);
+        let init_mailboxes = |id, domain| self.mail.init_account(id, domain);
+        let account = self.directory.recreate_account(old, factor.as_ref(), init_mailboxes).await?;
+        tracing::info!(account = %account.address, "deleted account created again from a backup");
+        Ok(account)
+    }
+
+    /// Adds the scripts that the account lacks. Keeps the scripts that the user has written or activated
+    /// since an interrupted restore.
+    async fn restore_scripts(&self, old: AccountId, account: AccountId) -> Result<()> {
+        let has_active = self.directory.scripts(account).await?.iter().any(|script| script.is_active);
+        for entry in self.backup.directory.scripts(old).await? {
+            let Some(text) = self.backup.directory.script(old, &entry.name).await? else { continue };
+            let script = FilterScript { name: entry.name, text };
+            match self.directory.script(account, &script.name).await? {
+                Some(present) if present == script.text => {}
+                Some(_) => continue,
+                None => match self.directory.put_script(account, &script).await {
+                    // The user's own scripts have reached the limit.
+                    Err(Error::TooLarge(_)) => continue,
+                    stored => stored?,
+                },
+            }
+            if entry.is_active && !has_active {
+                self.directory.activate_script(account, Some(&script.name)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the personal and ordinary aliases that the account lacks.
+    async fn restore_aliases(&self, old: &Account, account: &Account) -> Result<()> {
+        let personal = self.backup.directory.personal_aliases(old.id).await?;
+        for alias in &personal {
+            self.directory.release_alias_of_deleted(account.domain, &alias.address).await?;
+            // Creating the alias can fail, for example because the domain's limit for personal aliases was
+            // lowered after the backup. The alias is then skipped. An alias that has expired is created
+            // anyway, and the cleanup deletes it within a minute.
+            match self.directory.create_personal_alias(account.id, alias).await {
+                Err(Error::Exists(_) | Error::Denied(_) | Error::TooLarge(_)) => {}
+                created => created?,
+            }
+        }
+        let mut ordinary = self.aliases_of(&old.address).await?;
+        ordinary.retain(|alias| personal.iter().all(|own| own.address != alias.address));
+        for alias in ordinary {
+            match self.directory.create_alias(&alias).await {
+                Err(Error::Exists(_)) => {}
+                created => created?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the aliases in the account's domain that point to the account.
+    async fn aliases_of(&self, address: &Address) -> Result<Vec<Alias>> {
+        let (mut found, mut after) = (Vec::new(), None);
+        loop {
+            let aliases =
+                self.backup.directory.aliases(address.domain(), after.as_deref(), DIRECTORY_PAGE_ITEMS);
+            let page = aliases.await?;
+            let is_named =
+                |alias: &Alias| alias.targets.iter().any(|to| to.lookup_key() == address.lookup_key());
+            found.extend(page.items.into_iter().filter(is_named));
+            match page.next {
+                Some(next) => after = Some(next),
+                None => return Ok(found),
+            }
+        }
+    }
+}
+
+/// Returns whether two records describe the same account. The backup may come from another installation, in
+/// which the same ids belong to different accounts. The creation time must therefore match too.
+fn is_same_account(one: &Account, other: &Account) -> bool {
+    one.id == other.id && one.created == other.created
+}
+
+impl RestoreWish {
+    fn includes(&self, name: &MailboxName) -> bool {
+        self.folder.as_ref().is_none_or(|folder| name == folder || name.is_inferior_to(folder))
+    }
+}
+
+impl Messages<'_> {
+    /// Compares the messages by body id. Returns the backup's messages that have no match. Also returns the
+    /// unmatched current messages, which may have the same text as an unmatched message of the backup.
+    async fn compare(&self, folders: &[Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
+        let is_apart = self.wish.into.is_some();
+        let mut here = Vec::new();
+        for (place, mailbox) in self.present.iter().enumerate() {
+            let folder = folders.iter().position(|folder| folder.now == Some(mailbox.id));
+            let may_have_moved = !is_apart && mailbox.special_use != Some(SpecialUse::Trash);
+            if folder.is_some() || !is_apart {
+                let read = self.copies(self.restore.mail, (self.account, mailbox.id), place);
+                let copies = read.await?.into_iter();
+                here.extend(copies.map(|copy| MessageCopy { folder, may_have_moved, ..copy }));
+            }
+        }
+        let mut backup = Vec::new();
+        for (place, folder) in folders.iter().enumerate() {
+            let read = self.copies(&self.restore.backup.mail, (self.old, folder.old.id), place);
+            let copies = read.await?.into_iter();
+            backup.extend(copies.map(|copy| MessageCopy { folder: Some(place), ..copy }));
+        }
+        let unmatched = match_bodies(backup, here);
+        Ok((unmatched.backup, unmatched.present))
+    }
+
+    async fn copies(
+        &self,
+        mail: &MailStore,
+        (account, mailbox): (AccountId, MailboxId),
+        place: usize,
+    ) -> Result<Vec<MessageCopy>> {
+        let copy = |(uid, record): (Uid, MessageMetadata)| MessageCopy {
+            folder: None,
+            place,
+            uid,
+            body: record.body,
+            date: record.internal_date,
+            size_octets: record.size_octets,
+            may_have_moved: false,
+        };
+        mail.records(account, mailbox, Uid::MIN..=Uid::MAX).map_ok(copy).try_collect().await
+    }
+
+    /// Restores the missing messages of a mailbox.
+    async fn restore_folder(
+        &self,
+        mut folder: Folder,
+        missing: Vec<MessageCopy>,
+        by_text: &mut CopiesByText,
+    ) -> Result<RestoredFolder> {
+        let all = self.restore.backup.mail.status(self.old, folder.old.id).await?.messages;
+        let mut result = RestoredFolder {
+            name: folder.name.clone(),
+            restored: 0,
+            present: if self.wish.filter.is_none() { u64::from(all) - missing.len() as u64 } else { 0 },
+            unreadable: 0,
+        };
+        (self.restore.progress)(result.present);
+        if self.wish.filter.is_none() {
+            self.ensure_folder(&mut folder).await?;
+        }
+        let (mut batch, mut octets) = (Vec::new(), 0);
+        for copy in missing {
+            (self.restore.progress)(1);
+            let record = self.restore.backup.mail.record(self.old, folder.old.id, copy.uid).await?;
+            match self.message_state(&copy, &record, by_text).await {
+                Ok(MessageState::Missing) => {}
+                Ok(MessageState::Present) => {
+                    result.present += 1;
+                    continue;
+                }
+                Ok(MessageState::Unwanted) => continue,
+                Err(error) if is_damage(&error) => {
+                    tracing::error!(mailbox = %folder.old.name, uid = %copy.uid, %error, "message cannot be read in the backup");
+                    result.unreadable += 1;
+                    continue;
+                }
+                Err(error) => return Err(error),
+            }
+            octets += record.size_octets;
+            batch.push(record);
+            if batch.len() >= RESTORED_MESSAGES_BATCH || octets >= RESTORED_OCTETS_BATCH {
+                let mailbox = self.ensure_folder(&mut folder).await?;
+                self.add(mailbox, &std::mem::take(&mut batch), &mut result).await?;
+                octets = 0;
+            }
+        }
+        if !batch.is_empty() {
+            let mailbox = self.ensure_folder(&mut folder).await?;
+            self.add(mailbox, &batch, &mut result).await?;
+        }
+        Ok(result)
+    }
+
+    /// Returns the mailbox to which messages are restored. Creates it if necessary.
+    async fn ensure_folder(&self, folder: &mut Folder) -> Result<MailboxId> {
+        if let Some(id) = folder.now {
+            return Ok(id);
+        }
+        let (mail, name) = (self.restore.mail, &folder.name);
+        let is_moved = *name != folder.old.name;
+        let special_use = folder.old.special_use.filter(|_| !is_moved);
+        let id = match mail.create_mailbox(self.account, name, special_use).await {
+            Err(Error::Exists(_)) => mail.mailbox(self.account, name).await?.id,
+            created => created?.id,
+        };
+        if folder.old.subscribed {
+            mail.set_subscribed(self.account, name, true).await?;
+        }
+        folder.now = Some(id);
+        Ok(id)
+    }
+
+    async fn is_wanted(&self, record: &MessageMetadata) -> Result<bool> {
+        let Some(filter) = &self.wish.filter else { return Ok(true) };
+        let message = self.restore.backup.mail.read(record).await?;
+        Ok(filter(&message.read_all(0..HEADER_OCTETS).await?))
+    }
+
+    /// Checks whether the filter accepts a message, and whether an earlier restore has already added a
+    /// message with the same text to the account.
+    async fn message_state(
+        &self,
+        copy: &MessageCopy,
+        record: &MessageMetadata,
+        by_text: &mut CopiesByText,
+    ) -> Result<MessageState> {
+        if !self.is_wanted(record).await? {
+            return Ok(MessageState::Unwanted);
+        }
+        let candidates = by_text.candidates(copy);
+        if candidates.is_empty() {
+            return Ok(MessageState::Missing);
+        }
+        let text = hash(&self.restore.backup.mail, record).await?;
+        for candidate in candidates {
+            let mailbox = self.present[candidate.place].id;
+            let found = match self.restore.mail.record(self.account, mailbox, candidate.uid).await {
+                Ok(found) => hash(self.restore.mail, &found).await,
+                Err(error) => Err(error),
+            };
+            match found {
+                Ok(found) if found == text => {
+                    by_text.remove(&candidate);
+                    return Ok(MessageState::Present);
+                }
+                Ok(_) => {}
+                // The candidate was deleted meanwhile or is damaged, so it does not count as a match.
+                Err(error) if is_damage(&error) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(MessageState::Missing)
+    }
+
+    /// Adds messages to a mailbox.
+    async fn add(
+        &self,
+        mailbox: MailboxId,
+        records: &[MessageMetadata],
+        result: &mut RestoredFolder,
+    ) -> Result<()> {
+        let mut may_share = true;
+        loop {
+            let (mut messages, mut unreadable) = (Vec::with_capacity(records.len()), 0);
+            for record in records {
+                match self.message(record, may_share).await {
+                    Ok(message) => messages.push(message),
+                    Err(error) if is_damage(&error) => {
+                        tracing::error!(uid = %record.uid, %error, "message cannot be read in the backup");
+                        unreadable += 1;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            let restored = messages.len() as u64;
+            match self.restore.mail.append(self.account, mailbox, messages, Quota::default()).await {
+                // A message was to share a body of the installation, but that body was deleted before the
+                // append. Retry with bodies that are copied from the backup.
+                Err(Error::Invalid(_)) if may_share => may_share = false,
+                appended => {
+                    appended?;
+                    result.restored += restored;
+                    result.unreadable += unreadable;
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    /// Returns the installation's own copy of a body, if it can be read.
+    async fn present_body(&self, id: BodyId) -> Option<BodyRef> {
+        let body = self.restore.bodies.open_body(id).await.ok()?;
+        let mut chunks = body.read(0..body.len());
+        while chunks.try_next().await.ok()?.is_some() {}
+        Some(BodyRef { id, size: body.len() })
+    }
+
+    /// Reads a message from the backup. If `may_share` is set and the installation still has the message's
+    /// body, the restored message refers to that body instead of a new copy.
+    async fn message(&self, record: &MessageMetadata, may_share: bool) -> Result<NewMessage> {
+        let BackupContents { mail, bodies, .. } = self.restore.backup;
+        let shared = if may_share { self.present_body(record.body).await } else { None };
+        let body = match shared {
+            Some(body) => CopiedBody::Shared(body),
+            None => CopiedBody::New(self.domain),
+        };
+        foreign_message::copy((mail, bodies), record, self.restore.bodies, body).await
+    }
+}

@@ -1,0 +1,211 @@
+//! Makes one backup: copies a snapshot of the metadata, then copies the body objects that the snapshot refers
+//! to, and finally writes the manifest, which completes the backup. If a run is interrupted, the next run
+//! reuses what was copied.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use sterna_storage_kv::{DataFormat, Database, KeyRange};
+use sterna_storage_stores::bodies::Bucket;
+use sterna_storage_stores::bodies::objects::{ObjectClient, ObjectName, TransferRate};
+use sterna_storage_types::{Error, Result, Timestamp};
+
+use super::copied_objects::CopiedObjects;
+use super::expiry::expire;
+use super::inventory::Inventory;
+use super::keep_rule::KeepRule;
+use super::metadata_reader::MetadataReader;
+use super::records::{BackupSummary, Manifest};
+use super::sealing::BlobId;
+use super::state::BackupState;
+use super::table::Pair;
+use super::target::{BackupTarget, TableWriter, WrittenBlobs};
+use crate::migrate::retry::MIGRATION_TIMEOUT;
+use crate::migrate::{DatabaseRole, InstallationDatabases, backed_up_ranges, identity};
+
+/// Number of snapshots that a backup tries before it accepts that an object is missing. Garbage collection
+/// may have deleted the object after the snapshot was taken. In that case a newer snapshot no longer refers
+/// to the object.
+const BACKUP_SNAPSHOTS: u32 = 4;
+
+/// The installation to back up.
+#[derive(Clone)]
+pub struct BackupSource {
+    /// The installation's metadata.
+    pub databases: InstallationDatabases,
+    /// The installation's message bodies.
+    pub bodies: Bucket,
+}
+
+/// Progress of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BackupProgress {
+    /// Number of metadata keys read so far.
+    Keys(u64),
+    /// Number of objects that exist in the target so far.
+    Objects(u64),
+}
+
+/// The parameters of one backup run.
+pub struct BackupRun<'a> {
+    /// The installation that is backed up.
+    pub source: &'a BackupSource,
+    /// The bucket or folder that receives the backup.
+    pub target: &'a BackupTarget,
+    /// Limit on the rate of reading and writing; `None` means unlimited.
+    pub octets_per_second: Option<u64>,
+    /// Which old backups are kept.
+    pub keep: KeepRule,
+    /// Whether to accept an empty target even though earlier backups were written to it.
+    pub is_new_target: bool,
+    /// Callback that receives progress reports.
+    pub progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
+}
+
+/// A snapshot of the metadata that has been copied to the target.
+struct CopiedMetadata {
+    at: Timestamp,
+    inventory: Inventory,
+    mail: BlobId,
+    directory: BlobId,
+    is_exact: bool,
+}
+
+/// Selects which key-value pairs of a database go into a backup.
+struct Selection(Vec<KeyRange>);
+
+impl Selection {
+    fn contains(&self, (key, _): &Pair) -> bool {
+        let after = self.0.partition_point(|range| range.begin <= *key);
+        after > 0 && self.0[after - 1].contains(key)
+    }
+}
+
+impl BackupRun<'_> {
+    /// Makes the backup, then deletes the old backups that the keep rule does not select. Only one backup may
+    /// run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains anything other
+    /// than this installation's backups.
+    pub async fn run(&self) -> Result<BackupSummary> {
+        let (db, target) = (&self.source.databases.mail, self.target);
+        let Some(installation) = identity(db).await? else {
+            return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
+        };
+        let state = BackupState::load(db).await?;
+        let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
+        target.claim(installation.cluster(), is_known).await?;
+        let rate = TransferRate::new(self.octets_per_second);
+        let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
+        let written = WrittenBlobs { known: target.blobs().await?.into(), rate, ..WrittenBlobs::default() };
+        let mut copied = CopiedObjects::load(bodies, target, db.clone(), &written).await?;
+        copied.repair(target, &written).await?;
+        let (metadata, gone) = self.copy(&mut copied, &written).await?;
+        let names = metadata.inventory.objects.keys().copied().filter(|name| !gone.contains(name));
+        let (objects, object_octets) = copied.write_list(names, target, &written).await?;
+        let CopiedMetadata { at, inventory, mail, directory, is_exact } = metadata;
+        let summary = BackupSummary {
+            at,
+            finished: Timestamp::now(),
+            accounts: inventory.accounts,
+            messages: inventory.messages,
+            metadata_octets: inventory.octets,
+            objects: (inventory.objects.len() - gone.len()) as u64,
+            object_octets,
+            written_octets: written.octets.load(Ordering::Relaxed) + copied.octets,
+            missing_objects: gone.len() as u64,
+            is_exact,
+        };
+        let data_format = DataFormat::CURRENT;
+        target.put_manifest(&Manifest { data_format, summary, mail, directory, objects }).await?;
+        BackupState::succeeded(db, summary, target.name()).await?;
+        if let Err(error) = expire(target, self.keep).await {
+            tracing::warn!(%error, "deleting old backups failed, will be retried after the next backup");
+        }
+        Ok(summary)
+    }
+
+    /// Copies metadata and objects. If an object that the metadata snapshot refers to has been deleted
+    /// meanwhile, starts again with a new snapshot. Takes at most [`BACKUP_SNAPSHOTS`] snapshots. Returns the
+    /// last snapshot and the objects that are missing for it, which count as permanently lost.
+    async fn copy(
+        &self,
+        copied: &mut CopiedObjects,
+        written: &WrittenBlobs,
+    ) -> Result<(CopiedMetadata, BTreeSet<ObjectName>)> {
+        let mut missing = BTreeSet::new();
+        let mut snapshots = 1;
+        loop {
+            let metadata = self.copy_metadata(written).await?;
+            let done = std::sync::atomic::AtomicU64::new(0);
+            let progress = |more| {
+                let done = done.fetch_add(more, Ordering::Relaxed) + more;
+                (self.progress)(BackupProgress::Objects(done));
+            };
+            let gone = copied.add_missing(&metadata.inventory.objects, self.target, &progress).await?;
+            // An object is lost if it was missing for an earlier snapshot and this snapshot still refers to
+            // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
+            if gone.is_subset(&missing) || snapshots == BACKUP_SNAPSHOTS {
+                for name in &gone {
+                    tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
+                }
+                return Ok((metadata, gone));
+            }
+            missing.extend(gone);
+            snapshots += 1;
+        }
+    }
+
+    /// Copies one snapshot of the metadata.
+    async fn copy_metadata(&self, written: &WrittenBlobs) -> Result<CopiedMetadata> {
+        let InstallationDatabases { mail, config } = &self.source.databases;
+        let at = self.free_time().await?;
+        let mut inventory = Inventory::default();
+        let (mut mail_table, mut directory_table) = (TableWriter::default(), TableWriter::default());
+        let mail_role = (DatabaseRole::Mail, &mut mail_table);
+        let config_role = (DatabaseRole::Config, &mut directory_table);
+        let is_exact = if mail.same_engine(config) {
+            self.copy_database(mail, vec![mail_role, config_role], &mut inventory, written).await?
+        } else {
+            let is_mail_exact = self.copy_database(mail, vec![mail_role], &mut inventory, written).await?;
+            self.copy_database(config, vec![config_role], &mut inventory, written).await? && is_mail_exact
+        };
+        let mail = mail_table.finish(self.target, written).await?;
+        let directory = directory_table.finish(self.target, written).await?;
+        Ok(CopiedMetadata { at, inventory, mail, directory, is_exact })
+    }
+
+    /// Copies the pairs of one database that belong to the given `roles`. Returns whether all pairs were
+    /// read at the same version.
+    async fn copy_database(
+        &self,
+        db: &Database,
+        roles: Vec<(DatabaseRole, &mut TableWriter)>,
+        inventory: &mut Inventory,
+        written: &WrittenBlobs,
+    ) -> Result<bool> {
+        let mut tables: Vec<_> =
+            roles.into_iter().map(|(role, table)| (Selection(backed_up_ranges(role)), table)).collect();
+        let mut reader = MetadataReader::open(db).await?;
+        let mut keys = 0;
+        loop {
+            let page = reader.next().await?;
+            if page.is_empty() {
+                return Ok(reader.is_exact());
+            }
+            keys += page.len() as u64;
+            for (selection, table) in &mut tables {
+                let pairs: Vec<_> = page.iter().filter(|pair| selection.contains(pair)).cloned().collect();
+                pairs.iter().for_each(|pair| inventory.add(pair));
+                table.add(self.target, &pairs, written).await?;
+            }
+            (self.progress)(BackupProgress::Keys(keys));
+        }
+    }
+
+    /// Returns the time that identifies the new backup: the current time, but at least one second after the
+    /// last backup.
+    async fn free_time(&self) -> Result<Timestamp> {
+        let now = Timestamp::now().as_secs();
+        let last = self.target.times().await?.last().map_or(i64::MIN, |last| last.as_secs());
+        Ok(Timestamp::from_secs(now.max(last.saturating_add(1))))
+    }
+}

@@ -1,0 +1,111 @@
+//! Encrypts and names the objects that hold a backup's metadata. The key for encryption and the key for names
+//! are both derived from the cluster key. A backup can therefore be read with the cluster key alone, and
+//! names reveal nothing about the content.
+
+use std::fmt;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::{Error, Result, Secret, sealed};
+
+/// Largest object with metadata that is read from a backup, in octets. It is enough for the object that lists
+/// all pieces, even if the database has a terabyte of metadata.
+const BACKUP_BLOB_OCTETS: usize = 512 << 20;
+
+/// First octets of every object with metadata. The last octet is the version of the format.
+const MAGIC: &[u8; 8] = b"sternaM1";
+const ZSTD_LEVEL: i32 = 3;
+
+/// Keyed hash of an object's content before compression. The hash is also the object's name.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct BlobId(pub(super) [u8; 32]);
+
+impl fmt::Display for BlobId {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|octet| write!(out, "{octet:02x}"))
+    }
+}
+
+impl fmt::Debug for BlobId {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, out)
+    }
+}
+
+impl BlobId {
+    /// Parses the name of an object.
+    pub(super) fn parse(name: &str) -> Option<Self> {
+        let id = Self(*blake3::Hash::from_hex(name).ok()?.as_bytes());
+        // Compare with the canonical spelling, because `from_hex` also accepts upper-case digits.
+        (id.to_string() == name).then_some(id)
+    }
+}
+
+/// Cryptographic keys for an installation's backups.
+#[derive(Clone)]
+pub(super) struct BackupKey {
+    encryption: Secret<[u8; 32]>,
+    names: Secret<[u8; 32]>,
+}
+
+impl BackupKey {
+    pub(super) fn derive(cluster_key: &Secret<[u8; 32]>) -> Self {
+        let derive = |context| Secret::new(blake3::derive_key(context, cluster_key.expose()));
+        Self { encryption: derive("sterna backup 1 encryption"), names: derive("sterna backup 1 names") }
+    }
+
+    /// Returns the name of an object with this content.
+    pub(super) fn id(&self, content: &[u8]) -> BlobId {
+        BlobId(*blake3::keyed_hash(self.names.expose(), content).as_bytes())
+    }
+
+    /// Compresses and encrypts the content of an object. `context` identifies the object. It is authenticated
+    /// as associated data, but is not stored.
+    pub(super) fn seal(&self, context: &[u8], content: &[u8]) -> Result<Bytes> {
+        let compressed = zstd::bulk::compress(content, ZSTD_LEVEL)?;
+        let plain = [&(content.len() as u32).to_be_bytes()[..], &compressed].concat();
+        Ok([&MAGIC[..], &sealed::seal(&self.encryption, context, &plain)].concat().into())
+    }
+
+    /// Returns the content of a sealed object. Fails with `Corrupt` if the object was altered, or if it was
+    /// sealed with a different cluster key or `context`.
+    pub(super) fn open(&self, context: &[u8], octets: &[u8]) -> Result<Bytes> {
+        let corrupt = |what: &'static str| Error::Corrupt(what.into());
+        let Some(rest) = octets.strip_prefix(MAGIC) else {
+            return Err(corrupt("it is not a backup object, or a newer release wrote it"));
+        };
+        let plain = sealed::open(&self.encryption, context, rest)
+            .ok_or_else(|| corrupt("it is damaged, or encrypted with another cluster key"))?;
+        let (length, compressed) =
+            plain.expose().split_first_chunk().ok_or_else(|| corrupt("it is too short"))?;
+        let length = u32::from_be_bytes(*length) as usize;
+        if length > BACKUP_BLOB_OCTETS {
+            return Err(corrupt("it is too long"));
+        }
+        match zstd::bulk::decompress(compressed, length) {
+            Ok(content) if content.len() == length => Ok(content.into()),
+            _ => Err(corrupt("it cannot be decompressed")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sealed_object_opens_only_with_its_key_and_name() {
+        let key = BackupKey::derive(&Secret::new([1; 32]));
+        let content = b"metadata ".repeat(100);
+        let sealed = key.seal(b"one", &content).expect("seals");
+        assert!(sealed.len() < content.len());
+        assert_eq!(key.open(b"one", &sealed).expect("opens"), content);
+        let other = BackupKey::derive(&Secret::new([2; 32]));
+        assert!(matches!(other.open(b"one", &sealed), Err(Error::Corrupt(_))));
+        assert!(matches!(key.open(b"two", &sealed), Err(Error::Corrupt(_))));
+        assert_ne!(key.id(&content), other.id(&content));
+        let id = key.id(&content);
+        assert_eq!(BlobId::parse(&id.to_string()), Some(id));
+        assert_eq!(BlobId::parse("backup"), None);
+    }
+}

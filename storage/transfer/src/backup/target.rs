@@ -1,0 +1,291 @@
+//! The bucket or folder that contains backups.
+//!
+//! | object | content |
+//! | --- | --- |
+//! | `backup` | marker that names the installation to which these backups belong |
+//! | `backups/TIME` | manifest of a complete backup, named by its time in seconds since 1970 |
+//! | `metadata/HASH` | piece of a table, or list of its pieces |
+//! | `segments/…`, `bodies/…` | the same objects as in the storage of bodies |
+//! | `unfinished/NUMBER` | objects that a running or interrupted backup has copied |
+//! | `damaged/OBJECT` | empty marker: a verification has found that this object is damaged |
+
+use std::collections::HashSet;
+use std::path::Path as FilePath;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use object_store::path::Path;
+use parking_lot::Mutex;
+use sterna_storage_kv::durable_fs;
+use sterna_storage_kv::record::Record;
+use sterna_storage_stores::bodies::objects::{ObjectClient, ObjectName, TransferRate, local_folder};
+use sterna_storage_stores::bodies::{Bucket, BucketConfig};
+use sterna_storage_types::{BodyId, Error, Result, Secret, Timestamp};
+
+use super::records::{ChunkEntry, Manifest, TableIndex};
+use super::sealing::{BackupKey, BlobId};
+use super::table::{Chunk, Chunker, Pair, decode_pairs};
+use crate::migrate::retry::MIGRATION_TIMEOUT;
+
+/// Maximum concurrent requests of a backup. The limit applies both to metadata and to body objects.
+pub(super) const BACKUP_CONCURRENCY: usize = 4;
+
+/// Names of the objects and folders that exist only in a backup target.
+const METADATA: &str = "metadata";
+const BACKUPS: &str = "backups";
+const UNFINISHED: &str = "unfinished";
+const DAMAGED: &str = "damaged";
+const MARKER: &str = "backup";
+/// Prefix of the text in the marker object `backup`. The id of the installation follows it.
+const MARKER_START: &str = "sterna backup of ";
+
+/// A bucket or folder with backups. Cheap to clone.
+#[derive(Clone)]
+pub struct BackupTarget {
+    pub(super) objects: Arc<ObjectClient>,
+    pub(super) bucket: Bucket,
+    pub(super) cluster_key: Secret<[u8; 32]>,
+    key: BackupKey,
+}
+
+/// Writes a table: a sorted list of key-value pairs, which is stored in pieces of one object each.
+#[derive(Default)]
+pub(super) struct TableWriter {
+    chunker: Chunker,
+    index: TableIndex,
+}
+
+/// The metadata pieces that already exist in the target, and the number of octets that this run has written.
+#[derive(Default)]
+pub(super) struct WrittenBlobs {
+    pub(super) known: Mutex<HashSet<BlobId>>,
+    pub(super) octets: std::sync::atomic::AtomicU64,
+    pub(super) rate: TransferRate,
+}
+
+impl BackupTarget {
+    /// Creates a target for a bucket. Sends no request.
+    pub fn bucket(config: &BucketConfig, cluster_key: Secret<[u8; 32]>) -> Result<Self> {
+        Ok(Self::new(Bucket::connect(config)?, cluster_key))
+    }
+
+    /// Opens a folder, and creates it if necessary.
+    pub async fn folder(path: &FilePath, cluster_key: Secret<[u8; 32]>) -> Result<Self> {
+        let folder = path.to_owned();
+        let made = tokio::task::spawn_blocking(move || {
+            [METADATA, BACKUPS, UNFINISHED]
+                .into_iter()
+                .try_for_each(|name| durable_fs::create_folder(&folder.join(name)))
+        });
+        made.await.map_err(|error| Error::Unavailable(error.to_string().into()))??;
+        let folder = local_folder(path).await?;
+        Ok(Self::new(Bucket::shared_folder(folder, format!("the folder {}", path.display())), cluster_key))
+    }
+
+    fn new(bucket: Bucket, cluster_key: Secret<[u8; 32]>) -> Self {
+        let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
+        Self { objects, bucket, key: BackupKey::derive(&cluster_key), cluster_key }
+    }
+
+    /// Returns the display name.
+    pub fn name(&self) -> &str {
+        self.bucket.name()
+    }
+
+    /// Checks that the target belongs to this installation, and writes the ownership marker if the target is
+    /// empty. Fails with `Invalid` if the target has other content. If `is_known` is true, the target should
+    /// already contain backups, so a missing marker also fails with `Invalid`.
+    pub(super) async fn claim(&self, installation: [u8; 16], is_known: bool) -> Result<()> {
+        let name = self.name();
+        let expected = format!("{MARKER_START}{}", BodyId(installation));
+        let marker = Path::from(MARKER);
+        match self.objects.get_named(&marker).await {
+            Ok(found) if found.trim_ascii() == expected.as_bytes() => return Ok(()),
+            Ok(_) => {
+                let text = format!("{name} contains the backups of another installation");
+                return Err(Error::Invalid(text.into()));
+            }
+            Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
+        if is_known {
+            let text = format!(
+                "{name} no longer contains backups: is it mounted? If they were removed on purpose, run `sterna backup run --new-target`"
+            );
+            return Err(Error::Invalid(text.into()));
+        }
+        let is_used = self.objects.mark().await?.is_some();
+        for folder in ObjectName::FOLDERS.into_iter().chain([METADATA, BACKUPS]) {
+            if is_used || self.objects.list(folder).try_next().await?.is_some() {
+                let text = format!("{name} is not empty, and contains no backups: choose another target");
+                return Err(Error::Invalid(text.into()));
+            }
+        }
+        self.objects.put_named(&marker, format!("{expected}\n").into()).await
+    }
+
+    /// Returns the times of all complete backups, ascending.
+    pub(super) async fn times(&self) -> Result<Vec<Timestamp>> {
+        let names = self.names(BACKUPS).await?;
+        let time = |name: String| name.parse().map(Timestamp::from_secs).ok();
+        let mut times: Vec<_> = names.into_iter().filter_map(time).collect();
+        times.sort_unstable();
+        Ok(times)
+    }
+
+    async fn names(&self, folder: &str) -> Result<Vec<String>> {
+        let listed = self.objects.list(folder);
+        let name = |(path, _): (Path, u64)| path.filename().map(str::to_owned);
+        listed.try_filter_map(async |object| Ok(name(object))).try_collect().await
+    }
+
+    pub(super) async fn manifest(&self, at: Timestamp) -> Result<Manifest> {
+        Manifest::decode(&self.read(&manifest_path(at)).await?)
+    }
+
+    /// Writes the manifest, which completes a backup.
+    pub(super) async fn put_manifest(&self, manifest: &Manifest) -> Result<()> {
+        self.write(&manifest_path(manifest.summary.at), &manifest.encode()).await.map(drop)
+    }
+
+    pub(super) async fn delete_manifest(&self, at: Timestamp) -> Result<()> {
+        self.objects.delete_named(&manifest_path(at)).await
+    }
+
+    /// Returns the names of the lists in which an unfinished backup has recorded the objects that it copied.
+    pub(super) async fn unfinished(&self) -> Result<Vec<Path>> {
+        let names = self.names(UNFINISHED).await?;
+        Ok(names.into_iter().map(|name| Path::from_iter([UNFINISHED, &name])).collect())
+    }
+
+    /// Saves a list of copied objects.
+    pub(super) async fn put_unfinished(&self, content: &[u8]) -> Result<()> {
+        let name = format!("{:032x}", rand::random::<u128>());
+        self.write(&Path::from_iter([UNFINISHED, &name]), content).await.map(drop)
+    }
+
+    /// Marks an object as damaged, so that the next backup writes it again. A failure is only logged, since
+    /// a verification must also work on a full or read-only target.
+    pub(super) async fn mark_damaged(&self, object: &Path) {
+        if let Err(error) = self.objects.put_named(&damaged_path(object), Bytes::new()).await {
+            tracing::warn!(%object, %error, "cannot mark a damaged backup object for repair");
+        }
+    }
+
+    /// Returns the objects that are marked as damaged.
+    pub(super) async fn damaged(&self) -> Result<Vec<Path>> {
+        let markers = self.objects.list(DAMAGED);
+        markers.map_ok(|(marker, _)| Path::from_iter(marker.parts().skip(1))).try_collect().await
+    }
+
+    pub(super) async fn unmark_damaged(&self, object: &Path) -> Result<()> {
+        self.objects.delete_named(&damaged_path(object)).await
+    }
+
+    /// Reads and decrypts a manifest, a metadata piece or a list of copied objects. Body objects are not read
+    /// this way. Errors include the object's name.
+    pub(super) async fn read(&self, path: &Path) -> Result<Bytes> {
+        let octets = self.objects.get_named(path).await?;
+        self.key.open(path.as_ref().as_bytes(), &octets).map_err(|error| match error {
+            Error::Corrupt(what) => Error::Corrupt(format!("object {path}: {what}").into()),
+            error => error,
+        })
+    }
+
+    /// Encrypts and writes an object; returns its length.
+    async fn write(&self, path: &Path, content: &[u8]) -> Result<u64> {
+        let sealed = self.key.seal(path.as_ref().as_bytes(), content)?;
+        let octets = sealed.len() as u64;
+        self.objects.put_named(path, sealed).await.map(|()| octets)
+    }
+
+    /// Returns the ids of the metadata pieces that exist in the target.
+    pub(super) async fn blobs(&self) -> Result<HashSet<BlobId>> {
+        Ok(self.names(METADATA).await?.iter().filter_map(|name| BlobId::parse(name)).collect())
+    }
+
+    pub(super) async fn delete_blob(&self, id: BlobId) -> Result<()> {
+        self.objects.delete_named(&blob_path(id)).await
+    }
+
+    /// Reads a piece of metadata and verifies that its content matches its name.
+    pub(super) async fn blob(&self, id: BlobId) -> Result<Bytes> {
+        let path = blob_path(id);
+        let content = self.read(&path).await?;
+        match self.key.id(&content) == id {
+            true => Ok(content),
+            false => Err(Error::Corrupt(format!("object {path} does not match the hash in its name").into())),
+        }
+    }
+
+    /// Writes a piece of metadata, unless it exists.
+    pub(super) async fn put_blob(&self, content: &[u8], written: &WrittenBlobs) -> Result<BlobId> {
+        let id = self.key.id(content);
+        if written.known.lock().contains(&id) {
+            return Ok(id);
+        }
+        written.rate.wait_for(content.len() as u64).await;
+        let octets = self.write(&blob_path(id), content).await?;
+        written.octets.fetch_add(octets, std::sync::atomic::Ordering::Relaxed);
+        written.known.lock().insert(id);
+        Ok(id)
+    }
+
+    pub(super) async fn table(&self, id: BlobId) -> Result<TableIndex> {
+        TableIndex::decode(&self.blob(id).await?)
+    }
+
+    pub(super) async fn pairs(&self, id: BlobId) -> Result<Vec<Pair>> {
+        decode_pairs(self.blob(id).await?)
+    }
+}
+
+impl TableWriter {
+    /// Adds pairs, in key order.
+    pub(super) async fn add(
+        &mut self,
+        target: &BackupTarget,
+        pairs: &[Pair],
+        written: &WrittenBlobs,
+    ) -> Result<()> {
+        let chunks: Vec<_> = pairs.iter().filter_map(|(key, value)| self.chunker.push(key, value)).collect();
+        self.write(target, chunks, written).await
+    }
+
+    /// Writes the last piece, then the list of all pieces. Returns the id of the list.
+    pub(super) async fn finish(mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<BlobId> {
+        let last = self.chunker.finish();
+        self.write(target, last.into_iter().collect(), written).await?;
+        target.put_blob(&self.index.encode(), written).await
+    }
+
+    async fn write(
+        &mut self,
+        target: &BackupTarget,
+        chunks: Vec<Chunk>,
+        written: &WrittenBlobs,
+    ) -> Result<()> {
+        let put = |chunk: Chunk| async move {
+            let id = target.put_blob(&chunk.content, written).await?;
+            Ok::<_, Error>(ChunkEntry { first: chunk.first.to_vec(), id })
+        };
+        let mut entries = stream::iter(chunks.into_iter().map(put)).buffered(BACKUP_CONCURRENCY);
+        while let Some(entry) = entries.try_next().await? {
+            self.index.chunks.push(entry);
+        }
+        Ok(())
+    }
+}
+
+fn manifest_path(at: Timestamp) -> Path {
+    Path::from_iter([BACKUPS, &at.as_secs().to_string()])
+}
+
+fn damaged_path(object: &Path) -> Path {
+    Path::from(format!("{DAMAGED}/{object}"))
+}
+
+pub(super) fn blob_path(id: BlobId) -> Path {
+    Path::from_iter([METADATA, &id.to_string()])
+}

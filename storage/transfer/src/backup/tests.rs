@@ -1,0 +1,541 @@
+//! Tests that back up an installation to a folder, restore it, and compare the result message by message.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::TryStreamExt;
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket};
+use sterna_storage_stores::directory::{
+    Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
+};
+use sterna_storage_stores::mailstore::{
+    FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
+};
+use sterna_storage_types::{
+    AccountId, Address, DomainId, Error, Flags, Result, Secret, SystemFlag, Timestamp, Uid, UidSet,
+};
+use tempfile::TempDir;
+
+use super::*;
+use crate::migrate::InstallationDatabases;
+
+const KEY: [u8; 32] = [7; 32];
+const KEEP_ALL: KeepRule = KeepRule { last: 100, daily: 0, weekly: 0, monthly: 0 };
+
+/// Messages of an account by mailbox: text, flags and date, sorted.
+type Mail = BTreeMap<String, Vec<(Bytes, String, Timestamp)>>;
+
+/// A running installation and an empty folder for its backups.
+struct Installation {
+    db: Database,
+    bodies: BodyStore,
+    bucket: Bucket,
+    mail: MailStore,
+    directory: Directory,
+    target: BackupTarget,
+    folder: TempDir,
+}
+
+fn address(text: &str) -> Address {
+    text.parse().expect("an address")
+}
+
+fn named(text: &str) -> MailboxName {
+    text.parse().expect("a name")
+}
+
+fn wish(text: &str) -> RestoreWish {
+    RestoreWish { address: address(text), folder: None, filter: None, into: None }
+}
+
+impl Installation {
+    async fn new() -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let local = LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() };
+        let db = Database::new(LocalEngine::open(local).await.expect("opens"));
+        let objects = BodyStore::local_folder(folder.path().join("bodies")).await.expect("a folder");
+        let bucket = Bucket::from(objects);
+        let settings = BodyStoreConfig {
+            deletion_delay: Duration::ZERO,
+            single_node: true,
+            ..BodyStoreConfig::default()
+        };
+        let bodies =
+            BodyStore::open(db.clone(), bucket.clone(), Secret::new(KEY), settings).await.expect("opens");
+        let settings = MailStoreConfig { restore_window: Duration::ZERO, ..MailStoreConfig::default() };
+        let mail = MailStore::new(db.clone(), bodies.clone(), settings);
+        let directory = Directory::open(db.clone()).await.expect("opens");
+        directory.create_domain(NewDomain::named("a.example".parse().expect("a name"))).await.expect("made");
+        let target = BackupTarget::folder(&folder.path().join("backup"), Secret::new(KEY)).await;
+        Self { db, bodies, bucket, mail, directory, target: target.expect("opens"), folder }
+    }
+
+    async fn account(&self, at: &str) -> (AccountId, DomainId) {
+        let new =
+            NewAccount { password_hash: Some(Secret::new("hash".into())), ..NewAccount::at(address(at)) };
+        let made = self.directory.create_account(new, |id, domain| self.mail.init_account(id, domain)).await;
+        let account = made.expect("made");
+        (account.id, account.domain)
+    }
+
+    async fn append(&self, (account, domain): (AccountId, DomainId), folder: &str, texts: &[Vec<u8>]) {
+        let mailbox = match self.mail.mailbox(account, &named(folder)).await {
+            Ok(mailbox) => mailbox.id,
+            Err(_) => self.mail.create_mailbox(account, &named(folder), None).await.expect("created").id,
+        };
+        for (text, date) in texts.iter().zip(1_700_000_000..) {
+            let mut flags = Flags::system(&[SystemFlag::Seen]);
+            flags.keywords.insert("$Work".parse().expect("a keyword"));
+            let message = NewMessage {
+                body: self.bodies.write(domain, text).await.expect("written").into(),
+                local_header: Bytes::from_static(b"Delivered-To: ann@a.example\r\n"),
+                summary: Bytes::from_static(b"summary"),
+                flags,
+                internal_date: Timestamp::from_secs(date),
+            };
+            self.mail.append(account, mailbox, vec![message], Quota::default()).await.expect("appended");
+        }
+    }
+
+    async fn run_with(
+        &self,
+        keep: KeepRule,
+        progress: &(dyn Fn(BackupProgress) + Send + Sync),
+    ) -> Result<BackupSummary> {
+        let databases = InstallationDatabases { mail: self.db.clone(), config: self.db.clone() };
+        let source = BackupSource { databases, bodies: self.bucket.clone() };
+        let run = BackupRun {
+            source: &source,
+            target: &self.target,
+            octets_per_second: None,
+            keep,
+            is_new_target: false,
+            progress,
+        };
+        run.run().await
+    }
+
+    /// Allows personal aliases in the domain, and creates one.
+    async fn personal_alias(&self, owner: AccountId, expires: Option<Timestamp>) -> PersonalAlias {
+        let allow = |domain: &mut Domain| {
+            domain.personal_aliases = 1;
+            Ok(())
+        };
+        let personal = PersonalAlias { address: address("shop.1@a.example"), expires };
+        self.directory.update_domain(personal.address.domain(), allow).await.expect("changed");
+        self.directory.create_personal_alias(owner, &personal).await.expect("made");
+        personal
+    }
+
+    async fn back_up(&self) -> BackupSummary {
+        self.run_with(KEEP_ALL, &|_| {}).await.expect("a backup")
+    }
+
+    async fn restore(&self, at: Timestamp, wish: RestoreWish) -> RestoreTotals {
+        let backup = self.target.open(Some(at)).await.expect("opens");
+        let (directory, mail, bodies) = (&self.directory, &self.mail, &self.bodies);
+        let restore = AccountRestore { backup: &backup, directory, mail, bodies, progress: &|_| {} };
+        restore.run(&wish).await.expect("restored")
+    }
+
+    async fn problems(&self, is_quick: bool) -> Vec<String> {
+        let report = self.target.verify(is_quick, None, &|_| {}).await.expect("verified");
+        report.problems.into_iter().map(|problem| problem.what).collect()
+    }
+}
+
+async fn mail_of(mail: &MailStore, account: AccountId) -> Mail {
+    let mut all = Mail::new();
+    for mailbox in mail.mailboxes(account).await.expect("lists") {
+        let records: Vec<_> =
+            mail.records(account, mailbox.id, Uid::MIN..=Uid::MAX).try_collect().await.expect("lists");
+        let mut messages = Vec::new();
+        for (_, record) in records {
+            let message = mail.read(&record).await.expect("opens");
+            let text = message.read_all(0..message.len()).await.expect("reads");
+            messages.push((text, format!("{:?}", record.flags), record.internal_date));
+        }
+        messages.sort();
+        all.insert(mailbox.name.to_string(), messages);
+    }
+    all
+}
+
+fn texts(count: usize, length: usize) -> Vec<Vec<u8>> {
+    let text = |number: usize| {
+        let mut text = format!("Subject: {number}\r\nMessage-ID: <{length}-{number}@x>\r\n\r\n").into_bytes();
+        text.extend((0..length).map(|_| b'a' + rand::random::<u8>() % 26));
+        text
+    };
+    (0..count).map(text).collect()
+}
+
+fn restored(totals: &RestoreTotals) -> u64 {
+    totals.folders.iter().map(|folder| folder.restored).sum()
+}
+
+#[tokio::test]
+async fn restore_adds_only_what_is_missing() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(20, 500)).await;
+    home.append(ann, "Work/2026", &texts(3, 400_000)).await;
+    home.bodies.pack_once().await.expect("packed");
+    home.append(ann, "Work", &texts(4, 100)).await;
+    let before = mail_of(&home.mail, ann.0).await;
+    let first = home.back_up().await;
+    assert_eq!((first.accounts, first.messages, first.objects, first.missing_objects), (1, 27, 4, 0));
+    assert!(first.is_exact);
+
+    // Deletes a mailbox, moves a message, and deletes the other messages of INBOX together with their bodies.
+    let id = async |name: &str| home.mail.mailbox(ann.0, &named(name)).await.expect("exists").id;
+    home.mail.delete_mailbox(ann.0, &named("Work/2026")).await.expect("deleted");
+    let (inbox, archive) = (id("INBOX").await, id("Archive").await);
+    let set = |first, last| UidSet::from_iter((first..=last).filter_map(Uid::new));
+    home.mail.move_messages(ann.0, (inbox, archive), &set(1, 1)).await.expect("moved");
+    let deleted = Flags::system(&[SystemFlag::Deleted]);
+    let change = FlagChange::Add(deleted);
+    home.mail.store_flags(ann.0, inbox, &set(2, 20), &change, None).await.expect("stored");
+    home.mail.expunge(ann.0, inbox, None).await.expect("expunged");
+    home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
+    home.append(ann, "INBOX", &texts(1, 50)).await;
+    let second = home.back_up().await;
+    assert!(second.written_octets < first.written_octets / 4, "{second:?}");
+
+    let totals = home.restore(first.at, wish("ann@a.example")).await;
+    assert_eq!(restored(&totals), 19 + 3, "{totals:?}");
+    let mut after = mail_of(&home.mail, ann.0).await;
+    let moved = after.get_mut("Archive").and_then(Vec::pop).expect("the moved message stays");
+    let inbox = after.get_mut("INBOX").expect("exists");
+    inbox.retain(|message| before["INBOX"].contains(message));
+    inbox.push(moved);
+    inbox.sort();
+    assert_eq!(after, before);
+    let again = home.restore(first.at, wish("ann@a.example")).await;
+    assert_eq!(restored(&again), 0, "{again:?}");
+    assert_eq!(home.problems(false).await, Vec::<String>::new());
+
+    let apart = RestoreWish { into: Some(named("Restored")), ..wish("ann@a.example") };
+    assert_eq!(restored(&home.restore(first.at, apart.clone()).await), 27);
+    assert_eq!(restored(&home.restore(first.at, apart).await), 0);
+    let after = mail_of(&home.mail, ann.0).await;
+    assert!(before.iter().all(|(name, mail)| after[&format!("Restored/{name}")] == *mail));
+}
+
+#[tokio::test]
+async fn single_message_and_deleted_account_return() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(5, 30)).await;
+    let script = FilterScript { name: "main".into(), text: "keep;".into() };
+    home.directory.put_script(ann.0, &script).await.expect("stored");
+    home.directory.activate_script(ann.0, Some("main")).await.expect("active");
+    let alias = Alias { address: address("info@a.example"), targets: vec![address("ann@a.example")] };
+    home.directory.create_alias(&alias).await.expect("made");
+    let expires = Some(Timestamp::now().plus(Duration::from_secs(3600)));
+    let personal = home.personal_alias(ann.0, expires).await;
+    let before = mail_of(&home.mail, ann.0).await;
+    let backup = home.back_up().await;
+    home.directory.delete_account(ann.0).await.expect("deleted");
+    home.directory.delete_alias(&alias.address).await.expect("deleted");
+    home.directory.forget_deleted_account(ann.0).await.expect("forgotten");
+    home.mail.delete_account(ann.0).await.expect("deleted");
+
+    let filter: HeaderFilter = Arc::new(|header| header.windows(6).any(|part| part == b"<30-3@"));
+    let one = RestoreWish { filter: Some(filter), ..wish("ann@a.example") };
+    let totals = home.restore(backup.at, one).await;
+    assert!(totals.is_account_new && restored(&totals) == 1, "{totals:?}");
+    assert_eq!(restored(&home.restore(backup.at, wish("ann@a.example")).await), 4);
+    let account = home.directory.account_by_address(&address("ann@a.example")).await.expect("reads");
+    let account = account.expect("exists again");
+    assert_eq!(account.password_hash.as_ref().expect("kept").expose(), "hash");
+    assert_eq!(home.directory.active_script(account.id).await.expect("reads").as_deref(), Some(&script));
+    assert_eq!(home.directory.alias(&alias.address).await.expect("reads"), Some(alias));
+    assert_eq!(home.directory.personal_aliases(account.id).await.expect("reads"), [personal]);
+    assert_eq!(mail_of(&home.mail, account.id).await, before);
+    let missing = home.target.open(Some(backup.at.minus(Duration::from_secs(1)))).await;
+    assert!(matches!(missing, Err(Error::NotFound(_))));
+}
+
+#[tokio::test]
+async fn restore_before_cleanup_keeps_personal_aliases() {
+    let home = Installation::new().await;
+    let (directory, (mut ann, _)) = (&home.directory, home.account("ann@a.example").await);
+    let personal = home.personal_alias(ann, None).await;
+    let backup = home.back_up().await;
+    // The second time, the alias belongs to an account that is not in the backup.
+    for _ in 0..2 {
+        directory.delete_account(ann).await.expect("deleted");
+        home.restore(backup.at, wish("ann@a.example")).await;
+        directory.forget_deleted_account(ann).await.expect("forgotten");
+        let restored = directory.account_by_address(&address("ann@a.example")).await.expect("reads");
+        ann = restored.expect("exists again").id;
+        assert_eq!(directory.personal_aliases(ann).await.expect("reads"), std::slice::from_ref(&personal));
+    }
+}
+
+#[tokio::test]
+async fn repeated_restore_completes_scripts_and_aliases() {
+    let home = Installation::new().await;
+    let (directory, (ann, _)) = (&home.directory, home.account("ann@a.example").await);
+    let script = |name: &str, text: &str| FilterScript { name: name.into(), text: text.into() };
+    for name in ["main", "spare"] {
+        directory.put_script(ann, &script(name, "keep;")).await.expect("stored");
+    }
+    directory.activate_script(ann, Some("main")).await.expect("active");
+    let personal = home.personal_alias(ann, None).await;
+    let old = directory.account(ann).await.expect("reads").expect("exists");
+    let backup = home.back_up().await;
+    directory.delete_account(ann).await.expect("deleted");
+    directory.forget_deleted_account(ann).await.expect("forgotten");
+
+    // The first restore is interrupted after it has created the account. Then the user writes a script.
+    let created = directory.recreate_account(&old, None, |id, domain| home.mail.init_account(id, domain));
+    let ann = created.await.expect("created").id;
+    directory.put_script(ann, &script("spare", "stop;")).await.expect("stored");
+    home.restore(backup.at, wish("ann@a.example")).await;
+    assert_eq!(directory.active_script(ann).await.expect("reads").as_deref(), Some(&script("main", "keep;")));
+    assert_eq!(directory.script(ann, "spare").await.expect("reads").as_deref(), Some("stop;"));
+    assert_eq!(directory.personal_aliases(ann).await.expect("reads"), [personal]);
+
+    // After a complete restore, a deleted script stays deleted.
+    directory.delete_script(ann, "spare").await.expect("deleted");
+    home.restore(backup.at, wish("ann@a.example")).await;
+    assert_eq!(directory.script(ann, "spare").await.expect("reads"), None);
+}
+
+#[tokio::test]
+async fn deleted_account_returns_with_its_second_factor() {
+    let home = Installation::new().await;
+    let directory = home.directory.clone().with_cluster_key(Secret::new(KEY));
+    let (ann, _) = home.account("ann@a.example").await;
+    directory.start_second_factor(ann, &Secret::new(vec![1; 20])).await.expect("started");
+    directory.confirm_second_factor(ann, 5, &[[2; 16]], None).await.expect("confirmed");
+    let backup = home.back_up().await;
+    directory.delete_account(ann).await.expect("deleted");
+
+    home.restore(backup.at, wish("ann@a.example")).await;
+    let account = directory.account_by_address(&address("ann@a.example")).await.expect("reads");
+    let account = account.expect("exists again");
+    assert!(account.second_factor);
+    let factor = directory.second_factor(account.id).await.expect("reads").expect("restored");
+    assert_eq!(factor.secret.expose(), &vec![1_u8; 20]);
+    assert_eq!((factor.is_confirmed, factor.last_step, factor.recovery_codes), (true, 5, vec![[2; 16]]));
+}
+
+#[tokio::test]
+async fn disabled_account_is_never_enabled_during_restore() {
+    let home = Installation::new().await;
+    let (ann, _) = home.account("ann@a.example").await;
+    let restrict = |account: &mut sterna_storage_stores::directory::Account| {
+        (account.enabled, account.keep_copy, account.recipients_per_day) = (false, false, Some(3));
+        Ok(())
+    };
+    home.directory.update_account(ann, restrict).await.expect("changed");
+    let backup = home.back_up().await;
+    home.directory.delete_account(ann).await.expect("deleted");
+
+    // An interruption can leave any state that is visible while the restore runs.
+    let is_done = std::cell::Cell::new(false);
+    let restore = async {
+        home.restore(backup.at, wish("ann@a.example")).await;
+        is_done.set(true);
+    };
+    let watch = async {
+        while !is_done.get() {
+            tokio::task::yield_now().await;
+            for account in home.directory.accounts_by_id(None, 10).await.expect("lists") {
+                assert!(!account.enabled && !account.keep_copy, "{account:?}");
+                assert_eq!(account.recipients_per_day, Some(3));
+            }
+        }
+    };
+    tokio::join!(restore, watch);
+    assert_eq!(home.directory.accounts_by_id(None, 10).await.expect("lists").len(), 1);
+}
+
+#[tokio::test]
+async fn foreign_backup_matches_mailboxes_by_name() {
+    let other = Installation::new().await;
+    let old = other.account("ann@a.example").await;
+    other.append(old, "Work", &texts(2, 30)).await;
+    let backup = other.back_up().await;
+    let home = Installation { target: other.target.clone(), ..Installation::new().await };
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "Private", &texts(1, 50)).await;
+    let work = other.mail.mailbox(old.0, &named("Work")).await.expect("exists");
+    let private = home.mail.mailbox(ann.0, &named("Private")).await.expect("exists");
+    assert_eq!((old.0, work.id), (ann.0, private.id), "both installations assign the same ids");
+
+    home.restore(backup.at, wish("ann@a.example")).await;
+    let after = mail_of(&home.mail, ann.0).await;
+    assert_eq!(after["Private"].len(), 1);
+    assert_eq!(after["Work"], mail_of(&other.mail, old.0).await["Work"]);
+}
+
+#[tokio::test]
+async fn interrupted_backup_continues() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(12, 300_000)).await;
+    let cut = tokio::sync::Notify::new();
+    let progress = |progress| {
+        if matches!(progress, BackupProgress::Objects(8..)) {
+            cut.notify_one();
+        }
+    };
+    let run = home.run_with(KEEP_ALL, &progress);
+    tokio::select! {
+        biased;
+        () = cut.notified() => {}
+        _ = run => panic!("the backup finished before it was interrupted"),
+    }
+    assert!(home.target.times().await.expect("lists").is_empty());
+    let summary = home.back_up().await;
+    assert_eq!(summary.objects, 12);
+    assert!(summary.written_octets < summary.object_octets * 2 / 3, "{summary:?}");
+    assert_eq!(home.problems(false).await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn verification_names_damaged_objects() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(3, 300_000)).await;
+    home.back_up().await;
+    let file = |folder: &str| {
+        let folder = home.folder.path().join("backup").join(folder);
+        std::fs::read_dir(folder).expect("lists").next().expect("a file").expect("reads").path()
+    };
+    let name = |file: &std::path::Path| file.file_name().expect("a name").to_string_lossy().into_owned();
+    let body = file("bodies");
+    flip_bit(&body, 1000);
+    assert_eq!(home.problems(true).await, Vec::<String>::new(), "a quick check compares only lengths");
+    let problems = home.problems(false).await;
+    assert!(problems.len() == 1 && problems[0].contains(&name(&body)), "{problems:?}");
+    std::fs::remove_file(&body).expect("removed");
+    assert!(home.problems(true).await[0].contains(&name(&body)));
+    let piece = file("metadata");
+    std::fs::write(&piece, b"sternaM1 and noise").expect("writes");
+    assert!(home.problems(true).await.iter().any(|problem| problem.contains(&name(&piece))));
+}
+
+#[tokio::test]
+async fn backup_repairs_damage_that_verification_found() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    // Keeps one backup only: an older piece that contains the store clock may not be needed again.
+    let keep = KeepRule { last: 1, ..KEEP_ALL };
+    let folder = home.folder.path().join("backup");
+    let mut last = home.back_up().await;
+    for kind in ["body", "piece", "index"] {
+        let index = home.target.manifest(last.at).await.expect("reads").directory;
+        let piece = home.target.table(index).await.expect("reads").chunks[0].id;
+        let file: std::path::PathBuf = match kind {
+            "body" => walk(&folder.join("bodies")).remove(0).into(),
+            "piece" => folder.join(format!("metadata/{piece}")),
+            _ => folder.join(format!("metadata/{index}")),
+        };
+        flip_bit(&file, 20);
+        assert_eq!(home.problems(false).await.len(), 1, "{kind}");
+        last = home.run_with(keep, &|_| {}).await.expect("a backup");
+        assert_eq!(home.problems(false).await, Vec::<String>::new(), "{kind}");
+    }
+}
+
+#[tokio::test]
+async fn damaged_source_never_replaces_its_copy() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    home.back_up().await;
+    let file = |folder: &str| std::path::PathBuf::from(walk(&home.folder.path().join(folder)).remove(0));
+    let (source, copy) = (file("bodies/bodies"), file("backup/bodies"));
+    flip_bit(&source, 1000);
+    flip_bit(&copy, 2000);
+    let before = std::fs::read(&copy).expect("reads");
+    assert_eq!(home.problems(false).await.len(), 1);
+    home.back_up().await;
+    assert!(std::fs::read(&copy).expect("reads") == before, "the copy was replaced");
+}
+
+#[tokio::test]
+async fn backup_succeeds_after_damage_to_object_lists() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(1, 300_000)).await;
+    let damage = |name: String| {
+        std::fs::write(home.folder.path().join("backup").join(name), b"noise").expect("writes");
+    };
+    let first = home.back_up().await;
+    let list = home.target.manifest(first.at).await.expect("reads").objects;
+    let piece = home.target.table(list).await.expect("reads").chunks[0].id;
+    for name in [format!("metadata/{piece}"), format!("metadata/{list}"), "unfinished/1".to_owned()] {
+        damage(name);
+        home.back_up().await;
+        assert_eq!(home.problems(false).await, Vec::<String>::new());
+    }
+    damage(format!("backups/{}", home.back_up().await.at.as_secs()));
+    let last = home.back_up().await;
+    assert!(last.written_octets < last.object_octets, "{last:?}");
+    assert_eq!(home.problems(false).await.len(), 1, "only the manifest stays damaged");
+}
+
+#[tokio::test]
+async fn old_backups_expire_with_their_objects() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    let rule = KeepRule { last: 2, ..KEEP_ALL };
+    let files = || walk(&home.folder.path().join("backup"));
+    for _ in 0..3 {
+        home.append(ann, "INBOX", &texts(1, 300_000)).await;
+        home.run_with(rule, &|_| {}).await.expect("a backup");
+    }
+    let times = home.target.times().await.expect("lists");
+    assert_eq!(times.len(), 2);
+    assert_eq!(files().iter().filter(|file| file.contains("/bodies/")).count(), 3);
+    home.mail.delete_account(ann.0).await.expect("deleted");
+    home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
+    home.bodies.run_gc().await.expect("collected");
+    for _ in 0..2 {
+        home.run_with(rule, &|_| {}).await.expect("a backup");
+    }
+    assert_eq!(files().iter().filter(|file| file.contains("/bodies/")).count(), 0);
+    assert_eq!(home.problems(false).await, Vec::<String>::new());
+    assert!(files().len() < 12, "{:?}", files());
+}
+
+#[tokio::test]
+async fn foreign_or_unmounted_target_is_refused() {
+    let home = Installation::new().await;
+    home.account("ann@a.example").await;
+    home.back_up().await;
+    let other = Installation::new().await;
+    other.account("bob@a.example").await;
+    let refused = Installation { target: home.target.clone(), ..other }.run_with(KEEP_ALL, &|_| {}).await;
+    assert!(matches!(refused, Err(Error::Invalid(text)) if text.contains("another installation")));
+    std::fs::remove_dir_all(home.folder.path().join("backup")).expect("removed");
+    let target = BackupTarget::folder(&home.folder.path().join("backup"), Secret::new(KEY)).await;
+    let home = Installation { target: target.expect("opens"), ..home };
+    let refused = home.run_with(KEEP_ALL, &|_| {}).await;
+    assert!(matches!(refused, Err(Error::Invalid(text)) if text.contains("is it mounted?")));
+}
+
+fn flip_bit(file: &std::path::Path, offset: usize) {
+    let mut octets = std::fs::read(file).expect("reads");
+    octets[offset] ^= 1;
+    std::fs::write(file, octets).expect("writes");
+}
+
+fn walk(folder: &std::path::Path) -> Vec<String> {
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(folder).expect("lists") {
+        let path = entry.expect("reads").path();
+        if path.is_dir() { files.extend(walk(&path)) } else { files.push(path.display().to_string()) }
+    }
+    files
+}

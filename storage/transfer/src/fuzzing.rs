@@ -1,0 +1,57 @@
+//! Exposes all decoders of stored data as checks for fuzz targets and tests. This module is built only for
+//! fuzzing and tests; the decoders stay private in their modules.
+
+use sterna_storage_kv as kv;
+use sterna_storage_kv::fuzzing::Check;
+use sterna_storage_raft::{self as raft, cluster};
+use sterna_storage_stores::auxiliary::{certificates, trace};
+use sterna_storage_stores::{bodies, directory, mailstore, queue};
+
+use crate::{backup, migrate};
+
+/// Returns all checks. Only append: the fuzz corpus refers to their positions.
+pub fn all_checks() -> Vec<Check> {
+    [
+        kv::lsm::fuzzing::CHECKS,
+        mailstore::fuzzing::CHECKS,
+        bodies::fuzzing::CHECKS,
+        queue::fuzzing::CHECKS,
+        directory::fuzzing::CHECKS,
+        raft::fuzzing::CHECKS,
+        cluster::fuzzing::CHECKS,
+        migrate::fuzzing::CHECKS,
+        kv::data_loss::CHECKS,
+        certificates::fuzzing::CHECKS,
+        trace::fuzzing::CHECKS,
+        backup::fuzzing::CHECKS,
+        mailstore::fuzzing::INDEX_CHECKS,
+        mailstore::fuzzing::HOLD_CHECKS,
+        directory::fuzzing::TOKEN_CHECKS,
+        mailstore::fuzzing::DEVICE_CHECKS,
+        sterna_storage_stores::auxiliary::doctor::CHECKS,
+        directory::fuzzing::ALIAS_CHECKS,
+    ]
+    .concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use proptest::prelude::*;
+    use sterna_storage_kv::fuzzing::check;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn arbitrary_stored_records_never_panic(
+            mut octets in proptest::collection::vec(any::<u8>(), 0..200), versioned: bool,
+        ) {
+            if let (true, Some(first)) = (versioned, octets.first_mut()) {
+                *first = 1;
+            }
+            let octets = Bytes::from(octets);
+            all_checks().into_iter().for_each(|one| check(one, &octets));
+        }
+    }
+}

@@ -1,0 +1,415 @@
+//! One run of a metadata migration. The run takes over from earlier runs, then makes repeated passes over all
+//! keys and copies the differences to the target. After a pass that finds no differences, the run retires the
+//! source and activates the target.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock};
+use sterna_storage_types::{Error, Result};
+
+use super::checksum::Checksums;
+use super::diff::Difference;
+use super::key_ranges::{DatabaseRole, copied_ranges};
+use super::markers::{self, SourceMarker, TargetMarker};
+use super::objects::{identity, set_placed};
+use super::page::Page;
+use super::retry::Side;
+
+/// Maximum passes of a migration. The migration gives up if the source is still changing in the last pass. If
+/// the source is idle, the second pass finds no differences.
+const MIGRATION_PASSES: u32 = 5;
+
+/// Databases of an installation. If the installation has a single database, both fields refer to it.
+#[derive(Clone)]
+pub struct InstallationDatabases {
+    /// Mailboxes, bodies and the queue.
+    pub mail: Database,
+    /// The directory of domains and accounts.
+    pub config: Database,
+}
+
+impl InstallationDatabases {
+    fn keeper(&self, keeper: DatabaseRole) -> &Database {
+        match keeper {
+            DatabaseRole::Mail => &self.mail,
+            DatabaseRole::Config => &self.config,
+        }
+    }
+}
+
+/// Where a run resumes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResumePoint {
+    /// The target was empty.
+    New,
+    /// An earlier run has copied part of the data.
+    Resumed,
+    /// Both sides are equal and the source is retired. Only [`MetadataMigration::activate_target`] is left to
+    /// do.
+    Left,
+    /// An earlier run has completed the migration.
+    Done,
+}
+
+/// Progress of a pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct PassProgress {
+    /// Number of the pass in this run, from 1.
+    pub pass: u32,
+    /// Number of the source's key-value pairs that were compared.
+    pub pairs: u64,
+    /// Total octets of the compared pairs.
+    pub octets: u64,
+    /// Pairs written because the target lacked them or had another value.
+    pub set: u64,
+    /// Keys deleted because only the target had them.
+    pub cleared: u64,
+}
+
+/// Result of a complete pass.
+pub struct PassResult {
+    /// Progress at the end of the pass.
+    pub stand: PassProgress,
+    /// Checksums of the source.
+    pub source: Checksums,
+    /// Checksums of the target as the pass read it, before any differences were written.
+    pub target: Checksums,
+}
+
+/// One run of a metadata migration.
+pub struct MetadataMigration {
+    source: Option<InstallationDatabases>,
+    target: InstallationDatabases,
+    filling: TargetMarker,
+}
+
+impl MetadataMigration {
+    /// Takes over the target from earlier runs. `source` is `None` if the source's metadata cannot be read
+    /// yet. In that case only the objects (message bodies) can be copied. Fails with `Invalid` if the target
+    /// contains data that this migration did not write. Also fails with `Invalid` if the source is empty, was
+    /// migrated elsewhere, or is itself the target of an unfinished migration.
+    pub async fn begin(
+        source: Option<InstallationDatabases>,
+        target: InstallationDatabases,
+    ) -> Result<(Self, ResumePoint)> {
+        let (mut known, mut left) = (None, None);
+        if let Some(source) = &source {
+            (known, left) = Side::Source.retry(async || look_at_source(source).await).await?;
+        }
+        let run = rand::random();
+        let id = rand::random();
+        let begun = async || {
+            let is_empty = is_empty(&target).await?;
+            target
+                .mail
+                .run_idempotent(async |tx| {
+                    let (mut filling, beginning) = match markers::filling(tx).await? {
+                        None if left.is_some() => return Err(moved_elsewhere(&left)),
+                        None if !is_empty => return Err(not_empty()),
+                        None => {
+                            let (next, is_whole) = (Vec::new(), false);
+                            (TargetMarker { id, run, source: known, next, is_whole }, ResumePoint::New)
+                        }
+                        Some(filling) => {
+                            let beginning = resumed(&filling, known, &left)?;
+                            (filling, beginning)
+                        }
+                    };
+                    if beginning != ResumePoint::Done {
+                        filling.run = run;
+                        filling.source = filling.source.or(known);
+                        markers::set_filling(tx, &filling);
+                    }
+                    Ok((filling, beginning))
+                })
+                .await
+        };
+        let (filling, beginning) = Side::Target.retry(begun).await?;
+        Ok((Self { source, target, filling }, beginning))
+    }
+
+    /// Compares all keys of both sides and writes the differences, in transactions of limited size. If an
+    /// earlier run was interrupted, the first pass resumes at the key that the earlier run recorded. A
+    /// resumed pass returns `None`, because it did not see all keys. Calls `watcher` after each page.
+    pub async fn pass(
+        &mut self,
+        number: u32,
+        watcher: &(dyn Fn(&PassProgress) + Send + Sync),
+    ) -> Result<Option<PassResult>> {
+        let from = Bytes::from(std::mem::take(&mut self.filling.next));
+        let is_whole = from.is_empty();
+        let stand = PassProgress { pass: number, ..PassProgress::default() };
+        let mut pass = PassResult { stand, source: Checksums::default(), target: Checksums::default() };
+        for (mut range, keeper) in copied_ranges() {
+            range.begin = range.begin.max(from.clone());
+            while !range.is_empty() {
+                range.begin = self.step(&range, keeper, &mut pass).await?;
+                watcher(&pass.stand);
+            }
+        }
+        self.filling.next = Vec::new();
+        self.note(Difference::default(), None).await?;
+        Ok(is_whole.then_some(pass))
+    }
+
+    /// Compares one page; returns the start of the next page.
+    async fn step(&mut self, range: &KeyRange, keeper: DatabaseRole, pass: &mut PassResult) -> Result<Bytes> {
+        let source = self.source()?.keeper(keeper);
+        let target = self.target.keeper(keeper);
+        let (wanted, found) = tokio::join!(
+            Side::Source.retry(async || Page::read(source, range).await),
+            Side::Target.retry(async || Page::read(target, range).await),
+        );
+        let (mut wanted, mut found) = (wanted?, found?);
+        let end = wanted.end.clone().min(found.end.clone());
+        wanted.cut(&end);
+        found.cut(&end);
+        pass.source.add(&wanted.pairs);
+        pass.target.add(&found.pairs);
+        let difference = Difference::between(&wanted.pairs, &found.pairs);
+        pass.stand.pairs += wanted.pairs.len() as u64;
+        pass.stand.octets +=
+            wanted.pairs.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
+        pass.stand.set += difference.set.len() as u64;
+        pass.stand.cleared += difference.cleared.len() as u64;
+        if !difference.is_empty() {
+            self.filling.next = end.to_vec();
+            self.note(difference, Some(keeper)).await?;
+        }
+        Ok(end)
+    }
+
+    /// Writes a difference to the target and records the migration's progress.
+    ///
+    /// In a cluster, the directory of domains and accounts has a separate database, to which this process has
+    /// exclusive access. A difference in the directory is first written to that database, and the progress is
+    /// then recorded in the mail database. If recording the progress then fails, the next run compares the
+    /// page again and finds no difference.
+    async fn note(&self, difference: Difference, keeper: Option<DatabaseRole>) -> Result<()> {
+        let InstallationDatabases { mail, config } = &self.target;
+        let is_apart = keeper == Some(DatabaseRole::Config) && !config.same_engine(mail);
+        if is_apart {
+            let write_apart = async || {
+                let run = config.run_idempotent(async |tx| {
+                    write(tx, &difference);
+                    Ok(())
+                });
+                run.await
+            };
+            Side::Target.retry(write_apart).await?;
+        }
+        let note = async || {
+            let run = mail.run_idempotent(async |tx| {
+                self.check_current_run(tx).await?;
+                if !is_apart {
+                    write(tx, &difference);
+                }
+                markers::set_filling(tx, &self.filling);
+                Ok(())
+            });
+            run.await
+        };
+        Side::Target.retry(note).await
+    }
+
+    async fn check_current_run(&self, tx: &mut Transaction) -> Result<()> {
+        match markers::filling(tx).await? {
+            Some(filling) if filling.run == self.filling.run => Ok(()),
+            _ => Err(refused("another run has taken over this migration")),
+        }
+    }
+
+    /// Repeats passes until one finds no difference, and returns the result of that pass. Fails with
+    /// `Invalid` if the source keeps changing.
+    pub async fn copy_until_equal(
+        &mut self,
+        watcher: &(dyn Fn(&PassProgress) + Send + Sync),
+    ) -> Result<PassResult> {
+        for number in 1..=MIGRATION_PASSES {
+            let Some(pass) = self.pass(number, watcher).await? else { continue };
+            if pass.stand.set + pass.stand.cleared > 0 {
+                continue;
+            }
+            if pass.source.sums() != pass.target.sums() {
+                return Err(Error::Corrupt("both sides were found equal, but their checksums differ".into()));
+            }
+            return Ok(pass);
+        }
+        let passes = MIGRATION_PASSES;
+        Err(refused(format!("the old installation changed during each of {passes} passes: stop its servers")))
+    }
+
+    /// Returns the heartbeats of processes on the source. [`MetadataMigration::retire_source`] needs them to
+    /// detect servers that have run on the source since this call.
+    pub async fn heartbeats(&self) -> Result<BTreeMap<Bytes, Bytes>> {
+        let source = &self.source()?.mail;
+        Side::Source.retry(async || source.run(async |tx| heartbeats(tx).await).await).await
+    }
+
+    /// Writes a durable marker to the source, with `to` as the destination of the migration. From then on no
+    /// server starts on the source. Fails with `Invalid` if a heartbeat has changed since `seen` was read;
+    /// the heartbeats are compared in the transaction that writes the marker.
+    pub async fn retire_source(&self, to: &str, seen: &BTreeMap<Bytes, Bytes>) -> Result<()> {
+        self.carry_clocks().await?;
+        let mark = SourceMarker { filling: self.filling.id, to: to.to_owned() };
+        let source = &self.source()?.mail;
+        let leave = async || {
+            source
+                .run_idempotent(async |tx| {
+                    if heartbeats(tx).await? != *seen {
+                        return Err(refused(
+                            "a server of the old installation ran meanwhile: stop it and run the migration again",
+                        ));
+                    }
+                    markers::set_left(tx, &mark);
+                    Ok(())
+                })
+                .await
+        };
+        Side::Source.retry(leave).await
+    }
+
+    /// Sets the target's store clocks to those of the source, so that stored data keeps its age. Call this
+    /// method directly only if the source is a backup. For any other source,
+    /// [`MetadataMigration::retire_source`] calls it.
+    pub async fn carry_clocks(&self) -> Result<()> {
+        let source = self.source()?;
+        for (from, to) in [(&source.config, &self.target.config), (&source.mail, &self.target.mail)] {
+            let read = async || from.run(async |tx| clock::read(tx).await).await;
+            // If the source has no store clock, the ages of its data were measured by the wall clock. The
+            // target's store clock starts from the wall clock too, so nothing needs to be copied.
+            let Some(shown) = Side::Source.retry(read).await? else { continue };
+            let set = async || {
+                let run = to.run_idempotent(async |tx| {
+                    clock::write(tx, shown);
+                    Ok(())
+                });
+                run.await
+            };
+            Side::Target.retry(set).await?;
+        }
+        Ok(())
+    }
+
+    /// Allows the target to serve. This is the last step. `has_moved_bodies` means that the objects were
+    /// copied to another bucket, and that this bucket has an ownership marker.
+    pub async fn activate_target(&mut self, has_moved_bodies: bool) -> Result<()> {
+        self.filling.is_whole = true;
+        let finish = async || {
+            self.target
+                .mail
+                .run_idempotent(async |tx| {
+                    self.check_current_run(tx).await?;
+                    markers::set_filling(tx, &self.filling);
+                    if has_moved_bodies {
+                        set_placed(tx);
+                    }
+                    Ok(())
+                })
+                .await
+        };
+        Side::Target.retry(finish).await?;
+        self.clean_up().await
+    }
+
+    /// Deletes the records that only a running migration needs. Must be called even if
+    /// [`MetadataMigration::begin`] returned [`ResumePoint::Done`], since the earlier run may have been
+    /// interrupted before its clean-up.
+    pub async fn clean_up(&self) -> Result<()> {
+        for range in [markers::copied_objects(), markers::uploads()] {
+            Side::Target.retry(async || self.target.mail.clear_range_in_batches(range.clone()).await).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the database that records the migration's progress.
+    pub fn progress_db(&self) -> &Database {
+        &self.target.mail
+    }
+
+    fn source(&self) -> Result<&InstallationDatabases> {
+        self.source.as_ref().ok_or_else(|| refused("the old installation is not open"))
+    }
+}
+
+/// Returns the bucket owner recorded in the source, and the source's marker if a migration has already
+/// retired the source. Fails with `Invalid` if the source is itself the target of an unfinished migration.
+async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 16]>, Option<SourceMarker>)> {
+    let id = identity(&source.mail).await?;
+    source
+        .mail
+        .run(async |tx| {
+            if markers::filling(tx).await?.is_some_and(|filling| !filling.is_whole) {
+                return Err(refused("the old installation is an unfinished migration target: are the two configurations swapped?"));
+            }
+            let id =
+                id.ok_or_else(|| refused("the old installation is empty: are the two configurations swapped?"))?;
+            Ok((Some(id.cluster()), markers::left(tx).await?))
+        })
+        .await
+}
+
+/// Returns an error that only an operator can resolve.
+fn refused(text: impl Into<Cow<'static, str>>) -> Error {
+    Error::Invalid(text.into())
+}
+
+fn moved_elsewhere(left: &Option<SourceMarker>) -> Error {
+    let to = left.as_ref().map_or("", |left| &left.to);
+    refused(format!("the old installation has moved to {to} already"))
+}
+
+fn not_empty() -> Error {
+    refused("the new installation is not empty: it contains data that this migration did not write")
+}
+
+fn resumed(
+    filling: &TargetMarker,
+    known: Option<[u8; 16]>,
+    left: &Option<SourceMarker>,
+) -> Result<ResumePoint> {
+    let is_ours = filling.source.is_none() || known.is_none() || filling.source == known;
+    if !is_ours {
+        return Err(not_empty());
+    }
+    match left {
+        Some(left) if left.filling != filling.id => Err(moved_elsewhere(&Some(left.clone()))),
+        Some(_) if filling.is_whole => Ok(ResumePoint::Done),
+        Some(_) => Ok(ResumePoint::Left),
+        None if filling.is_whole => Err(not_empty()),
+        None => Ok(ResumePoint::Resumed),
+    }
+}
+
+/// Returns whether the installation contains neither mail nor any domains or accounts.
+async fn is_empty(home: &InstallationDatabases) -> Result<bool> {
+    let [nodes, clock] = [subspace::CLUSTER, subspace::CLOCK].map(|space| KeyRange::prefix(&[space]));
+    let (first, last) = (Bytes::from_static(&[0]), Bytes::from_static(&[subspace::ENGINE]));
+    let directory = KeyRange::prefix(&[subspace::DIRECTORY]);
+    let below = (&home.mail, KeyRange::new(first, nodes.begin));
+    let between = (&home.mail, KeyRange::new(nodes.end, clock.begin));
+    let above = (&home.mail, KeyRange::new(clock.end, last));
+    for (db, range) in [below, between, above, (&home.config, directory)] {
+        if !Page::read(db, &range).await?.pairs.is_empty() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+async fn heartbeats(tx: &mut Transaction) -> Result<BTreeMap<Bytes, Bytes>> {
+    let all = KeyRange::prefix(&[subspace::NODE]);
+    Ok(tx.range(all, RangeOptions::default()).collect().await?.into_iter().collect())
+}
+
+fn write(tx: &mut Transaction, difference: &Difference) {
+    for (key, value) in &difference.set {
+        tx.set(key.clone(), value.clone());
+    }
+    for key in &difference.cleared {
+        tx.clear(key.clone());
+    }
+}

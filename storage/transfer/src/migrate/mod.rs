@@ -1,0 +1,31 @@
+//! Migrates an installation to other databases, whatever engines they use. Copies and compares until both
+//! sides are equal, then retires the source and activates the target.
+//!
+//! Reading order: `markers` (which installation may serve), `key_ranges` (what to copy and what to skip),
+//! `page` and `diff` (pages of keys and their differences), `checksum`, `retry`, and [`MetadataMigration`]
+//! (the whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
+
+mod checksum;
+mod diff;
+#[cfg(test)]
+mod foundationdb_tests;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
+mod key_ranges;
+mod markers;
+pub mod metadata;
+#[cfg(test)]
+mod object_tests;
+pub(crate) mod objects;
+mod page;
+pub(crate) mod retry;
+#[cfg(test)]
+mod tests;
+
+pub use checksum::{Checksums, SubspaceChecksum};
+pub(crate) use key_ranges::{DatabaseRole, backed_up_ranges};
+pub use markers::{MigrationState, reactivate_source, standing};
+pub(crate) use markers::{copied_object, copied_objects, upload_of, uploads};
+pub use metadata::{InstallationDatabases, MetadataMigration, PassProgress, PassResult, ResumePoint};
+pub use objects::{Identity, ObjectMigration, ObjectProgress, ObjectTotals, identity};
+pub use retry::Side;

@@ -1,0 +1,353 @@
+//! Copies the objects with message bodies to the standby's own bucket, as soon as the metadata refers to
+//! them. When the primary region deletes an object, its copy is deleted too.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, read_replica};
+use sterna_storage_raft::Group;
+use sterna_storage_stores::bodies::objects::{
+    BucketOwnerId, ExpectedOwner, ObjectClient, ObjectName, TransferRate,
+};
+use sterna_storage_stores::bodies::{
+    BODIES_BATCH, Bucket, announce_standby, confirm_copy, is_known, naming_ranges, object_named_by,
+};
+use sterna_storage_types::{Error, Result};
+use tokio::time::Instant;
+
+use super::copy_queue::{CopyQueue, Origin, Wanted};
+use crate::backup::{CopiedObject, RecordedCopier, state};
+use crate::migrate::retry::MIGRATION_TIMEOUT;
+
+/// Objects that a standby copies in parallel. Each takes up to `BACKUP_WHOLE_OCTETS` of memory.
+const STANDBY_CONCURRENCY: usize = 4;
+/// Interval at which a standby compares all objects.
+const STANDBY_COMPARE_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
+/// Interval at which a standby deletes the copies of objects that the primary region has deleted.
+const STANDBY_DELETE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 50 } else { 10_000 });
+/// How long a standby waits before it repeats a failed comparison.
+const STANDBY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval at which a standby announces itself to the node that packs bodies.
+const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Placeholder hash in the record of an unfinished copy. If copying is interrupted, a later run deletes the
+/// partial copy or copies the object again.
+const BEGUN: [u8; 32] = [0; 32];
+
+/// What a standby copies, and where to.
+pub struct BodyCopyConfig {
+    /// The primary region's bucket.
+    pub source: Bucket,
+    /// The standby's own bucket.
+    pub target: Bucket,
+    /// Owner id for the ownership marker of the standby's bucket: see [`super::copy_owner`].
+    pub owner: [u8; 16],
+    /// This node's private database, which records what was copied.
+    pub records: Database,
+    /// Rate limit for reading and writing; `None` for no limit.
+    pub octets_per_second: Option<u64>,
+}
+
+/// A standby's copy of all message bodies.
+pub struct BodyCopy {
+    queue: Arc<CopyQueue>,
+    /// The metadata as read through the primary region. It shows which objects that region has deleted.
+    metadata: Database,
+    group: Arc<Group>,
+    copier: RecordedCopier,
+    target: Arc<ObjectClient>,
+    records: Database,
+    /// Whether everything was compared and copied since this process started.
+    is_compared: AtomicBool,
+    /// Objects copied since this process started.
+    copied: AtomicU64,
+    /// The last error. It is cleared when an object is copied successfully.
+    problem: Mutex<Option<String>>,
+}
+
+/// How complete the copy is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BodyCopyStatus {
+    /// Time since the copy was last complete. The copy is complete when the standby's bucket has every object
+    /// that the local replica of the metadata refers to. The value is `None` until this process has finished
+    /// its first full comparison.
+    pub age: Option<Duration>,
+    /// Objects that are not copied yet. During a comparison the number may be too low.
+    pub waiting_objects: u64,
+    /// Objects copied since this process started.
+    pub copied_objects: u64,
+    /// Why objects cannot be copied at present.
+    pub problem: Option<String>,
+}
+
+impl BodyCopy {
+    /// Starts following the local replica of `group`, which holds the metadata of all mail. `metadata` is the
+    /// same data, read through the primary region.
+    pub async fn open(group: Arc<Group>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
+        let BodyCopyConfig { source, target, owner, records, octets_per_second } = config;
+        let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
+        let is_used = !records.begin().range(state::copies(), one).collect().await?.is_empty();
+        let owner = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
+        let target = ObjectClient::new(target, MIGRATION_TIMEOUT, Some(owner));
+        let source = ObjectClient::new(source, MIGRATION_TIMEOUT, None);
+        let rate = TransferRate::new(octets_per_second);
+        let copier = RecordedCopier::new(
+            source,
+            target.clone(),
+            rate,
+            (records.clone(), "the standby's copy of bodies"),
+        );
+        let queue = Arc::<CopyQueue>::default();
+        group.observe(queue.clone());
+        let (is_compared, copied, problem) = Default::default();
+        Ok(Self { queue, metadata, group, copier, target, records, is_compared, copied, problem })
+    }
+
+    /// Returns how complete the copy is.
+    pub fn status(&self) -> BodyCopyStatus {
+        let (waiting, oldest) = self.queue.state();
+        let age = oldest.unwrap_or(Duration::ZERO);
+        BodyCopyStatus {
+            age: self.is_compared.load(Ordering::Relaxed).then_some(age),
+            waiting_objects: waiting as u64,
+            copied_objects: self.copied.load(Ordering::Relaxed),
+            problem: self.problem.lock().clone(),
+        }
+    }
+
+    /// Copies and deletes objects, forever. From the primary region, copying needs only the bucket. Deletions
+    /// need that region's metadata, so they wait until the metadata is available.
+    pub async fn run(&self) {
+        while let Err(error) = self.prepare().await {
+            self.note_problem(&error);
+            tokio::time::sleep(STANDBY_RETRY_INTERVAL).await;
+        }
+        futures::join!(
+            self.copy_added(),
+            self.compare_at_intervals(),
+            self.delete_dropped(),
+            self.announce()
+        );
+    }
+
+    /// Checks the standby's bucket, writes its ownership marker, and removes leftovers of an interrupted run.
+    async fn prepare(&self) -> Result<()> {
+        self.target.check().await?;
+        self.copier.abort_uploads().await
+    }
+
+    /// Regularly announces this standby to the primary region. After an announcement, if the primary region
+    /// packs bodies into a segment, it also keeps those bodies in the metadata until the standby has copied
+    /// the segment. Announcements continue after a failed copy, because the next copy may succeed.
+    async fn announce(&self) {
+        loop {
+            let pause = match announce_standby(&self.metadata, self.node()).await {
+                Ok(()) => STANDBY_ANNOUNCE_INTERVAL,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot announce this standby, trying again later");
+                    STANDBY_RETRY_INTERVAL
+                }
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    fn node(&self) -> u64 {
+        self.group.config().node.0
+    }
+
+    async fn copy_added(&self) {
+        let mut running = FuturesUnordered::new();
+        loop {
+            while running.len() < STANDBY_CONCURRENCY
+                && let Some(wanted) = self.queue.next()
+            {
+                running.push(self.copy(wanted));
+            }
+            let retry_at = self.queue.next_retry().unwrap_or_else(|| Instant::now() + STANDBY_RETRY_INTERVAL);
+            tokio::select! {
+                Some(()) = running.next() => {}
+                () = self.queue.added.notified(), if running.len() < STANDBY_CONCURRENCY => {}
+                () = tokio::time::sleep_until(retry_at), if running.len() < STANDBY_CONCURRENCY => {}
+            }
+        }
+    }
+
+    async fn copy(&self, Wanted { name, octets, origin }: Wanted) {
+        let copied = async {
+            let is_copied = self.copy_once(name, octets, origin).await?;
+            if let (true, Origin::Uploading, ObjectName::Segment(segment)) = (is_copied, origin, name) {
+                confirm_copy(&self.metadata, segment, self.node()).await?;
+            }
+            Ok(is_copied)
+        };
+        match copied.await {
+            Ok(true) if origin == Origin::Uploading => self.queue.early_done(name),
+            Ok(true) => self.queue.done(name),
+            Ok(false) => self.queue.retry_missing(name),
+            Err(error) => {
+                self.note_problem(&error);
+                self.queue.retry(name);
+            }
+        }
+    }
+
+    /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks the
+    /// object although the metadata refers to it.
+    async fn copy_once(&self, name: ObjectName, octets: Option<u64>, origin: Origin) -> Result<bool> {
+        if is_copied(&self.records, name).await? {
+            return Ok(true);
+        }
+        self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+        let Some(copied) = self.copier.copy(name, octets).await? else {
+            let is_gone = !is_known(&mut self.replica()?.begin(), name).await?;
+            if !is_gone && origin != Origin::Uploading {
+                let text = format!("object {} is missing in the primary region's bucket", name.path());
+                self.note_problem(&Error::NotFound(text.into()));
+            }
+            return Ok(is_gone);
+        };
+        self.record(name, copied).await?;
+        self.copied.fetch_add(1, Ordering::Relaxed);
+        *self.problem.lock() = None;
+        Ok(true)
+    }
+
+    async fn record(&self, name: ObjectName, copied: CopiedObject) -> Result<()> {
+        let run = self.records.run_idempotent(async |tx| {
+            tx.set(state::copy(name), copied.encode());
+            Ok(())
+        });
+        run.await
+    }
+
+    /// Runs a full comparison at startup, after missed changes, and once a day.
+    async fn compare_at_intervals(&self) {
+        loop {
+            self.queue.comparison_begins();
+            match self.compare().await {
+                Ok(()) => {
+                    self.queue.comparison_succeeded();
+                    self.is_compared.store(true, Ordering::Relaxed);
+                    if let Err(error) = self.delete_unknown().await {
+                        tracing::debug!(%error, "cannot look for deleted objects, trying again later");
+                    }
+                }
+                Err(error) => {
+                    tracing::debug!(%error, "cannot compare the copy of bodies with the metadata, retrying");
+                    tokio::time::sleep(STANDBY_RETRY_INTERVAL).await;
+                    continue;
+                }
+            }
+            let next = Instant::now() + STANDBY_COMPARE_INTERVAL;
+            while !self.queue.has_missed_changes() && Instant::now() < next {
+                let _ = tokio::time::timeout_at(next, self.queue.room.notified()).await;
+            }
+        }
+    }
+
+    /// Compares the copy with the local replica of the metadata, and copies all missing objects.
+    async fn compare(&self) -> Result<()> {
+        let replica = self.replica()?;
+        for range in naming_ranges() {
+            let mut left = range;
+            while let Some(page) = next_page(&replica, &mut left).await? {
+                for (key, value) in page {
+                    match object_named_by(&key, &value) {
+                        Ok(Some((name, octets))) if !is_copied(&self.records, name).await? => {
+                            self.queue.add_backlog(name, octets).await;
+                        }
+                        Ok(_) => {}
+                        Err(error) => {
+                            tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a body");
+                        }
+                    }
+                }
+            }
+        }
+        self.queue.wait_for_backlog().await;
+        Ok(())
+    }
+
+    /// Deletes the copies of objects that the primary region has deleted.
+    async fn delete_dropped(&self) {
+        loop {
+            tokio::time::sleep(STANDBY_DELETE_INTERVAL).await;
+            for name in self.queue.take_dropped() {
+                if let Err(error) = self.delete_if_unknown(name).await {
+                    // The next comparison will find the object again.
+                    tracing::debug!(%error, object = %name.path(), "cannot delete the copy of an object");
+                }
+            }
+        }
+    }
+
+    async fn delete_unknown(&self) -> Result<()> {
+        let mut left = state::copies();
+        while let Some(page) = next_page(&self.records, &mut left).await? {
+            for (key, _) in page {
+                self.delete_if_unknown(state::object_of(&key)?).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the copy of an object that the metadata no longer refers to. The local replica alone cannot
+    /// decide this, because after a restart the replica may not yet have applied the commit that added the
+    /// object. So if the replica does not refer to an object, the primary region's metadata is checked too.
+    async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
+        let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
+        if !is_recorded
+            || is_known(&mut self.replica()?.begin(), name).await?
+            || is_known(&mut self.metadata.begin(), name).await?
+        {
+            return Ok(());
+        }
+        self.copier.delete(name).await?;
+        let run = self.records.run_idempotent(async |tx| {
+            tx.clear(state::copy(name));
+            Ok(())
+        });
+        run.await
+    }
+
+    /// Returns the node's own replica of the metadata.
+    fn replica(&self) -> Result<Database> {
+        let replica = sterna_storage_kv::Engine::local_replica(&*self.group);
+        replica.map(read_replica).ok_or_else(|| Error::Unavailable("the replica of the metadata".into()))
+    }
+
+    fn note_problem(&self, error: &Error) {
+        let text = error.to_string();
+        let mut problem = self.problem.lock();
+        if problem.as_ref() != Some(&text) {
+            tracing::warn!(%error, "cannot copy message bodies to this region, retrying");
+            *problem = Some(text);
+        }
+    }
+}
+
+/// Returns whether the standby's records show that it has copied the object.
+pub(super) async fn is_copied(records: &Database, name: ObjectName) -> Result<bool> {
+    let value = records.begin().get_snapshot(&state::copy(name)).await?;
+    Ok(value
+        .map(|value| CopiedObject::decode(&value))
+        .transpose()?
+        .is_some_and(|copied| copied.hash != BEGUN))
+}
+
+/// Returns the next key-value pairs, and advances the start of the range past them. `None` at the end.
+pub(super) async fn next_page(
+    database: &Database,
+    left: &mut KeyRange,
+) -> Result<Option<Vec<(bytes::Bytes, bytes::Bytes)>>> {
+    let options = RangeOptions { limit: Some(BODIES_BATCH), snapshot: true, ..RangeOptions::default() };
+    let page = database.begin().range(left.clone(), options).collect().await?;
+    let Some((last, _)) = page.last() else { return Ok(None) };
+    left.begin = KeyRange::key(last).end;
+    Ok(Some(page))
+}

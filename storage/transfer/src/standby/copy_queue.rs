@@ -1,0 +1,282 @@
+//! The objects that wait to be copied, and those that may have to be deleted. The queue is filled by the
+//! commits that this node applies in the group `mail`, and by full comparisons.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
+use sterna_storage_kv::replica_observer::ReplicaObserver;
+use sterna_storage_stores::bodies::objects::ObjectName;
+use sterna_storage_stores::bodies::{object_dropped_with, object_named_by, uploading_segment};
+use sterna_storage_types::Backoff;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// Maximum objects queued for copying to a standby's own bucket. If the queue overflows, the standby compares
+/// all objects again.
+const STANDBY_QUEUE_OBJECTS: usize = if cfg!(test) { 8 } else { 10_000 };
+/// A standby's comparison pauses once it has queued this many objects for copying. It resumes when some of
+/// the objects have been copied.
+const STANDBY_BACKLOG_OBJECTS: usize = if cfg!(test) { 2 } else { 256 };
+
+/// Delays before an object is tried again.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
+/// Typical age of the oldest body in a newly committed segment. Used for segments that the primary region has
+/// committed without waiting for the standby's copy.
+const PACKED_AGE: Duration = Duration::from_secs(60);
+
+/// Shared by the observer of the replica and the tasks that copy.
+#[derive(Default)]
+pub(super) struct CopyQueue {
+    waiting: Mutex<Waiting>,
+    /// Wakes the task that copies.
+    pub(super) added: Notify,
+    /// Wakes the task that compares, when the queue has room again or changes were missed.
+    pub(super) room: Notify,
+}
+
+#[derive(Default)]
+struct Waiting {
+    objects: HashMap<ObjectName, WaitingObject>,
+    /// Number of waiting objects that a comparison has found.
+    backlog: usize,
+    /// Segments that were copied while they were being uploaded. The metadata does not refer to them yet.
+    early: HashSet<ObjectName>,
+    /// Objects that the metadata may no longer refer to.
+    dropped: HashSet<ObjectName>,
+    /// Time of the first missed change, if changes were missed.
+    missed_since: Option<Instant>,
+    /// Value of `missed_since` when the running comparison began.
+    comparing_since: Option<Instant>,
+}
+
+/// How an object came into the queue. Objects are copied in the order of these variants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Origin {
+    /// It is a segment that is being uploaded.
+    Uploading,
+    /// A recent commit has added it to the metadata.
+    Committed,
+    /// A comparison has found it.
+    Backlog,
+}
+
+/// An object to copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Wanted {
+    pub(super) name: ObjectName,
+    /// Its length, if the metadata has it.
+    pub(super) octets: Option<u64>,
+    pub(super) origin: Origin,
+}
+
+struct WaitingObject {
+    octets: Option<u64>,
+    origin: Origin,
+    /// Estimated time of receipt of the oldest message in the object. The message may be older.
+    since: Instant,
+    is_running: bool,
+    retry_at: Option<Instant>,
+    backoff: Backoff,
+}
+
+impl CopyQueue {
+    /// Adds an object that was just committed or is being uploaded. If the queue is full, only records that
+    /// changes were missed.
+    fn add(&self, wanted: Wanted) {
+        let mut waiting = self.waiting.lock();
+        if wanted.origin == Origin::Committed && waiting.early.remove(&wanted.name) {
+            return;
+        }
+        if waiting.objects.len() >= STANDBY_QUEUE_OBJECTS && !waiting.objects.contains_key(&wanted.name) {
+            waiting.missed_since.get_or_insert_with(Instant::now);
+            self.room.notify_one();
+            return;
+        }
+        waiting.insert(wanted);
+        self.added.notify_one();
+    }
+
+    /// Adds an object that a comparison has found. Waits while the backlog of such objects is at its limit.
+    pub(super) async fn add_backlog(&self, name: ObjectName, octets: Option<u64>) {
+        loop {
+            let is_added = {
+                let mut waiting = self.waiting.lock();
+                let has_room = waiting.backlog < STANDBY_BACKLOG_OBJECTS;
+                if has_room {
+                    waiting.insert(Wanted { name, octets, origin: Origin::Backlog });
+                }
+                has_room
+            };
+            if is_added {
+                return self.added.notify_one();
+            }
+            self.room.notified().await;
+        }
+    }
+
+    /// Waits until the objects that comparisons have found are copied.
+    pub(super) async fn wait_for_backlog(&self) {
+        while self.waiting.lock().backlog > 0 {
+            self.room.notified().await;
+        }
+    }
+
+    /// Returns the next object to copy. Returns `None` if each object is already being copied or waits for a
+    /// retry.
+    pub(super) fn next(&self) -> Option<Wanted> {
+        let (mut waiting, now) = (self.waiting.lock(), Instant::now());
+        let is_due =
+            |object: &WaitingObject| !object.is_running && object.retry_at.is_none_or(|at| at <= now);
+        let due = waiting.objects.iter_mut().filter(|(_, object)| is_due(object));
+        let (name, object) = due.min_by_key(|(_, object)| (object.origin, object.since))?;
+        object.is_running = true;
+        Some(Wanted { name: *name, octets: object.octets, origin: object.origin })
+    }
+
+    /// Returns when the next retry is due.
+    pub(super) fn next_retry(&self) -> Option<Instant> {
+        let waiting = self.waiting.lock();
+        waiting
+            .objects
+            .values()
+            .filter(|object| !object.is_running)
+            .filter_map(|object| object.retry_at)
+            .min()
+    }
+
+    /// Removes an object that was copied or deleted.
+    pub(super) fn done(&self, name: ObjectName) {
+        self.remove(name, &mut self.waiting.lock());
+    }
+
+    /// Removes a segment that was copied while it was being uploaded.
+    pub(super) fn early_done(&self, name: ObjectName) {
+        let mut waiting = self.waiting.lock();
+        // Add the segment to `early` only if the metadata does not refer to it yet. Otherwise nothing would
+        // ever remove it from that list.
+        let is_early = waiting.objects.get(&name).is_some_and(|object| object.origin == Origin::Uploading);
+        if is_early && waiting.early.len() < STANDBY_QUEUE_OBJECTS {
+            waiting.early.insert(name);
+        }
+        self.remove(name, &mut waiting);
+    }
+
+    fn remove(&self, name: ObjectName, waiting: &mut Waiting) {
+        if let Some(object) = waiting.objects.remove(&name)
+            && object.origin == Origin::Backlog
+        {
+            waiting.backlog -= 1;
+            self.room.notify_one();
+        }
+    }
+
+    /// Schedules a retry, after a backoff, for an object that could not be copied.
+    pub(super) fn retry(&self, name: ObjectName) {
+        if let Some(object) = self.waiting.lock().objects.get_mut(&name) {
+            object.is_running = false;
+            object.retry_at = Some(Instant::now() + object.backoff.next_delay());
+        }
+    }
+
+    /// Like [`Self::retry`], for an object that the primary region's bucket lacks. Gives up after about a
+    /// minute. The next comparison tries the object again.
+    pub(super) fn retry_missing(&self, name: ObjectName) {
+        let mut waiting = self.waiting.lock();
+        if waiting.objects.get(&name).is_some_and(|object| object.backoff.is_at_max()) {
+            self.remove(name, &mut waiting);
+        } else {
+            drop(waiting);
+            self.retry(name);
+        }
+    }
+
+    /// Returns the objects that may have been deleted, and forgets them.
+    pub(super) fn take_dropped(&self) -> HashSet<ObjectName> {
+        std::mem::take(&mut self.waiting.lock().dropped)
+    }
+
+    /// Returns whether changes were missed, which makes a full comparison necessary.
+    pub(super) fn has_missed_changes(&self) -> bool {
+        self.waiting.lock().missed_since.is_some()
+    }
+
+    /// Must be called before each full comparison, including retries after a failure.
+    pub(super) fn comparison_begins(&self) {
+        let mut waiting = self.waiting.lock();
+        let missed = waiting.missed_since.take();
+        waiting.comparing_since = waiting.comparing_since.or(missed);
+    }
+
+    /// Records that all objects found by the comparison have been copied.
+    pub(super) fn comparison_succeeded(&self) {
+        self.waiting.lock().comparing_since = None;
+    }
+
+    /// Counts the waiting objects that the metadata refers to. Also returns the age of the oldest message in
+    /// those objects.
+    pub(super) fn state(&self) -> (usize, Option<Duration>) {
+        let waiting = self.waiting.lock();
+        let named = waiting.objects.values().filter(|object| object.origin != Origin::Uploading);
+        let missed = waiting.missed_since.into_iter().chain(waiting.comparing_since);
+        let oldest = named.clone().map(|object| object.since).chain(missed).min();
+        (named.count(), oldest.map(|oldest| oldest.elapsed()))
+    }
+}
+
+impl Waiting {
+    fn insert(&mut self, Wanted { name, octets, origin }: Wanted) {
+        let now = Instant::now();
+        let is_packed = matches!(name, ObjectName::Segment(_)) && origin == Origin::Committed;
+        let since = if is_packed { now.checked_sub(PACKED_AGE).unwrap_or(now) } else { now };
+        match self.objects.get_mut(&name) {
+            // The upload has ended, so the copy can be tried at once.
+            Some(known) if known.origin == Origin::Uploading && origin == Origin::Committed => {
+                (known.octets, known.origin, known.since, known.retry_at) = (octets, origin, since, None);
+            }
+            Some(_) => {}
+            None => {
+                self.backlog += usize::from(origin == Origin::Backlog);
+                let (is_running, retry_at, backoff) = (false, None, BACKOFF);
+                let object = WaitingObject { octets, origin, since, is_running, retry_at, backoff };
+                self.objects.insert(name, object);
+            }
+        }
+    }
+
+    fn drop_object(&mut self, name: ObjectName) {
+        // Objects beyond the limit are found by the next comparison.
+        if self.dropped.len() < STANDBY_QUEUE_OBJECTS {
+            self.dropped.insert(name);
+        }
+    }
+}
+
+impl ReplicaObserver for CopyQueue {
+    fn applied(&self, batch: &WriteBatch) {
+        for write in batch.transactions.iter().flatten() {
+            match write {
+                WriteOp::Set(key, value, _) | WriteOp::SetInline(key, value) => {
+                    // Corrupt records are ignored here, because the full comparison reports them.
+                    if let Ok(Some((name, octets))) = object_named_by(key, value) {
+                        self.add(Wanted { name, octets, origin: Origin::Committed });
+                    } else if let Some(name) = uploading_segment(key, value) {
+                        self.add(Wanted { name, octets: None, origin: Origin::Uploading });
+                    }
+                }
+                WriteOp::Clear(key) => {
+                    if let Some(name) = object_dropped_with(key) {
+                        self.waiting.lock().drop_object(name);
+                    }
+                }
+                WriteOp::ClearRange(_) | WriteOp::Add(..) | WriteOp::Max(..) | WriteOp::Min(..) => {}
+            }
+        }
+    }
+
+    fn replaced(&self) {
+        self.waiting.lock().missed_since.get_or_insert_with(Instant::now);
+        self.room.notify_one();
+    }
+}

@@ -1,0 +1,253 @@
+//! Tells a backup node when a message that it has handed over would survive the loss of the primary region
+//! (`docs/develop/decisions/0017`). The hand-over's transaction also writes a request to each standby. The standby
+//! finds the request in its replica, and deletes it once it has the message for good.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `o s node` | empty: this node is a standby that answers requests |
+//! | `o r node held` | a request: the body's id in the primary region, then 1 once the replica has the body |
+//!
+//! `held` is the id of the body in the backup node's holding store.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, data_loss};
+use sterna_storage_stores::bodies::{body_after, has_body, withdraw_standby};
+use sterna_storage_types::{BodyId, Error, Result};
+
+use super::body_copy::{is_copied, next_page};
+
+const STANDBY: u8 = b's';
+const REQUEST: u8 = b'r';
+/// Interval at which a standby looks whether its replica has applied its own answers.
+const APPLIED_INTERVAL: Duration = Duration::from_millis(200);
+/// The wait for the replica ends after this many looks, a minute, since a request may be written again.
+const APPLIED_LOOKS: usize = 300;
+
+/// What the primary region has made of a held message. Stored inside other records, so it must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receipt {
+    /// Id of the message's body in the primary region.
+    pub body: BodyId,
+    /// Whether a standby was asked to confirm the message.
+    pub is_awaited: bool,
+    /// Number of data losses before the hand-over.
+    losses: u64,
+}
+
+impl Receipt {
+    /// Returns whether the message's body is still recorded in the database.
+    pub async fn has_body(&self, tx: &mut Transaction) -> Result<bool> {
+        has_body(tx, self.body).await
+    }
+}
+
+/// How well a message is protected against the loss of the primary region, from worst to best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protection {
+    /// The database has lost commits since the hand-over, as in a promotion. The message, or only its body,
+    /// may be gone.
+    AfterLoss,
+    /// A standby lacks the hand-over or the body.
+    Missing,
+    /// The standbys have the message, but one has the body only in its replica. Packing will move the body to
+    /// a segment, and does not always wait until the standby has copied that segment.
+    Staged,
+    /// The standbys have the message for good, or the message was deleted.
+    Safe,
+}
+
+/// The standbys for which a backup node keeps its mail. By default there are none.
+#[derive(Clone, Default)]
+pub struct Standbys {
+    own: Option<u64>,
+    is_member: Option<Arc<dyn Fn(u64) -> bool + Send + Sync>>,
+}
+
+impl Standbys {
+    /// Selects all registered standbys that are still nodes of the cluster, as `is_member` decides. `own` is
+    /// this node if it is a standby: it counts even before it has registered.
+    pub fn new(own: Option<u64>, is_member: impl Fn(u64) -> bool + Send + Sync + 'static) -> Self {
+        Self { own, is_member: Some(Arc::new(is_member)) }
+    }
+
+    /// Asks each standby to confirm the message. `tx` must be the transaction of the hand-over, or a later
+    /// one. `held` and `body` are the ids of the body on the backup node and in the primary region.
+    pub async fn request(&self, tx: &mut Transaction, held: BodyId, body: BodyId) -> Result<Receipt> {
+        let nodes = self.nodes(tx).await?;
+        for node in &nodes {
+            tx.set(request_key(*node, held), Request { body, is_staged: false }.encode());
+        }
+        let is_awaited = !nodes.is_empty();
+        let losses = if is_awaited { data_loss::count(tx).await? } else { 0 };
+        Ok(Receipt { body, is_awaited, losses })
+    }
+
+    /// Returns the protection of each message. `messages` must be sorted by the id of the held body, and `tx`
+    /// must have begun after their hand-overs.
+    pub async fn protection(
+        &self,
+        tx: &mut Transaction,
+        messages: &[(BodyId, Receipt)],
+    ) -> Result<Vec<Protection>> {
+        let (Some((first, _)), Some((last, _))) = (messages.first(), messages.last()) else {
+            return Ok(Vec::new());
+        };
+        let losses = data_loss::count(tx).await?;
+        let at_best = |receipt: &Receipt| match receipt.losses == losses {
+            true => Protection::Safe,
+            false => Protection::AfterLoss,
+        };
+        let mut found: HashMap<_, _> =
+            messages.iter().map(|(held, receipt)| (*held, at_best(receipt))).collect();
+        for node in self.nodes(tx).await? {
+            let end = KeyRange::key(&request_key(node, *last)).end;
+            let mut open = tx.range(KeyRange::new(request_key(node, *first), end), RangeOptions::SNAPSHOT);
+            while let Some((key, value)) = open.next().await? {
+                // The range also contains the requests of other backup nodes.
+                let Some(protection) = found.get_mut(&held_of(&key)?) else { continue };
+                let is_staged = Request::decode(&value)?.is_staged;
+                *protection =
+                    (*protection).min(if is_staged { Protection::Staged } else { Protection::Missing });
+            }
+        }
+        Ok(messages.iter().map(|(held, _)| found[held]).collect())
+    }
+
+    async fn nodes(&self, tx: &mut Transaction) -> Result<Vec<u64>> {
+        let mut nodes = Vec::from_iter(self.own);
+        let Some(is_member) = &self.is_member else { return Ok(nodes) };
+        let registered = KeyRange::prefix(&[subspace::HAND_OVER, STANDBY]);
+        for (key, _) in tx.range(registered, RangeOptions::SNAPSHOT).collect().await? {
+            let mut reader = KeyReader::new(&key, subspace::HAND_OVER)?;
+            let (_, node) = (reader.u8()?, reader.u64()?);
+            if is_member(node) && self.own != Some(node) {
+                nodes.push(node);
+            }
+        }
+        Ok(nodes)
+    }
+}
+
+/// Records whether a node is a standby, so that all backup nodes keep their mail for it or stop doing so.
+pub async fn register(metadata: &Database, node: u64, is_standby: bool) -> Result<()> {
+    let key = KeyWriter::new(subspace::HAND_OVER).u8(STANDBY).u64(node).finish();
+    let change = metadata.run_idempotent(async |tx| {
+        let was_standby = tx.get(&key).await?.is_some();
+        if is_standby && !was_standby {
+            tx.set(key.clone(), Bytes::new());
+        } else if was_standby && !is_standby {
+            tx.clear(key.clone());
+            withdraw_standby(tx, node);
+        }
+        Ok(())
+    });
+    change.await
+}
+
+/// The databases with which a standby answers requests.
+pub struct Confirmer<'a> {
+    /// The standby's node id.
+    pub node: u64,
+    /// The metadata, as read and written through the primary region.
+    pub metadata: &'a Database,
+    /// The standby's replica of the metadata. Whatever it has applied is in the node's log on disk, so a
+    /// promotion keeps it.
+    pub replica: &'a Database,
+    /// Records of the copied objects; `None` if a promotion would use the primary region's bucket.
+    pub records: Option<&'a Database>,
+}
+
+impl Confirmer<'_> {
+    /// Answers the requests that the replica has now.
+    pub async fn answer_requests(&self) -> Result<()> {
+        let mut left = KeyRange::prefix(&requests_of(self.node).finish());
+        while let Some(page) = next_page(self.replica, &mut left).await? {
+            let mut answers = Vec::new();
+            for (key, value) in page {
+                let request = Request::decode(&value)?;
+                match self.protection(request.body).await? {
+                    Protection::Safe => answers.push((key, None)),
+                    Protection::Staged if !request.is_staged => {
+                        answers.push((key, Some(Request { is_staged: true, ..request }.encode())));
+                    }
+                    _ => {}
+                }
+            }
+            self.send(&answers).await?;
+        }
+        Ok(())
+    }
+
+    async fn protection(&self, body: BodyId) -> Result<Protection> {
+        let Some(records) = self.records else { return Ok(Protection::Safe) };
+        match body_after(&mut self.replica.begin(), body).await?.filter(|(id, _)| *id == body) {
+            // The replica has applied the hand-over, so the body was deleted later.
+            None => Ok(Protection::Safe),
+            Some((_, None)) => Ok(Protection::Staged),
+            Some((_, Some(object))) if is_copied(records, object).await? => Ok(Protection::Safe),
+            Some(_) => Ok(Protection::Missing),
+        }
+    }
+
+    /// Sets or deletes requests, and waits until the replica shows that. Otherwise a lagging standby would
+    /// repeat its answers, and thereby lengthen the log that it still has to receive.
+    async fn send(&self, answers: &[(Bytes, Option<Bytes>)]) -> Result<()> {
+        let Some((last, answer)) = answers.last() else { return Ok(()) };
+        let write = self.metadata.run_idempotent(async |tx| {
+            for (key, answer) in answers {
+                match answer {
+                    Some(value) => tx.set(key.clone(), value.clone()),
+                    None => tx.clear(key.clone()),
+                }
+            }
+            Ok(())
+        });
+        write.await?;
+        for _ in 0..APPLIED_LOOKS {
+            if self.replica.begin().get_snapshot(last).await? == *answer {
+                break;
+            }
+            tokio::time::sleep(APPLIED_INTERVAL).await;
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Request {
+    body: BodyId,
+    is_staged: bool,
+}
+
+impl Request {
+    fn encode(self) -> Bytes {
+        self.body.0.into_iter().chain([u8::from(self.is_staged)]).collect()
+    }
+
+    fn decode(value: &[u8]) -> Result<Self> {
+        match value.split_first_chunk() {
+            Some((body, [is_staged, ..])) => Ok(Self { body: BodyId(*body), is_staged: *is_staged == 1 }),
+            _ => Err(Error::Corrupt("request to confirm a hand-over".into())),
+        }
+    }
+}
+
+fn requests_of(node: u64) -> KeyWriter {
+    KeyWriter::new(subspace::HAND_OVER).u8(REQUEST).u64(node)
+}
+
+fn request_key(node: u64, held: BodyId) -> Bytes {
+    requests_of(node).fixed(&held.0).finish()
+}
+
+fn held_of(key: &[u8]) -> Result<BodyId> {
+    let mut reader = KeyReader::new(key, subspace::HAND_OVER)?;
+    let (_, _, held) = (reader.u8()?, reader.u64()?, reader.fixed()?);
+    Ok(BodyId(held))
+}

@@ -1,0 +1,234 @@
+//! Tests of a standby's copy of the bodies, with a group of one node and two folders as buckets.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::TryStreamExt;
+use sterna_storage_kv::{Database, Engine, MemoryEngine, read_replica};
+use sterna_storage_raft::membership::survivor_data::SurvivorData;
+use sterna_storage_raft::{
+    CallError, CallTimeouts, Channel, ElectionTiming, Group, GroupConfig, NodeId, Transport,
+};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby};
+use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
+use sterna_storage_types::{AccountId, DomainId, Flags, MailboxId, Secret, Timestamp, Uid};
+use tempfile::TempDir;
+use tokio::time::Instant;
+
+use super::*;
+
+const NODE: NodeId = NodeId(4);
+const ACCOUNT: AccountId = AccountId(1);
+const OWNER: [u8; 16] = [9; 16];
+
+/// A transport that reaches no other node.
+struct Alone;
+
+#[async_trait]
+impl Transport for Alone {
+    async fn call(&self, to: NodeId, _: Channel, _: Bytes, _: CallTimeouts) -> Result<Bytes, CallError> {
+        Err(CallError::NotSent(to, "there is no other node".into()))
+    }
+}
+
+/// Metadata and bodies of an installation, and a folder for the standby's copy.
+struct Region {
+    folder: TempDir,
+    group: Arc<Group>,
+    db: Database,
+    bodies: BodyStore,
+    mail: MailStore,
+    inbox: MailboxId,
+    records: Database,
+}
+
+fn group_config(folder: &TempDir) -> GroupConfig {
+    let timing = ElectionTiming {
+        heartbeat: Duration::from_millis(60),
+        election_min: Duration::from_millis(300),
+        election_max: Duration::from_millis(500),
+    };
+    GroupConfig { timing, ..GroupConfig::new("mail", folder.path().join("group"), NODE) }
+}
+
+async fn bucket(folder: &TempDir, name: &str) -> Bucket {
+    let store = BodyStore::local_folder(folder.path().join(name)).await.expect("a folder");
+    Bucket::shared_folder(store, name.into())
+}
+
+async fn open_bodies(db: &Database, bucket: Bucket) -> BodyStore {
+    let config = BodyStoreConfig { deletion_delay: Duration::ZERO, ..BodyStoreConfig::default() };
+    BodyStore::open(db.clone(), bucket, Secret::new([7; 32]), config).await.expect("opens")
+}
+
+/// Opens the group and waits until it has a leader.
+async fn open_group(folder: &TempDir) -> (Arc<Group>, Database) {
+    let group = Group::open(group_config(folder), Arc::new(Alone)).await.expect("opens");
+    // This fails if the group exists already.
+    let _ = group.bootstrap(&[NODE]).await;
+    let db = Database::new(group.clone());
+    wait_for("a leader", async || db.begin().get(b"x").await.is_ok()).await;
+    (group, db)
+}
+
+async fn wait_for(what: &str, is_true: impl AsyncFn() -> bool) {
+    let begun = Instant::now();
+    while !is_true().await {
+        assert!(begun.elapsed() < Duration::from_secs(30), "timed out waiting for {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+impl Region {
+    async fn new() -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (group, db) = open_group(&folder).await;
+        let bodies = open_bodies(&db, bucket(&folder, "south").await).await;
+        let settings = MailStoreConfig { restore_window: Duration::ZERO, ..MailStoreConfig::default() };
+        let mail = MailStore::new(db.clone(), bodies.clone(), settings);
+        mail.init_account(ACCOUNT, DomainId(1)).await.expect("made");
+        let inbox = mail.mailbox(ACCOUNT, &"INBOX".parse().expect("a name")).await.expect("there").id;
+        let records = Database::new(MemoryEngine::new());
+        Self { folder, group, db, bodies, mail, inbox, records }
+    }
+
+    async fn copy(&self) -> Arc<BodyCopy> {
+        let (source, target) = (bucket(&self.folder, "south").await, bucket(&self.folder, "north").await);
+        let records = self.records.clone();
+        let config = BodyCopyConfig { source, target, owner: OWNER, records, octets_per_second: None };
+        Arc::new(BodyCopy::open(self.group.clone(), self.db.clone(), config).await.expect("opens"))
+    }
+
+    /// Adds a message of this length, received at this second.
+    async fn append(&self, octets: usize, received: i64) -> Uid {
+        let mut text = vec![0; octets];
+        blake3::Hasher::new().update(&received.to_be_bytes()).finalize_xof().fill(&mut text);
+        let message = NewMessage {
+            body: self.bodies.write(DomainId(1), &text).await.expect("written").into(),
+            local_header: Bytes::new(),
+            summary: Bytes::new(),
+            flags: Flags::default(),
+            internal_date: Timestamp::from_secs(received),
+        };
+        let added = self.mail.append(ACCOUNT, self.inbox, vec![message], Quota::default()).await;
+        added.expect("appended").uids[0]
+    }
+
+    /// Returns the objects in this region's folder that contain message bodies.
+    fn objects(&self, region: &str) -> BTreeSet<PathBuf> {
+        let within =
+            |kind| std::fs::read_dir(self.folder.path().join(region).join(kind)).into_iter().flatten();
+        let files =
+            ["bodies", "segments"].into_iter().flat_map(within).map(|file| file.expect("a file").path());
+        let below =
+            |path: PathBuf| path.strip_prefix(self.folder.path().join(region)).expect("below").to_owned();
+        files.map(below).collect()
+    }
+}
+
+const LONG: usize = 300 << 10;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_follows_commits_and_deletions() {
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    let copy = region.copy().await;
+    assert_eq!(copy.status().age, None);
+    let running = tokio::spawn({
+        let copy = copy.clone();
+        async move { copy.run().await }
+    });
+    wait_for("comparison", async || copy.status().age == Some(Duration::ZERO)).await;
+    assert_eq!(region.objects("north"), region.objects("south"));
+
+    region.append(1000, 2).await;
+    region.bodies.pack_once().await.expect("packs");
+    assert_eq!(region.objects("north"), region.objects("south"), "packing waits for the standby");
+    region.append(LONG, 3).await;
+    wait_for("copy", async || {
+        let replica = region.group.local_replica().expect("readable");
+        let found = missing_bodies(&mut read_replica(replica).begin(), &region.records).await;
+        let found = found.expect("compares");
+        (found.objects, found.missing_objects) == (3, 0)
+    })
+    .await;
+    assert_eq!(region.objects("north").len(), 3);
+
+    region.mail.delete_account(ACCOUNT).await.expect("deleted");
+    wait_for("deletion", async || {
+        let now = region.db.now().await.expect("a time");
+        region.mail.run_due_tasks(now).await.expect("purges");
+        region.bodies.run_gc().await.expect("collects");
+        region.objects("south").is_empty() && region.objects("north").is_empty()
+    })
+    .await;
+    running.abort();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn packing_waits_again_when_standby_returns() {
+    let region = Region::new().await;
+    // The link between the regions is cut right after an announcement.
+    announce_standby(&region.db, NODE.0).await.expect("announced");
+    region.append(1000, 1).await;
+    region.bodies.pack_once().await.expect("packs without the standby");
+    assert_eq!(region.objects("north"), BTreeSet::new());
+
+    announce_standby(&region.db, NODE.0).await.expect("announced");
+    region.append(1000, 2).await;
+    let copy = region.copy().await;
+    tokio::select! {
+        packed = region.bodies.pack_once() => {
+            packed.expect("packs");
+        }
+        () = async {
+            wait_for("second segment", async || region.objects("south").len() == 2).await;
+            copy.run().await;
+        } => {}
+    }
+    assert_ne!(region.objects("north"), BTreeSet::new(), "the new segment was copied first");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_serves_after_loss_of_primary_bucket() {
+    let region = Region::new().await;
+    let packed = region.append(1000, 1).await;
+    region.bodies.pack_once().await.expect("packs");
+    let copy = region.copy().await;
+    let running = tokio::spawn({
+        let copy = copy.clone();
+        async move { copy.run().await }
+    });
+    wait_for("copy", async || copy.status().age == Some(Duration::ZERO)).await;
+    running.abort();
+    let _ = running.await;
+    let staged = region.append(1000, 2).await;
+    let lost = region.append(LONG, 3).await;
+    region.group.close().await;
+    let Region { folder, records, inbox, .. } = region;
+    std::fs::remove_dir_all(folder.path().join("south")).expect("destroyed");
+
+    let data = SurvivorData::open(&group_config(&folder)).await.expect("opens");
+    let found = missing_bodies(&mut data.begin().expect("reads the log"), &records).await.expect("compares");
+    data.close().await;
+    let date = Some(Timestamp::from_secs(3));
+    assert_eq!((found.missing_objects, found.messages, found.oldest, found.newest), (1, 1, date, date));
+
+    let (_group, db) = open_group(&folder).await;
+    take_over(&db, OWNER).await.expect("recorded");
+    let bodies = open_bodies(&db, bucket(&folder, "north").await).await;
+    bodies.check_bucket().await.expect("the bucket has the standby's ownership marker");
+    let mail = MailStore::new(db, bodies, MailStoreConfig::default());
+    for (uid, is_there) in [(packed, true), (staged, true), (lost, false)] {
+        let found: Vec<_> = mail.records(ACCOUNT, inbox, uid..=uid).try_collect().await.expect("lists");
+        let read = async {
+            let message = mail.read(&found[0].1).await?;
+            message.read_all(0..message.len()).await
+        };
+        assert_eq!(read.await.is_ok(), is_there, "{uid:?}");
+    }
+}

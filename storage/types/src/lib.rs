@@ -1,0 +1,27 @@
+//! Types and errors that all layers share, without I/O.
+
+mod address;
+mod backoff;
+pub mod calendar;
+mod credential;
+mod flags;
+mod ids;
+pub mod sealed;
+mod secret;
+mod time;
+mod uid_set;
+
+pub mod error;
+pub mod spans;
+
+pub use address::{Address, AddressError, DomainName};
+pub use backoff::Backoff;
+pub use credential::{Credential, Login};
+pub use error::{Error, Result};
+pub use flags::{FlagMask, Flags, Keyword, KeywordError, SystemFlag, SystemFlags};
+pub use ids::{
+    AccountId, BodyId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, OperationId, QueueId, Uid,
+};
+pub use secret::Secret;
+pub use time::Timestamp;
+pub use uid_set::UidSet;
