@@ -3,4 +3,5 @@
 mod ci_rules;
 mod delivery_paths;
 mod import_cycles;
+mod links;
 mod source_rules;
