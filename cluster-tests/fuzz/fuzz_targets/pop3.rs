@@ -51,13 +51,12 @@ impl Dialogue {
     fn new(settings: u8) -> Self {
         let info = ConnectionInfo {
             mechanisms: Mechanisms::PASSWORDS_AND_TOKENS,
-            host_name: "dewey".into(),
             is_secure: settings & 1 != 0,
             offers_tls: settings & 2 != 0,
             is_trusted: settings & 4 != 0,
         };
         let mut output = BytesMut::new();
-        let session = Session::new(info, &mut output);
+        let session = Session::new("dewey".into(), info, &mut output);
         let (decoder, input) = (LineDecoder::default(), BytesMut::new());
         Self { settings, session, decoder, input, output, all: Vec::new(), logins: 0, errors: 0 }
     }

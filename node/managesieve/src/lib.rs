@@ -4,7 +4,9 @@ pub mod codec;
 mod driver;
 mod requests;
 pub mod session;
+#[cfg(test)]
+mod tests;
 
 mod cmd;
 
-pub use driver::{ManageSieveContext, serve};
+pub use driver::{ALPN, BUSY_REPLY, serve};

@@ -5,7 +5,7 @@
 pub mod codec;
 mod driver;
 mod inbox;
-pub mod lock;
+mod lock;
 pub mod maildrop;
 pub mod session;
 

@@ -18,9 +18,8 @@ use sterna_storage_types::{AccountId, Error, Result};
 /// between retries of the unlock.
 const POP3_UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maildrop locks of a node. Cheap to clone.
-#[derive(Clone)]
-pub struct MaildropLocks(Arc<Inner>);
+/// Maildrop locks of a node.
+pub(super) struct MaildropLocks(Arc<Inner>);
 
 struct Inner {
     held: Mutex<HashSet<AccountId>>,
@@ -44,7 +43,7 @@ struct LocalLock {
 impl MaildropLocks {
     /// Creates the locks of this process. `holder` identifies the process and its heartbeat. A lock in the
     /// store is valid only while its holder has a heartbeat.
-    pub fn new(store: MailStore, holder: Incarnation, drain: Drain) -> Self {
+    pub(super) fn new(store: MailStore, holder: Incarnation, drain: Drain) -> Self {
         Self(Arc::new(Inner { held: Mutex::default(), store, holder, drain }))
     }
 

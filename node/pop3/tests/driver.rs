@@ -61,26 +61,21 @@ impl Server {
         let mailboxes = |id, domain| store.init_account(id, domain);
         let account = directory.create_account(new, mailboxes).await.expect("new");
         let (budget, drain) = (Budget::new(2 << 20), Drain::new());
-        let runtime = pop3::Pop3Context {
-            host_name: "dewey".into(),
+        let config = DriverConfig {
             login_timeout,
             idle_timeout,
-            trusted_networks: vec!["127.0.0.0/8".parse().expect("a network")],
-            tls: None,
             write_timeout: Duration::from_secs(60),
-            authenticator,
-            directory: directory.clone(),
-            store: store.clone(),
-            locks: MaildropLocks::new(store.clone(), queue.incarnation(), drain.clone()),
-            budget: budget.clone(),
-            drain: drain.clone(),
+            trusted_networks: vec!["127.0.0.0/8".parse().expect("a network")],
         };
+        let driver =
+            DriverContext { config, tls: None, authenticator, directory: directory.clone(), drain: drain.clone() };
+        let context = Pop3Context::new(driver, "dewey".into(), store.clone(), queue.incarnation(), budget.clone());
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any, TlsMode::Plain, ConnectionLimits::new(9, 9), b"").expect("a port");
         let address = listener.local_address().expect("bound");
-        let runtime = Arc::new(runtime);
+        let context = Arc::new(context);
         tokio::spawn(
-            listener.serve(drain.clone(), move |connection| pop3::serve(connection, runtime.clone())),
+            listener.serve(drain.clone(), move |connection| pop3::serve(connection, context.clone())),
         );
         Self { address, budget, drain, directory, store, bodies, account, _folder: folder }
     }

@@ -40,15 +40,14 @@ struct Player {
 
 impl Player {
     fn new(connection: &str) -> Self {
-        let facts = ConnectionInfo {
+        let info = ConnectionInfo {
             mechanisms: Mechanisms::PASSWORDS,
-            host_name: "dewey".into(),
             is_secure: connection == "tls",
             offers_tls: connection != "no-tls",
             is_trusted: connection == "trusted",
         };
         let mut output = BytesMut::new();
-        let session = Session::new(facts, &mut output);
+        let session = Session::new("dewey".into(), info, &mut output);
         Self {
             session,
             decoder: LineDecoder::default(),

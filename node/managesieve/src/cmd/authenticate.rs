@@ -12,10 +12,10 @@ pub(super) fn authenticate(
     initial_response: Option<&[u8]>,
     output: &mut BytesMut,
 ) -> Step {
-    let Some(mechanism) = session.facts.mechanisms.named(mechanism.as_bytes()) else {
+    let Some(mechanism) = session.info.mechanisms.named(mechanism.as_bytes()) else {
         return session.error("unknown mechanism", output);
     };
-    if !session.may_log_in() {
+    if !session.info.may_log_in() {
         no(Some(ResponseCode::EncryptNeeded), "start TLS before the login", output);
         return Step::Continue;
     }
@@ -85,6 +85,7 @@ pub(crate) fn refusal(refusal: LoginRefusal, output: &mut BytesMut) {
         LoginRefusal::Invalid => no(None, "invalid login or password", output),
         LoginRefusal::AppPasswordNeeded => no(None, "use an app password, from the console", output),
         LoginRefusal::Throttled => no(later, "too many failed logins, try again later", output),
+        LoginRefusal::InUse => no(later, "the account has too many connections", output),
         LoginRefusal::Unavailable => no(later, "logins are not possible now, try again later", output),
     }
 }

@@ -8,9 +8,9 @@ use crate::codec::{capability, ok};
 use crate::session::Session;
 
 pub(crate) fn capabilities(session: &Session, output: &mut BytesMut) {
-    let mechanisms = match session.may_log_in() {
+    let mechanisms = match session.info.may_log_in() {
         true => {
-            let names = session.facts.mechanisms.list().map(|mechanism| mechanism.as_str());
+            let names = session.info.mechanisms.list().map(|mechanism| mechanism.as_str());
             names.collect::<Vec<_>>().join(" ")
         }
         false => String::new(),

@@ -13,23 +13,10 @@ const MANAGESIEVE_ERRORS: u32 = 50;
 /// Number of failed logins after which a ManageSieve session is closed.
 const MANAGESIEVE_FAILED_LOGINS: u32 = 5;
 
-/// Properties of the connection.
-#[derive(Debug, Clone)]
-pub struct ConnectionInfo {
-    /// Whether the connection uses TLS.
-    pub is_secure: bool,
-    /// Whether STARTTLS is available.
-    pub offers_tls: bool,
-    /// Whether the client is in a trusted network and may log in without TLS.
-    pub is_trusted: bool,
-    /// SASL mechanisms to offer.
-    pub mechanisms: Mechanisms,
-}
-
 /// Server side of one connection.
 #[derive(Debug)]
 pub struct Session {
-    pub(crate) facts: ConnectionInfo,
+    pub(crate) info: ConnectionInfo,
     pub(crate) state: State,
     errors: u32,
     failed_logins: u32,
@@ -51,8 +38,8 @@ pub(crate) enum State {
 
 impl Session {
     /// Starts a session and writes the greeting, which is the list of capabilities (RFC 5804 §1.7).
-    pub fn new(facts: ConnectionInfo, output: &mut BytesMut) -> Self {
-        let session = Self { facts, state: State::NotAuthenticated, errors: 0, failed_logins: 0 };
+    pub fn new(info: ConnectionInfo, output: &mut BytesMut) -> Self {
+        let session = Self { info, state: State::NotAuthenticated, errors: 0, failed_logins: 0 };
         cmd::capabilities(&session, output);
         session
     }
@@ -78,12 +65,12 @@ impl Session {
 
     /// Sets the SASL mechanisms to offer from now on.
     pub fn offer_mechanisms(&mut self, mechanisms: Mechanisms) {
-        self.facts.mechanisms = mechanisms;
+        self.info.mechanisms = mechanisms;
     }
 
     /// Continues after the TLS handshake. Sends the capabilities again, unsolicited (RFC 5804 §2.2).
     pub fn tls_started(&mut self, output: &mut BytesMut) {
-        self.facts.is_secure = true;
+        self.info.is_secure = true;
         self.state = State::NotAuthenticated;
         cmd::capabilities(self, output);
     }
@@ -93,7 +80,8 @@ impl Session {
         cmd::challenge(self, next.exchange, &next.text, output);
     }
 
-    /// Reports the final result of [`Step::LogIn`]. Too many failed logins close the session.
+    /// Reports the final result of [`Step::LogIn`]. Too many failed logins, or too many connections of the
+    /// account, close the session.
     pub fn login_ended(&mut self, result: Result<(), LoginRefusal>, output: &mut BytesMut) -> Step {
         let Err(refusal) = result else {
             self.state = State::Authenticated;
@@ -106,7 +94,13 @@ impl Session {
             return Step::Continue;
         }
         cmd::refusal(refusal, output);
-        self.failed_logins += u32::from(refusal != LoginRefusal::Unavailable);
+        if refusal == LoginRefusal::InUse {
+            // Part of the connection limit for the client's address is reserved for other accounts. If this
+            // connection stayed open, it would use that reserve.
+            bye("too many connections", output);
+            return Step::Close;
+        }
+        self.failed_logins += u32::from(refusal.counts_as_failure());
         if self.failed_logins < MANAGESIEVE_FAILED_LOGINS {
             return Step::Continue;
         }
@@ -121,14 +115,9 @@ impl Session {
         }
     }
 
-    /// Returns whether the client may send a password on this connection.
-    pub(crate) fn may_log_in(&self) -> bool {
-        self.facts.is_secure || self.facts.is_trusted
-    }
-
     /// Returns whether STARTTLS is possible now.
     pub(crate) fn may_start_tls(&self) -> bool {
-        self.facts.offers_tls && !self.facts.is_secure && matches!(self.state, State::NotAuthenticated)
+        self.info.may_start_tls() && matches!(self.state, State::NotAuthenticated)
     }
 
     /// Rejects an invalid command. Too many invalid commands close the session.

@@ -21,19 +21,6 @@ pub enum Step {
     Close,
 }
 
-/// Why a login failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LoginRefusal {
-    /// Wrong login or password, or the account is disabled.
-    Invalid,
-    /// The account has a second factor, so it needs an app password.
-    AppPasswordNeeded,
-    /// Too many failed logins; try again later.
-    Throttled,
-    /// Temporary server error.
-    Unavailable,
-}
-
 /// An operation on the account's scripts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptRequest {

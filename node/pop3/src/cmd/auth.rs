@@ -12,8 +12,8 @@ use crate::session::{LoginRefusal, Session, State, Step};
 /// mechanism.
 pub(super) fn mechanisms(session: &Session, output: &mut BytesMut) -> Step {
     ok(output, "mechanisms follow");
-    if session.may_log_in() {
-        for mechanism in session.facts.mechanisms.list() {
+    if session.info.may_log_in() {
+        for mechanism in session.info.mechanisms.list() {
             output.extend_from_slice(mechanism.as_str().as_bytes());
             output.extend_from_slice(b"\r\n");
         }
@@ -28,10 +28,10 @@ pub(super) fn auth(
     initial_response: Option<&str>,
     output: &mut BytesMut,
 ) -> Step {
-    let Some(mechanism) = session.facts.mechanisms.named(mechanism.as_bytes()) else {
+    let Some(mechanism) = session.info.mechanisms.named(mechanism.as_bytes()) else {
         return session.error("unknown mechanism", output);
     };
-    if !session.may_log_in() {
+    if !session.info.may_log_in() {
         return session.refuse_clear_text(output);
     }
     let initial = initial_response.map(|response| sasl::decode_line(response.as_bytes())).transpose();

@@ -11,9 +11,9 @@ pub(super) fn capa(session: &Session, output: &mut BytesMut) -> Step {
     ok(output, "capability list follows");
     output
         .extend_from_slice(b"TOP\r\nUIDL\r\nRESP-CODES\r\nAUTH-RESP-CODE\r\nPIPELINING\r\nEXPIRE NEVER\r\n");
-    if session.may_log_in() {
+    if session.info.may_log_in() {
         output.extend_from_slice(b"USER\r\nSASL");
-        for mechanism in session.facts.mechanisms.list() {
+        for mechanism in session.info.mechanisms.list() {
             output.extend_from_slice(b" ");
             output.extend_from_slice(mechanism.as_str().as_bytes());
         }

@@ -32,7 +32,7 @@ pub(super) fn list(
 
 /// Appends lines until the output buffer is full or the listing ends; returns whether more follows.
 pub(crate) fn next_part(maildrop: &Maildrop, listing: &mut Listing, output: &mut BytesMut) -> bool {
-    while output.len() < POP3_OUTPUT_OCTETS {
+    while output.len() < OUTPUT_OCTETS {
         let Some((number, entry)) = maildrop.first_from(listing.next) else {
             terminate(output);
             return false;

@@ -9,7 +9,7 @@ use crate::session::{Session, State, Step};
 
 pub(super) fn quit(session: &mut Session, output: &mut BytesMut) -> Step {
     let State::Transaction(maildrop) = &session.state else {
-        ok(output, format_args!("{} POP3 server signing off", session.facts.host_name));
+        ok(output, format_args!("{} POP3 server signing off", session.host_name));
         return Step::Close;
     };
     let (deleted, remaining) = (maildrop.deleted(), maildrop.remaining());
@@ -28,7 +28,7 @@ pub(crate) fn updated(session: &Session, result: &Result<(), Error>, output: &mu
         let code = if error.is_temporary() { ResponseCode::SysTemp } else { ResponseCode::SysPerm };
         return err(output, Some(code), "some deleted messages not removed");
     }
-    let host_name = &session.facts.host_name;
+    let host_name = &session.host_name;
     match remaining {
         0 => ok(output, format_args!("{host_name} POP3 server signing off (maildrop empty)")),
         1 => ok(output, format_args!("{host_name} POP3 server signing off (1 message left)")),

@@ -6,10 +6,10 @@ use crate::codec::ok;
 use crate::session::{Session, Step};
 
 pub(super) fn stls(session: &mut Session, output: &mut BytesMut) -> Step {
-    if session.facts.is_secure {
+    if session.info.is_secure {
         return session.error("TLS is active already", output);
     }
-    if !session.facts.offers_tls {
+    if !session.info.offers_tls {
         return session.error("TLS is not available", output);
     }
     ok(output, "begin TLS negotiation");

@@ -6,7 +6,7 @@ use crate::codec::ok;
 use crate::session::{Session, State, Step};
 
 pub(super) fn user(session: &mut Session, name: &str, output: &mut BytesMut) -> Step {
-    if !session.may_log_in() {
+    if !session.info.may_log_in() {
         return session.refuse_clear_text(output);
     }
     session.state = State::Authorization { user: Some(name.to_owned()) };

@@ -16,25 +16,12 @@ const POP3_ERRORS: u32 = 50;
 /// mistype. Password guessers have to reconnect, and are throttled.
 pub const POP3_FAILED_LOGINS: u32 = 5;
 
-/// Properties of the connection.
-#[derive(Debug, Clone)]
-pub struct ConnectionInfo {
-    /// This server's name, for the greeting and the reply to QUIT.
-    pub host_name: String,
-    /// Whether the connection uses TLS (port 995 from the start, port 110 after STLS).
-    pub is_secure: bool,
-    /// Whether STLS is available.
-    pub offers_tls: bool,
-    /// Whether the client is in a trusted network and may log in without TLS.
-    pub is_trusted: bool,
-    /// SASL mechanisms to offer.
-    pub mechanisms: Mechanisms,
-}
-
 /// Server side of one POP3 connection.
 #[derive(Debug)]
 pub struct Session {
-    pub(crate) facts: ConnectionInfo,
+    /// This server's name, for the greeting and the reply to QUIT.
+    pub(crate) host_name: String,
+    pub(crate) info: ConnectionInfo,
     pub(crate) state: State,
     errors: u32,
     failed_logins: u32,
@@ -62,9 +49,9 @@ pub(crate) enum State {
 
 impl Session {
     /// Starts a session in the AUTHORIZATION state and writes the greeting.
-    pub fn new(facts: ConnectionInfo, output: &mut BytesMut) -> Self {
-        ok(output, format_args!("{} POP3 server ready", facts.host_name));
-        Self { facts, state: State::Authorization { user: None }, errors: 0, failed_logins: 0 }
+    pub fn new(host_name: String, info: ConnectionInfo, output: &mut BytesMut) -> Self {
+        ok(output, format_args!("{host_name} POP3 server ready"));
+        Self { host_name, info, state: State::Authorization { user: None }, errors: 0, failed_logins: 0 }
     }
 
     /// Processes one line. If this returns [`Step::LogIn`] or [`Step::Update`], the driver must report the
@@ -85,13 +72,13 @@ impl Session {
 
     /// Sets the SASL mechanisms to offer from now on.
     pub fn offer_mechanisms(&mut self, mechanisms: Mechanisms) {
-        self.facts.mechanisms = mechanisms;
+        self.info.mechanisms = mechanisms;
     }
 
     /// Continues after the TLS handshake. Anything learned from earlier plaintext commands is discarded
     /// (RFC 2595 §4).
     pub fn tls_started(&mut self) {
-        self.facts.is_secure = true;
+        self.info.is_secure = true;
         self.state = State::Authorization { user: None };
     }
 
@@ -114,10 +101,7 @@ impl Session {
             return Step::Continue;
         }
         cmd::refusal(refusal, output);
-        self.failed_logins += u32::from(matches!(
-            refusal,
-            LoginRefusal::Invalid | LoginRefusal::AppPasswordNeeded | LoginRefusal::Throttled
-        ));
+        self.failed_logins += u32::from(refusal.counts_as_failure());
         if self.failed_logins < POP3_FAILED_LOGINS { Step::Continue } else { Step::Close }
     }
 
@@ -151,14 +135,9 @@ impl Session {
         }
     }
 
-    /// Returns whether the client may send a password on this connection.
-    pub(crate) fn may_log_in(&self) -> bool {
-        self.facts.is_secure || self.facts.is_trusted
-    }
-
     /// Returns whether STLS is possible now.
     pub(crate) fn may_start_tls(&self) -> bool {
-        self.facts.offers_tls && !self.facts.is_secure && matches!(self.state, State::Authorization { .. })
+        self.info.may_start_tls() && matches!(self.state, State::Authorization { .. })
     }
 
     /// Rejects a login on an unencrypted connection as a policy violation (RFC 3206 §4).

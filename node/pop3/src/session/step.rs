@@ -29,21 +29,6 @@ pub enum Step {
     Close,
 }
 
-/// Why the maildrop was not opened.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LoginRefusal {
-    /// Wrong login or password, or the account is disabled.
-    Invalid,
-    /// The account has a second factor, so it needs an app password.
-    AppPasswordNeeded,
-    /// Too many failed logins; try again later.
-    Throttled,
-    /// Another session has locked the maildrop.
-    InUse,
-    /// Temporary server error.
-    Unavailable,
-}
-
 /// Progress of a LIST or UIDL response.
 #[derive(Debug)]
 pub struct Listing {
