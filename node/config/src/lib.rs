@@ -2,7 +2,7 @@
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
-//! `outbound_route`, `bodies`, `standby`, `backup`, `search`, `sharing`, `push`, `reports`, `doctor`, `ldap`, `sql`,
+//! `outbound_route`, `bucket`, `bodies`, `standby`, `backup`, `search`, `sharing`, `push`, `reports`, `doctor`, `ldap`, `sql`,
 //! `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to `trace` define the sections
 //! of the file), `load` (reads a file), `environment` (variables that replace settings), `validate` (ranges,
 //! combinations, warnings), `error`.
@@ -11,6 +11,7 @@ mod acme;
 mod audit;
 mod backup;
 mod bodies;
+mod bucket;
 mod doctor;
 mod environment;
 mod error;
@@ -43,7 +44,8 @@ pub mod mail_servers;
 pub use acme::{AcmeDnsSection, AcmeDomain, AcmeSection, CertificateName, ChallengeKind};
 pub use audit::AuditSection;
 pub use backup::{BackupLocation, BackupSection, BackupStore};
-pub use bodies::{BodiesSection, CredentialsSource, StoreKind};
+pub use bodies::{BodiesSection, StoreKind};
+pub use bucket::CredentialsSource;
 pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};
 pub use ldap::LdapSection;

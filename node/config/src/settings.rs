@@ -149,7 +149,7 @@ impl Config {
 
     /// Returns the settings of the body store.
     pub fn body_store(&self) -> BodyStoreConfig {
-        self.bodies.floor(self.has_separate_bodies())
+        self.bodies.store_config(self.has_separate_bodies())
     }
 
     /// Returns the secret files in the configuration, as pairs of setting name and path.

@@ -42,7 +42,7 @@ impl StandbySection {
         if own.is_same_place(shared) {
             return wrong("is the same place as [bodies], which belongs to the primary region".into());
         }
-        let (setting, problem) = own.wrong()?;
+        let (setting, problem) = own.wrong_bucket()?;
         wrong(format!("{}: {problem}", setting.trim_start_matches("bodies.")))
     }
 

@@ -254,7 +254,7 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     let routes = outbound_route::conflicts(&config.outbound.route, config.outbound.ipv6);
     wrong.extend(routes.into_iter().map(|problem| ("outbound.route", problem)));
     wrong.extend(config.acme.check());
-    wrong.extend(config.bodies.wrong());
+    wrong.extend(config.bodies.wrong_bucket());
     wrong.extend(config.standby.wrong(&config.bodies));
     wrong.extend(config.backup.wrong());
     wrong.extend(config.proxy_protocol.check(&client_ports(config)));
