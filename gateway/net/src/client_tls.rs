@@ -3,25 +3,24 @@
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::{ClientConfig, RootCertStore};
 use rustls_native_certs::CertificateResult;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-use crate::{TlsError, VerifiedTls};
+use crate::{SignatureCheck, TlsError, VerifiedTls, signature_methods};
 
 /// Returns the configuration for opportunistic TLS (RFC 7435), which protects against passive eavesdropping
 /// only. Server certificates are not verified: the host name itself comes from unauthenticated DNS.
 pub fn opportunistic() -> Result<Arc<ClientConfig>, rustls::Error> {
-    with_verifier(AnyCertificate { provider: crate::crypto_provider(), checks_signature: false })
+    with_verifier(AnyCertificate { signature: SignatureCheck::Skipped })
 }
 
 /// Returns the configuration for a caller that verifies the certificate after the handshake. The server must
 /// prove that it has the certificate's key.
 pub fn verified_later() -> Result<Arc<ClientConfig>, rustls::Error> {
-    with_verifier(AnyCertificate { provider: crate::crypto_provider(), checks_signature: true })
+    with_verifier(AnyCertificate { signature: SignatureCheck::Valid })
 }
 
 /// Returns a configuration that checks server certificates with `verifier`.
@@ -74,11 +73,10 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
 // Accepts every certificate.
 #[derive(Debug)]
 struct AnyCertificate {
-    provider: Arc<CryptoProvider>,
     // Whether the handshake signature is verified. The check is off for opportunistic TLS, because rustls can
     // read neither X.509 version 1 certificates nor certificates with RSA keys below 2,048 bits. With such a
     // certificate the check would fail the handshake, and the mail would be sent in plaintext.
-    checks_signature: bool,
+    signature: SignatureCheck,
 }
 
 impl ServerCertVerifier for AnyCertificate {
@@ -93,43 +91,7 @@ impl ServerCertVerifier for AnyCertificate {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        if !self.checks_signature {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        verify_tls12_signature(
-            message,
-            certificate,
-            signature,
-            &self.provider.signature_verification_algorithms,
-        )
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        if !self.checks_signature {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        verify_tls13_signature(
-            message,
-            certificate,
-            signature,
-            &self.provider.signature_verification_algorithms,
-        )
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
+    signature_methods!(|self| self.signature);
 }
 
 #[cfg(test)]

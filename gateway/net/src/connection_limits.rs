@@ -26,7 +26,7 @@ use super::ip_network::{Network, source_networks};
 const EVICTION_SEARCH_SHARE: usize = 64;
 /// Number of connections per account and listener that are exempt from the limit per source. Mail programs
 /// with push open one connection per folder, up to 50 on each device.
-const ACCOUNT_CONNECTIONS: usize = 100;
+pub const ACCOUNT_CONNECTIONS: usize = 100;
 /// Part of each source's connection limit is held in reserve. The size of the reserve is the limit divided by
 /// this value. An account that exceeds [`ACCOUNT_CONNECTIONS`] cannot use the reserve, so other accounts at
 /// that source can still connect.

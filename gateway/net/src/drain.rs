@@ -79,6 +79,17 @@ impl Drain {
         });
     }
 
+    /// Runs a background task until it ends or the shutdown starts.
+    pub fn spawn_until_shutdown(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let started = self.inner.started.clone();
+        self.spawn(async move {
+            tokio::select! {
+                () = task => {}
+                () = started.cancelled() => {}
+            }
+        });
+    }
+
     /// Returns the number of running tasks.
     pub fn tasks(&self) -> usize {
         self.inner.tasks.len()

@@ -4,14 +4,12 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
 use serde::{Deserialize, Deserializer};
 
 /// An IPv4 or IPv6 network, as in `192.0.2.0/24`, or a single address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Network {
-    address: IpAddr,
-    prefix_bits: u8,
-}
+pub struct Network(IpNet);
 
 /// Error for text that is not a valid [`Network`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -21,8 +19,7 @@ pub struct NetworkError;
 impl Network {
     /// Returns whether the network contains `address`. IPv4-mapped IPv6 addresses count as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let address = address.to_canonical();
-        address.is_ipv4() == self.address.is_ipv4() && prefix_of(address, self.prefix_bits) == self.address
+        self.0.contains(&address.to_canonical())
     }
 
     /// Returns the addresses of the network in ascending order.
@@ -31,7 +28,7 @@ impl Network {
             IpAddr::V4(address) => Some(IpAddr::V4(address.to_bits().checked_add(1)?.into())),
             IpAddr::V6(address) => Some(IpAddr::V6(address.to_bits().checked_add(1)?.into())),
         };
-        std::iter::successors(Some(self.address), next).take_while(move |address| self.contains(*address))
+        std::iter::successors(Some(self.0.network()), next).take_while(move |address| self.contains(*address))
     }
 }
 
@@ -49,16 +46,14 @@ impl FromStr for Network {
             Some(bits) => bits.parse().map_err(|_| NetworkError)?,
             None => max,
         };
-        if prefix_bits > max || prefix_of(address, prefix_bits) != address {
-            return Err(NetworkError);
-        }
-        Ok(Self { address, prefix_bits })
+        let network = IpNet::new(address, prefix_bits).map_err(|_| NetworkError)?;
+        if network.network() == address { Ok(Self(network)) } else { Err(NetworkError) }
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.prefix_bits)
+        write!(f, "{}", self.0)
     }
 }
 
@@ -78,9 +73,7 @@ const CUSTOMER_NETWORKS: [(u8, usize); 3] = [(64, 1), (56, 4), (48, 8)];
 pub fn source_networks(address: IpAddr) -> impl Iterator<Item = (Network, usize)> {
     let address = address.to_canonical();
     let networks = if address.is_ipv4() { &[(32, 1)][..] } else { &CUSTOMER_NETWORKS[..] };
-    networks.iter().map(move |(bits, share)| {
-        (Network { address: prefix_of(address, *bits), prefix_bits: *bits }, *share)
-    })
+    networks.iter().map(move |(bits, share)| (Network(IpNet::new_assert(address, *bits).trunc()), *share))
 }
 
 /// Returns the key for limits per source: the IPv4 address, or the IPv6 /64. A /64 is the smallest network
@@ -107,16 +100,7 @@ pub fn network_key(address: IpAddr) -> IpAddr {
 }
 
 fn prefix_of(address: IpAddr, bits: u8) -> IpAddr {
-    match address {
-        IpAddr::V4(address) => {
-            let mask = u32::MAX.checked_shl(32 - u32::from(bits)).unwrap_or(0);
-            IpAddr::V4((u32::from(address) & mask).into())
-        }
-        IpAddr::V6(address) => {
-            let mask = u128::MAX.checked_shl(128 - u32::from(bits)).unwrap_or(0);
-            IpAddr::V6((u128::from(address) & mask).into())
-        }
-    }
+    IpNet::new_assert(address, bits).network()
 }
 
 #[cfg(test)]

@@ -5,17 +5,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ClientConfig, Resumption};
-use rustls::crypto::{CryptoProvider, verify_tls13_signature};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{NoServerSessionStorage, ServerConfig, WebPkiClientVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, RootCertStore,
-    SignatureScheme,
-};
+use rustls::{CertificateError, DistinguishedName, Error, OtherError, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
-use sterna_gateway_net::crypto_provider;
+use sterna_gateway_net::{SignatureCheck, crypto_provider, signature_methods};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{ClusterId, Fingerprint};
 
@@ -45,11 +41,7 @@ pub(crate) fn client_config(
     let current = live.current();
     let (cluster, authority) = (current.facts.identity.cluster, current.authority.clone());
     let judge = IdentityCheck { cluster, peers: peers.clone(), expected: Some(expected) };
-    let verifier = ServerVerifier {
-        trust: Trust::Authority(authority),
-        judge: Some(judge),
-        provider: crypto_provider(),
-    };
+    let verifier = ServerVerifier { trust: Trust::Authority(authority), judge: Some(judge) };
     let mut config = ClientConfig::builder_with_provider(crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .dangerous()
@@ -74,7 +66,7 @@ pub(crate) fn secret_client_config() -> Result<ClientConfig, Error> {
 }
 
 fn client_without_certificate(trust: Trust, protocol: &[u8]) -> Result<ClientConfig, Error> {
-    let verifier = ServerVerifier { trust, judge: None, provider: crypto_provider() };
+    let verifier = ServerVerifier { trust, judge: None };
     let mut config = ClientConfig::builder_with_provider(crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .dangerous()
@@ -199,7 +191,6 @@ enum Trust {
 struct ServerVerifier {
     trust: Trust,
     judge: Option<IdentityCheck>,
-    provider: Arc<CryptoProvider>,
 }
 
 impl fmt::Debug for ServerVerifier {
@@ -232,32 +223,7 @@ impl ServerCertVerifier for ServerVerifier {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Err(Error::General("only TLS 1.3 is supported".into()))
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(
-            message,
-            certificate,
-            signature,
-            &self.provider.signature_verification_algorithms,
-        )
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
+    signature_methods!(SignatureCheck::ValidTls13);
 }
 
 #[derive(Debug)]
@@ -288,25 +254,5 @@ impl ClientCertVerifier for ClientVerifier {
         }
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.inner.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.inner.supported_verify_schemes()
-    }
+    signature_methods!(SignatureCheck::ValidTls13);
 }
