@@ -7,8 +7,9 @@
 
 #![no_main]
 
+use sterna_node_pop3::POP3_FAILED_LOGINS;
 use sterna_node_pop3::codec::{POP3_LINE_OCTETS, LineDecoder, Stuffer, TopCutter};
-use sterna_node_pop3::session::{POP3_FAILED_LOGINS, ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
+use sterna_node_pop3::session::{ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
 use sterna_gateway_login::sasl::Mechanisms;

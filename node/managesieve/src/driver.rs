@@ -8,12 +8,12 @@ use sterna_gateway_login::Protocol;
 use sterna_gateway_login::sasl::{Accepted, Credentials};
 use sterna_gateway_login::session_validity::SessionValidity;
 use sterna_gateway_net::Connection;
+use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, run};
 use sterna_storage_stores::directory::Directory;
 
 use super::codec::{Argument, CommandDecoder, DecodeError, bye};
 use super::requests;
 use super::session::{ScriptRequest, ScriptResult, Session, Step};
-use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, run};
 
 /// Protocol names for TLS handshakes (ALPN).
 pub const ALPN: &[&str] = &["managesieve"];

@@ -4,17 +4,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_gateway::login::{Authenticator, LoginConfig, sasl};
-use sterna_gateway::net::{ConnectionLimits, Drain, Listener, TlsMode};
-use sterna_gateway::limits::ACCOUNT_CONNECTIONS;
-use sterna_storage::directory::{Account, Directory, NewAccount, NewDomain};
-use sterna_storage::kv::{Database, MemoryEngine};
+use sterna_gateway_login::{Authenticator, LoginConfig, sasl};
+use sterna_gateway_net::{ACCOUNT_CONNECTIONS, ConnectionLimits, Drain, Listener, TlsMode};
+use sterna_node_driver::{DriverConfig, DriverContext};
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{BUSY_REPLY, serve};
-use crate::driver::{DriverConfig, DriverContext};
 
 /// How long a test waits for the server.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -5,27 +5,30 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use futures::StreamExt as _;
-use sterna_gateway_net::budget::Budget;
 use sterna_gateway_login::Protocol;
 use sterna_gateway_login::sasl::{Accepted, Credentials};
-use sterna_gateway_net::metrics;
 use sterna_gateway_net::Connection;
-use sterna_storage_types::Error;
+use sterna_gateway_net::budget::Budget;
+use sterna_gateway_net::metrics;
+use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, LoginRefusal, run};
 use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_stores::queue::Incarnation;
-use sterna_storage_types::spans::span;
+use sterna_storage_types::Error;
 use sterna_storage_types::UidSet;
+use sterna_storage_types::spans::span;
 use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::codec::{Line, LineDecoder, ResponseCode, Stuffer, TopCutter, err};
-use super::inbox::Inbox;
+use super::inbox::{Inbox, POP3_BUDGET_TIMEOUT};
 use super::lock::{MaildropLock, MaildropLocks};
 use super::maildrop::Maildrop;
 use super::session::{Retrieval, Session, Step};
-use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, LoginRefusal, run};
-use crate::limits::{POP3_BUDGET_TIMEOUT, POP3_RETRIEVAL_OCTETS};
+
+/// Octets that a POP3 session takes from the node's memory budget to send a message: 64 KiB each for the
+/// stored, the decoded and the byte-stuffed form of one frame of the body.
+pub const POP3_RETRIEVAL_OCTETS: usize = 192 * 1024;
 
 /// Protocol names for TLS handshakes (ALPN).
 pub const ALPN: &[&str] = &["pop3"];
@@ -64,7 +67,8 @@ pub async fn serve(connection: Connection, context: Arc<Pop3Context>) {
     tracing::debug!(%peer, "pop3 session begins");
     let mut driver = Driver::new(connection, &context.driver);
     let session = Session::new(context.host_name.clone(), driver.info(), &mut driver.output);
-    let mut handler = Pop3Handler { context: &context, session, decoder: LineDecoder::default(), opened: None };
+    let mut handler =
+        Pop3Handler { context: &context, session, decoder: LineDecoder::default(), opened: None };
     let outcome = run(&mut driver, &mut handler).await;
     handler.unlock().await;
     match outcome {
@@ -185,7 +189,11 @@ impl Pop3Handler<'_> {
     }
 
     /// Locks and opens the maildrop, and completes the login.
-    async fn open(&mut self, account: Arc<Account>, driver: &mut Driver<'_>) -> Result<Maildrop, LoginRefusal> {
+    async fn open(
+        &mut self,
+        account: Arc<Account>,
+        driver: &mut Driver<'_>,
+    ) -> Result<Maildrop, LoginRefusal> {
         let peer = driver.peer();
         let unavailable = |error: Error| {
             tracing::warn!(%peer, account = %account.address, %error, "cannot open the maildrop");

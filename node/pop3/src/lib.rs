@@ -11,5 +11,5 @@ pub mod session;
 
 mod cmd;
 
-pub use driver::POP3_RETRIEVAL_OCTETS;
-pub use driver::{Pop3Context, serve};
+pub use cmd::POP3_FAILED_LOGINS;
+pub use driver::{ALPN, BUSY_REPLY, POP3_RETRIEVAL_OCTETS, Pop3Context, serve};

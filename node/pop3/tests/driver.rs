@@ -9,8 +9,8 @@ use bytes::Bytes;
 use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
-use sterna_node_pop3::lock::MaildropLocks;
-use sterna_node_pop3::{self as pop3, POP3_RETRIEVAL_OCTETS};
+use sterna_node_driver::{DriverConfig, DriverContext};
+use sterna_node_pop3::{self as pop3, POP3_RETRIEVAL_OCTETS, Pop3Context};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_stores::bodies::{BODY_READ_AHEAD_OCTETS, BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
@@ -67,9 +67,15 @@ impl Server {
             write_timeout: Duration::from_secs(60),
             trusted_networks: vec!["127.0.0.0/8".parse().expect("a network")],
         };
-        let driver =
-            DriverContext { config, tls: None, authenticator, directory: directory.clone(), drain: drain.clone() };
-        let context = Pop3Context::new(driver, "dewey".into(), store.clone(), queue.incarnation(), budget.clone());
+        let driver = DriverContext {
+            config,
+            tls: None,
+            authenticator,
+            directory: directory.clone(),
+            drain: drain.clone(),
+        };
+        let context =
+            Pop3Context::new(driver, "dewey".into(), store.clone(), queue.incarnation(), budget.clone());
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any, TlsMode::Plain, ConnectionLimits::new(9, 9), b"").expect("a port");
         let address = listener.local_address().expect("bound");

@@ -5,9 +5,25 @@ use bytes::BytesMut;
 use sterna_gateway_sieve::{SIEVE_REDIRECTS, Script};
 
 use crate::codec::{capability, ok};
-use crate::session::Session;
+use crate::session::{ConnectionInfo, Session, State};
 
-pub(crate) fn capabilities(session: &Session, output: &mut BytesMut) {
+impl Session {
+    /// Starts a session and writes the greeting, which is the list of capabilities (RFC 5804 §1.7).
+    pub fn new(info: ConnectionInfo, output: &mut BytesMut) -> Self {
+        let session = Self { info, state: State::NotAuthenticated, errors: 0, failed_logins: 0 };
+        capabilities(&session, output);
+        session
+    }
+
+    /// Continues after the TLS handshake. Sends the capabilities again, unsolicited (RFC 5804 §2.2).
+    pub fn tls_started(&mut self, output: &mut BytesMut) {
+        self.info.is_secure = true;
+        self.state = State::NotAuthenticated;
+        capabilities(self, output);
+    }
+}
+
+pub(super) fn capabilities(session: &Session, output: &mut BytesMut) {
     let mechanisms = match session.info.may_log_in() {
         true => {
             let names = session.info.mechanisms.list().map(|mechanism| mechanism.as_str());

@@ -3,11 +3,32 @@
 use bytes::BytesMut;
 
 use super::{authenticate, capability, scripts};
-use crate::codec::{Command, ok};
+use crate::codec::{Argument, Command, DecodeError, bye, ok};
 use crate::session::{ScriptRequest, Session, State, Step};
 
+impl Session {
+    /// Processes one command.
+    pub fn handle(&mut self, input: Result<Vec<Argument>, DecodeError>, output: &mut BytesMut) -> Step {
+        let arguments = match input {
+            Ok(arguments) => arguments,
+            Err(DecodeError::LineTooLong) => {
+                bye("line too long", output);
+                return Step::Close;
+            }
+            Err(error @ DecodeError::Syntax) => return self.error(&error.to_string(), output),
+        };
+        if matches!(self.state, State::Authenticating(_)) {
+            return authenticate::respond(self, &arguments, output);
+        }
+        match Command::parse(arguments) {
+            Some(command) => run(self, command, output),
+            None => self.error("unknown command or wrong arguments", output),
+        }
+    }
+}
+
 /// Runs one command.
-pub(crate) fn run(session: &mut Session, command: Command, output: &mut BytesMut) -> Step {
+fn run(session: &mut Session, command: Command, output: &mut BytesMut) -> Step {
     match command {
         Command::Capability => capability::capabilities(session, output),
         Command::Noop(tag) => noop(tag.as_deref(), output),

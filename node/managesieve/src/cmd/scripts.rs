@@ -4,7 +4,16 @@ use bytes::BytesMut;
 use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 
 use crate::codec::{ResponseCode, literal, no, ok, quoted};
-use crate::session::{ScriptRequest, ScriptResult};
+use crate::session::{ScriptRequest, ScriptResult, Session, State};
+
+impl Session {
+    /// Reports the result of [`Step::Scripts`], and writes the reply.
+    pub fn answer(&mut self, result: ScriptResult, output: &mut BytesMut) {
+        if let State::Working(request) = std::mem::replace(&mut self.state, State::Authenticated) {
+            answer(&request, result, output);
+        }
+    }
+}
 
 /// Returns the request for HAVESPACE. If a script of that size would be too long, writes the error and
 /// returns `None`.
@@ -36,7 +45,7 @@ fn too_long(output: &mut BytesMut) {
 }
 
 /// Writes the reply to a request.
-pub(crate) fn answer(request: &ScriptRequest, result: ScriptResult, output: &mut BytesMut) {
+fn answer(request: &ScriptRequest, result: ScriptResult, output: &mut BytesMut) {
     match result {
         ScriptResult::Done if matches!(request, ScriptRequest::Check(_)) => ok("the script is valid", output),
         ScriptResult::Done => ok("done", output),

@@ -3,6 +3,7 @@
 mod state;
 mod step;
 
+pub use state::Session;
 pub(crate) use state::State;
-pub use state::{ConnectionInfo, Session};
-pub use step::{LoginRefusal, ScriptRequest, ScriptResult, Step};
+pub use step::{ScriptRequest, ScriptResult, Step};
+pub use sterna_node_driver::{ConnectionInfo, LoginRefusal};

@@ -3,10 +3,34 @@
 use std::fmt::Write as _;
 
 use bytes::BytesMut;
-use sterna_gateway_login::sasl::{self, Exchange, SaslError};
+use sterna_gateway_login::sasl::{self, Exchange, NextChallenge, SaslError};
 
+use super::pass;
 use crate::codec::{err, ok, terminate};
 use crate::session::{LoginRefusal, Session, State, Step};
+
+/// Number of failed logins after which a POP3 session is closed. A few failures are allowed because users
+/// mistype. Password guessers have to reconnect, and are throttled.
+pub const POP3_FAILED_LOGINS: u32 = 5;
+
+impl Session {
+    /// Ends [`Step::LogIn`] with another challenge: the SASL exchange continues.
+    pub fn login_continues(&mut self, next: NextChallenge, output: &mut BytesMut) {
+        challenge(self, next.exchange, &next.text, output);
+    }
+
+    /// Ends [`Step::LogIn`] with an error. The session is closed after too many failed logins.
+    pub fn login_failed(&mut self, refusal: LoginRefusal, output: &mut BytesMut) -> Step {
+        let state = std::mem::replace(&mut self.state, State::Authorization { user: None });
+        if matches!((state, refusal), (State::LoggingIn { is_token: true }, LoginRefusal::Invalid)) {
+            self.login_continues(Exchange::refuse_token(), output);
+            return Step::Continue;
+        }
+        pass::refusal(refusal, output);
+        self.failed_logins += u32::from(refusal.counts_as_failure());
+        if self.failed_logins < POP3_FAILED_LOGINS { Step::Continue } else { Step::Close }
+    }
+}
 
 /// Lists the mechanisms in reply to AUTH without arguments. Outlook sends that command before it uses any
 /// mechanism.
@@ -45,7 +69,7 @@ pub(super) fn auth(
 }
 
 /// Processes the client's response to a challenge.
-pub(crate) fn respond(session: &mut Session, line: &[u8], output: &mut BytesMut) -> Step {
+pub(super) fn respond(session: &mut Session, line: &[u8], output: &mut BytesMut) -> Step {
     let state = std::mem::replace(&mut session.state, State::Authorization { user: None });
     let State::Authenticating(mut exchange) = state else {
         session.state = state;
@@ -75,7 +99,7 @@ fn continue_auth(session: &mut Session, exchange: Exchange, step: sasl::Step, ou
 }
 
 /// Sends a challenge. The session then treats the client's next line as the response.
-pub(crate) fn challenge(session: &mut Session, exchange: Exchange, text: &[u8], output: &mut BytesMut) {
+fn challenge(session: &mut Session, exchange: Exchange, text: &[u8], output: &mut BytesMut) {
     write!(output, "+ {}\r\n", sasl::encode_line(text)).expect("writing to memory cannot fail");
     session.state = State::Authenticating(exchange);
 }

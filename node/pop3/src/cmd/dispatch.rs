@@ -3,12 +3,37 @@
 use bytes::BytesMut;
 
 use super::{auth, capa, dele, list, noop, pass, quit, retr, rset, stat, stls, user};
-use crate::codec::{Command, err};
+use crate::codec::{Command, Line, err};
 use crate::maildrop::NoMessage;
 use crate::session::{ListingKind, Session, State, Step};
 
+impl Session {
+    /// Processes one line. If this returns [`Step::LogIn`] or [`Step::Update`], the driver must report the
+    /// result of that step before it passes another line.
+    pub fn handle(&mut self, line: &Line, output: &mut BytesMut) -> Step {
+        let Line::Complete(line) = line else {
+            self.cancel_auth();
+            return self.error("line too long", output);
+        };
+        if matches!(self.state, State::Authenticating(_)) {
+            return auth::respond(self, line, output);
+        }
+        match Command::parse(line) {
+            Ok(command) => run(self, command, output),
+            Err(error) => self.error(error, output),
+        }
+    }
+
+    /// Cancels a SASL exchange, if one is in progress.
+    fn cancel_auth(&mut self) {
+        if matches!(self.state, State::Authenticating(_)) {
+            self.state = State::Authorization { user: None };
+        }
+    }
+}
+
 /// Runs one command.
-pub(crate) fn run(session: &mut Session, command: Command<'_>, output: &mut BytesMut) -> Step {
+fn run(session: &mut Session, command: Command<'_>, output: &mut BytesMut) -> Step {
     match (command, &session.state) {
         (Command::Capa, _) => capa::capa(session, output),
         (Command::Quit, _) => quit::quit(session, output),

@@ -3,13 +3,21 @@
 use std::fmt::Write as _;
 
 use bytes::BytesMut;
+use sterna_node_driver::OUTPUT_OCTETS;
 
 use crate::codec::{ok, terminate};
 use crate::maildrop::{Entry, Maildrop, NoMessage};
-use crate::session::{Listing, ListingKind, Step};
+use crate::session::{Listing, ListingKind, Session, State, Step};
 
-/// Output buffer of a POP3 session, in octets. A client that does not read blocks only its own session.
-pub(crate) const POP3_OUTPUT_OCTETS: usize = 16 * 1024;
+impl Session {
+    /// Appends the next part of a listing; returns whether more follows.
+    pub fn list(&self, listing: &mut Listing, output: &mut BytesMut) -> bool {
+        match &self.state {
+            State::Transaction(maildrop) => next_part(maildrop, listing, output),
+            _ => false,
+        }
+    }
+}
 
 pub(super) fn list(
     maildrop: &Maildrop,
@@ -31,7 +39,7 @@ pub(super) fn list(
 }
 
 /// Appends lines until the output buffer is full or the listing ends; returns whether more follows.
-pub(crate) fn next_part(maildrop: &Maildrop, listing: &mut Listing, output: &mut BytesMut) -> bool {
+fn next_part(maildrop: &Maildrop, listing: &mut Listing, output: &mut BytesMut) -> bool {
     while output.len() < OUTPUT_OCTETS {
         let Some((number, entry)) = maildrop.first_from(listing.next) else {
             terminate(output);

@@ -8,6 +8,14 @@ use crate::codec::{ResponseCode, err, ok};
 use crate::maildrop::Maildrop;
 use crate::session::{LoginRefusal, Session, State, Step};
 
+impl Session {
+    /// Ends [`Step::LogIn`] successfully: the maildrop is locked and open.
+    pub fn login_succeeded(&mut self, maildrop: Maildrop, output: &mut BytesMut) {
+        opened(&maildrop, output);
+        self.state = State::Transaction(maildrop);
+    }
+}
+
 pub(super) fn pass(session: &mut Session, password: &str, output: &mut BytesMut) -> Step {
     let State::Authorization { user } = &mut session.state else {
         return session.error("command not possible now", output);
@@ -24,12 +32,12 @@ pub(super) fn pass(session: &mut Session, password: &str, output: &mut BytesMut)
 }
 
 /// Writes the reply to a successful login.
-pub(crate) fn opened(maildrop: &Maildrop, output: &mut BytesMut) {
+fn opened(maildrop: &Maildrop, output: &mut BytesMut) {
     ok(output, format_args!("maildrop has {}", maildrop.summary()));
 }
 
 /// Writes the reply to a failed login.
-pub(crate) fn refusal(refusal: LoginRefusal, output: &mut BytesMut) {
+pub(super) fn refusal(refusal: LoginRefusal, output: &mut BytesMut) {
     let (code, text) = match refusal {
         LoginRefusal::Invalid => (ResponseCode::Auth, "invalid login or password"),
         LoginRefusal::AppPasswordNeeded => (ResponseCode::Auth, "use an app password, from the console"),

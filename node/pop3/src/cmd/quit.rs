@@ -7,6 +7,13 @@ use sterna_storage_types::Error;
 use crate::codec::{ResponseCode, err, ok};
 use crate::session::{Session, State, Step};
 
+impl Session {
+    /// Writes the reply to QUIT after [`Step::Update`]; the driver then closes the connection.
+    pub fn updated(&self, result: &Result<(), Error>, output: &mut BytesMut) {
+        updated(self, result, output);
+    }
+}
+
 pub(super) fn quit(session: &mut Session, output: &mut BytesMut) -> Step {
     let State::Transaction(maildrop) = &session.state else {
         ok(output, format_args!("{} POP3 server signing off", session.host_name));
@@ -22,7 +29,7 @@ pub(super) fn quit(session: &mut Session, output: &mut BytesMut) -> Step {
 }
 
 /// Writes the reply to QUIT after the attempt to remove the deleted messages.
-pub(crate) fn updated(session: &Session, result: &Result<(), Error>, output: &mut BytesMut) {
+fn updated(session: &Session, result: &Result<(), Error>, output: &mut BytesMut) {
     let State::Update { remaining } = session.state else { return };
     if let Err(error) = result {
         let code = if error.is_temporary() { ResponseCode::SysTemp } else { ResponseCode::SysPerm };

@@ -6,7 +6,19 @@ use sterna_storage_types::Error;
 
 use crate::codec::{ResponseCode, err, ok};
 use crate::maildrop::{Maildrop, NoMessage};
-use crate::session::{Retrieval, Step};
+use crate::session::{Retrieval, Session, Step};
+
+impl Session {
+    /// Writes the reply line before a message.
+    pub fn message_follows(&self, retrieval: &Retrieval, output: &mut BytesMut) {
+        follows(retrieval, output);
+    }
+
+    /// Writes the error reply to RETR or TOP if the message cannot be read.
+    pub fn retrieval_failed(&self, error: &Error, output: &mut BytesMut) {
+        failed(error, output);
+    }
+}
 
 pub(super) fn retr(maildrop: &Maildrop, message: u32, body_lines: Option<u64>) -> Result<Step, NoMessage> {
     let entry = maildrop.message(message)?;
@@ -14,7 +26,7 @@ pub(super) fn retr(maildrop: &Maildrop, message: u32, body_lines: Option<u64>) -
 }
 
 /// Writes the reply line before the message.
-pub(crate) fn follows(retrieval: &Retrieval, output: &mut BytesMut) {
+fn follows(retrieval: &Retrieval, output: &mut BytesMut) {
     match retrieval.body_lines {
         None => ok(output, format_args!("{} octets", retrieval.size_octets)),
         Some(_) => ok(output, "top of message follows"),
@@ -22,7 +34,7 @@ pub(crate) fn follows(retrieval: &Retrieval, output: &mut BytesMut) {
 }
 
 /// Writes the error reply if the message cannot be read.
-pub(crate) fn failed(error: &Error, output: &mut BytesMut) {
+fn failed(error: &Error, output: &mut BytesMut) {
     match error {
         Error::NotFound(_) => err(output, None, "message was removed by another client"),
         error if error.is_temporary() => {

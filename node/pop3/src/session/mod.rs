@@ -3,8 +3,8 @@
 mod state;
 mod step;
 
-pub use state::POP3_FAILED_LOGINS;
+pub use state::Session;
 pub(crate) use state::State;
-pub use state::{ConnectionInfo, Session};
 pub(crate) use step::ListingKind;
-pub use step::{Listing, LoginRefusal, Retrieval, Step};
+pub use step::{Listing, Retrieval, Step};
+pub use sterna_node_driver::{ConnectionInfo, LoginRefusal};

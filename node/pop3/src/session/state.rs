@@ -1,20 +1,17 @@
-//! State machine of a POP3 session: processes lines, writes replies, and returns the driver's next step.
+//! State of a POP3 session, and the rules that all commands share. Each file of `cmd` adds the methods of its
+//! command.
 
 use bytes::BytesMut;
-use sterna_gateway_login::sasl::{Exchange, Mechanisms, NextChallenge};
-use sterna_storage_types::Error;
+use sterna_gateway_login::sasl::{Exchange, Mechanisms};
+use sterna_node_driver::ConnectionInfo;
 
-use super::step::{Listing, LoginRefusal, Retrieval, Step};
-use crate::cmd;
-use crate::codec::{Command, Line, ResponseCode, err, ok};
+use super::step::Step;
+use crate::codec::{ResponseCode, err, ok};
 use crate::maildrop::Maildrop;
 
 /// Number of invalid commands after which a POP3 session is closed. A real client makes few mistakes, whereas
 /// a scanner makes thousands.
 const POP3_ERRORS: u32 = 50;
-/// Number of failed logins after which a POP3 session is closed. A few failures are allowed because users
-/// mistype. Password guessers have to reconnect, and are throttled.
-pub const POP3_FAILED_LOGINS: u32 = 5;
 
 /// Server side of one POP3 connection.
 #[derive(Debug)]
@@ -24,7 +21,7 @@ pub struct Session {
     pub(crate) info: ConnectionInfo,
     pub(crate) state: State,
     errors: u32,
-    failed_logins: u32,
+    pub(crate) failed_logins: u32,
 }
 
 /// Session states of RFC 1939 §3, and the steps of a login.
@@ -54,22 +51,6 @@ impl Session {
         Self { host_name, info, state: State::Authorization { user: None }, errors: 0, failed_logins: 0 }
     }
 
-    /// Processes one line. If this returns [`Step::LogIn`] or [`Step::Update`], the driver must report the
-    /// result of that step before it passes another line.
-    pub fn handle(&mut self, line: &Line, output: &mut BytesMut) -> Step {
-        let Line::Complete(line) = line else {
-            self.cancel_auth();
-            return self.error("line too long", output);
-        };
-        if matches!(self.state, State::Authenticating(_)) {
-            return cmd::respond(self, line, output);
-        }
-        match Command::parse(line) {
-            Ok(command) => cmd::run(self, command, output),
-            Err(error) => self.error(error, output),
-        }
-    }
-
     /// Sets the SASL mechanisms to offer from now on.
     pub fn offer_mechanisms(&mut self, mechanisms: Mechanisms) {
         self.info.mechanisms = mechanisms;
@@ -80,59 +61,6 @@ impl Session {
     pub fn tls_started(&mut self) {
         self.info.is_secure = true;
         self.state = State::Authorization { user: None };
-    }
-
-    /// Ends [`Step::LogIn`] successfully: the maildrop is locked and open.
-    pub fn login_succeeded(&mut self, maildrop: Maildrop, output: &mut BytesMut) {
-        cmd::opened(&maildrop, output);
-        self.state = State::Transaction(maildrop);
-    }
-
-    /// Ends [`Step::LogIn`] with another challenge: the SASL exchange continues.
-    pub fn login_continues(&mut self, next: NextChallenge, output: &mut BytesMut) {
-        cmd::challenge(self, next.exchange, &next.text, output);
-    }
-
-    /// Ends [`Step::LogIn`] with an error. The session is closed after too many failed logins.
-    pub fn login_failed(&mut self, refusal: LoginRefusal, output: &mut BytesMut) -> Step {
-        let state = std::mem::replace(&mut self.state, State::Authorization { user: None });
-        if matches!((state, refusal), (State::LoggingIn { is_token: true }, LoginRefusal::Invalid)) {
-            self.login_continues(Exchange::refuse_token(), output);
-            return Step::Continue;
-        }
-        cmd::refusal(refusal, output);
-        self.failed_logins += u32::from(refusal.counts_as_failure());
-        if self.failed_logins < POP3_FAILED_LOGINS { Step::Continue } else { Step::Close }
-    }
-
-    /// Appends the next part of a listing; returns whether more follows.
-    pub fn list(&self, listing: &mut Listing, output: &mut BytesMut) -> bool {
-        match &self.state {
-            State::Transaction(maildrop) => cmd::next_part(maildrop, listing, output),
-            _ => false,
-        }
-    }
-
-    /// Writes the reply line before a message.
-    pub fn message_follows(&self, retrieval: &Retrieval, output: &mut BytesMut) {
-        cmd::follows(retrieval, output);
-    }
-
-    /// Writes the error reply to RETR or TOP if the message cannot be read.
-    pub fn retrieval_failed(&self, error: &Error, output: &mut BytesMut) {
-        cmd::failed(error, output);
-    }
-
-    /// Writes the reply to QUIT after [`Step::Update`]; the driver then closes the connection.
-    pub fn updated(&self, result: &Result<(), Error>, output: &mut BytesMut) {
-        cmd::updated(self, result, output);
-    }
-
-    /// Cancels a SASL exchange, if one is in progress.
-    fn cancel_auth(&mut self) {
-        if matches!(self.state, State::Authenticating(_)) {
-            self.state = State::Authorization { user: None };
-        }
     }
 
     /// Returns whether STLS is possible now.

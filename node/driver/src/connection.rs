@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use sterna_gateway::budget;
-use sterna_gateway::login::sasl::{Accepted, Credentials, Mechanisms};
-use sterna_gateway::login::session_validity::{self, SessionValidity};
-use sterna_gateway::login::{LoginError, Protocol};
-use sterna_gateway::net::Connection;
-use sterna_storage::directory::Account;
+use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms};
+use sterna_gateway_login::session_validity::{self, SessionValidity};
+use sterna_gateway_login::{LoginError, Protocol};
+use sterna_gateway_net::Connection;
+use sterna_gateway_net::budget;
+use sterna_storage_stores::directory::Account;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 

@@ -1,6 +1,6 @@
 //! What a session knows about its connection.
 
-use sterna_gateway::login::sasl::Mechanisms;
+use sterna_gateway_login::sasl::Mechanisms;
 
 /// Properties of the connection.
 #[derive(Debug, Clone)]

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use sterna_gateway::login::Authenticator;
-use sterna_gateway::net::ip_network::Network;
-use sterna_gateway::net::{Drain, ServerTls};
-use sterna_storage::directory::Directory;
+use sterna_gateway_login::Authenticator;
+use sterna_gateway_net::ip_network::Network;
+use sterna_gateway_net::{Drain, ServerTls};
+use sterna_storage_stores::directory::Directory;
 
 /// Settings of the driver.
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
 //! The reasons for refusing a login, as far as a client may learn them.
 
-use sterna_gateway::login::LoginError;
+use sterna_gateway_login::LoginError;
 
 /// Why a login failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
