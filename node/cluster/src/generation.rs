@@ -185,8 +185,8 @@ impl Generation {
     }
 }
 
-/// Raises each lost node's generation in the bucket above any value that the node's folders may hold. If a
-/// lost node starts again, its folders then count as old copies, which keeps it from taking part in a group.
+/// Keeps lost nodes from taking part in a group if they start again. Adds `SKIPPED_GENERATIONS` to each node's
+/// generation in the bucket. The generation in the node's folders is then lower, so they count as old copies.
 pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
     for Identity { cluster, node } in lost {

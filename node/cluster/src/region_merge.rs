@@ -39,10 +39,12 @@ pub struct MergeReport {
     /// Accounts that do not exist in this installation, each with the number of messages that only the former
     /// primary region received. These messages are not merged.
     pub missing: Vec<(Address, u64)>,
+    /// What the merge found in the queue of the former primary region.
     pub queue: MergedQueue,
 }
 
 impl RegionMerge {
+    /// Creates the service that merges mail into these stores.
     pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>, trace: Trace) -> Self {
         let config = config.clone();
         Self(Arc::new(Inner { config, stores, cluster, trace, running: Mutex::default() }))
@@ -63,7 +65,7 @@ impl RegionMerge {
         };
         let node = FormerNode::open(config, cluster, data).await;
         let node = node.map_err(|error| Error::Invalid(format!("{error:#}").into()))?;
-        let outcome = self.merge(&node, data, (is_dry_run, progress)).await;
+        let outcome = self.merge(&node, data, is_dry_run, progress).await;
         node.close().await;
         outcome
     }
@@ -72,7 +74,8 @@ impl RegionMerge {
         &self,
         node: &FormerNode,
         data: &Path,
-        (is_dry_run, progress): (bool, &(dyn Fn(u64) + Send + Sync)),
+        is_dry_run: bool,
+        progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
         let Inner { config, stores, cluster, trace, .. } = &*self.0;
         let bucket = body_storage::open_former(config, data).await?;

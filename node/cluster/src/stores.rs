@@ -113,6 +113,7 @@ pub struct Metadata {
 }
 
 impl Metadata {
+    /// Opens the databases of the configured engine. In a Raft cluster, waits for a quorum first.
     pub async fn open(config: &Config, cluster: Option<&Arc<ClusterNode>>) -> anyhow::Result<Self> {
         if let Some(cluster) = cluster {
             cluster.wait_for_quorum().await.context("connecting to the cluster")?;

@@ -24,7 +24,8 @@ use super::context::NodeContext;
 pub(super) fn api_state(
     config: &Config,
     runtime: &NodeContext,
-    (backup, jmap): (Option<BackupMx>, Arc<JmapContext>),
+    backup: Option<BackupMx>,
+    jmap: Arc<JmapContext>,
 ) -> anyhow::Result<Arc<ApiState>> {
     let directory = runtime.stores.directory.clone();
     let is_primary = backup.is_none();
@@ -87,14 +88,7 @@ pub(super) fn spawn_doctor(config: &Config, runtime: &NodeContext, admin: &Arc<A
         return;
     }
     let hour = config.doctor.daily.then_some(config.doctor.hour);
-    let (daily, drain) =
-        (Box::pin(run_daily(admin.doctor.clone(), admin.clone(), hour)), runtime.drain.clone());
-    runtime.drain.spawn(async move {
-        tokio::select! {
-            () = daily => {}
-            () = drain.started() => {}
-        }
-    });
+    runtime.drain.spawn_until_shutdown(Box::pin(run_daily(admin.doctor.clone(), admin.clone(), hour)));
 }
 
 /// Reads the admin token, or creates one.

@@ -31,7 +31,8 @@ use tokio_util::task::TaskTracker;
 
 use super::client_admission::ClientAdmission;
 use super::context::SessionResources;
-use super::listeners::{self, BoundListener, OpenedEarly};
+use super::listeners::{self, BoundListener};
+use super::services::{self, OpenedEarly};
 
 /// How long a backup region keeps the body of a message after handing the message over to the primary region.
 /// The delay lets any read of the body that is still in progress finish.
@@ -87,14 +88,14 @@ impl BackupRegion {
         let mx = BackupMx::new(store, primary.clone(), budget, drain.clone());
         let quotas = QuotaSource::Primary(primary);
         let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
-        let judge = listeners::judge(config, directory.clone())?;
+        let judge = services::judge(config, directory.clone())?;
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let rates = RateLimits::new(&config.policy.messages_per_hour);
         // No data for reports is recorded here, because the store for such data is in the primary region.
         let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
         let milters = Milters::new(&config.filters.milter);
         let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
-        let ports = listeners::bind_mx(config, sessions, clients, Arc::new(inbound))?;
+        let ports = services::bind_mx(config, sessions, clients, Arc::new(inbound))?;
         let connections = ports.iter().map(BoundListener::connections).collect();
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
         let region = Self { mx, directory, connections, tasks, stop, api: None };
@@ -112,7 +113,7 @@ impl BackupRegion {
         let BackupParts { config, cluster, sessions, clients } = parts;
         let (cluster, backup) = (Some(Arc::clone(cluster)), Some(self.mx.clone()));
         let region = RegionState { cluster, backup, directory: self.directory.clone() };
-        let (ports, api) = listeners::bind_early_api(config, sessions, clients, region)?;
+        let (ports, api) = services::bind_early_api(config, sessions, clients, region)?;
         self.connections.extend(ports.iter().map(BoundListener::connections));
         listeners::serve(ports, &sessions.drain);
         self.api = Some(api);

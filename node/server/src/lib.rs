@@ -15,6 +15,7 @@ mod monitoring;
 pub mod node;
 pub(crate) mod open_files;
 pub mod recovery;
+mod services;
 mod tls_files;
 
 pub mod migrate;

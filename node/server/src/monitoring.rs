@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use sterna_gateway_net::{ConnectionLimits, Drain, TlsMode};
+use sterna_gateway_net::{ConnectionLimits, Drain};
 use sterna_node_admin::http;
 use sterna_node_admin::metrics::{MeasuredNode, MetricsExporter};
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_config::Config;
 
 use super::context::NodeContext;
-use super::listeners::{BUSY_HTTP, ListenerOptions, listen};
-use crate::listeners::{ADMIN_CONNECTIONS, ADMIN_CONNECTIONS_PER_SOURCE};
+use super::listeners::{ListenerOptions, listen};
+use super::services::admin_options;
 
 /// The open monitoring ports.
 pub(super) struct MonitoringPorts {
@@ -29,14 +29,8 @@ impl MonitoringPorts {
         }
         let metrics = MetricsExporter::install(health.clone())?;
         drain.spawn(metrics.clone().run_upkeep());
-        let options = ListenerOptions {
-            name: "monitoring",
-            mode: TlsMode::Plain,
-            permits: (ADMIN_CONNECTIONS, ADMIN_CONNECTIONS_PER_SOURCE),
-            for_users: false,
-            busy: BUSY_HTTP,
-        };
-        let permits = ConnectionLimits::new(options.permits.0, options.permits.1);
+        let options = ListenerOptions { name: "monitoring", ..admin_options() };
+        let permits = ConnectionLimits::new(options.connections, options.connections_per_source);
         for address in &config.monitoring.listen {
             let (listener, address) = listen(*address, &options, &permits)?;
             tracing::info!(role = options.name, %address, "listening");

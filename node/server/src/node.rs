@@ -34,6 +34,7 @@ use super::client_admission::ClientAdmission;
 use super::context::{NodeContext, SessionResources};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
+use super::services;
 use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, recovery, tls_files};
 
 /// A running node.
@@ -202,7 +203,7 @@ impl NodeStart<'_> {
         let runtime = self.node_context(stores, backup.is_some()).await?;
         let queue_runs = mail_delivery::queue_worker(config, &runtime)?;
         let early = backup.as_ref().map(BackupRegion::opened);
-        let ports = listeners::bind(config, &runtime, &clients, early)?;
+        let ports = services::bind(config, &runtime, &clients, early)?;
         let mut connections: Vec<_> = ports.iter().map(BoundListener::connections).collect();
         connections.extend(backup.iter().flat_map(BackupRegion::connections));
         monitoring.measure(config, &runtime, connections);

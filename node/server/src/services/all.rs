@@ -1,0 +1,45 @@
+//! Builds all services of a node, and binds their ports.
+
+use std::sync::Arc;
+
+use sterna_gateway_delivery::backup_mx::BackupMx;
+use sterna_node_admin::http::EarlyApi;
+use sterna_node_config::Config;
+use sterna_node_jmap::JmapContext;
+
+use super::{http, imap, managesieve, pop3, smtp};
+use crate::api_state::{api_state, spawn_doctor};
+use crate::client_admission::ClientAdmission;
+use crate::context::NodeContext;
+use crate::listeners::{BoundListener, Ports};
+
+/// The services that a node in a backup region starts before it opens its stores.
+pub(crate) struct OpenedEarly {
+    /// Serves port 25.
+    pub(crate) mx: BackupMx,
+    /// Serves the port of the admin API, if that port is open.
+    pub(crate) api: Option<EarlyApi>,
+}
+
+/// Binds all ports that are not open yet, without serving them. Fails if any of these ports cannot be bound.
+pub(crate) fn bind(
+    config: &Config,
+    runtime: &NodeContext,
+    clients: &Arc<ClientAdmission>,
+    early: Option<OpenedEarly>,
+) -> anyhow::Result<Vec<BoundListener>> {
+    let mut ports = Ports::new(&runtime.sessions(), clients);
+    let submission = smtp::bind(config, runtime, early.is_none(), &mut ports)?;
+    pop3::bind(config, runtime, &mut ports)?;
+    let imap = imap::bind(config, runtime, &mut ports)?;
+    managesieve::bind(config, runtime, &mut ports)?;
+    let (backup, early_api) = early.map_or((None, None), |early| (Some(early.mx), early.api));
+    let sending = (config.host_name().to_string(), config.smtp.recipients);
+    let origins = config.http.upload_origins.clone();
+    let jmap = Arc::new(JmapContext::new(imap, submission, sending, runtime.push.clone(), origins));
+    let admin = api_state(config, runtime, backup, jmap)?;
+    spawn_doctor(config, runtime, &admin);
+    http::bind_public(config, runtime, &admin, &mut ports)?;
+    http::bind_admin(config, admin, early_api, &runtime.drain, &mut ports)?;
+    Ok(ports.into_bound())
+}

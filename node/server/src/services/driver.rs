@@ -1,0 +1,24 @@
+//! Builds the context of the driver that POP3 and ManageSieve share.
+
+use std::time::Duration;
+
+use sterna_node_config::Config;
+use sterna_node_driver::{DriverConfig, DriverContext};
+
+use crate::context::NodeContext;
+
+/// Returns the context for a protocol with these ALPN names.
+pub(super) fn driver_context(config: &Config, runtime: &NodeContext, alpn: &[&str]) -> DriverContext {
+    DriverContext {
+        config: DriverConfig {
+            login_timeout: Duration::from_secs(config.limits.login_timeout_seconds),
+            idle_timeout: Duration::from_secs(config.limits.command_timeout_seconds),
+            write_timeout: Duration::from_secs(config.limits.write_timeout_seconds),
+            trusted_networks: config.login.trusted_networks.clone(),
+        },
+        tls: Some(runtime.tls.for_protocols(alpn)),
+        authenticator: runtime.authenticator.clone(),
+        directory: runtime.stores.directory.clone(),
+        drain: runtime.drain.clone(),
+    }
+}

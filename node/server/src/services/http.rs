@@ -1,0 +1,129 @@
+//! Builds the HTTP services: the public pages, and the admin API with the console and JMAP.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_gateway_net::{Connection, Drain, Eviction, TlsMode};
+use sterna_node_admin::http::{ApiState, EarlyApi, RegionState};
+use sterna_node_admin::tls_policy::PolicySource;
+use sterna_node_admin::{acme, client_setup, http, list_pages, tls_policy};
+use sterna_node_cluster::mail_hosts::MailHostSource;
+use sterna_node_config::Config;
+
+use crate::api_state::admin_token;
+use crate::client_admission::ClientAdmission;
+use crate::context::{NodeContext, SessionResources};
+use crate::listeners::{BoundListener, ListenerOptions, Ports};
+
+/// Maximum lifetime of a connection to the public HTTP ports, unless the client logs in.
+const PUBLIC_CONNECTION_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Maximum connections to the admin API.
+const ADMIN_CONNECTIONS: usize = 256;
+
+/// Maximum connections to the admin API from one source. The limit prevents a faulty program from using up
+/// the connections that administrators and health checks need.
+const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
+
+const BUSY_HTTP: &[u8] =
+    b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+
+pub(super) fn bind_public(
+    config: &Config,
+    runtime: &NodeContext,
+    admin: &Arc<ApiState>,
+    ports: &mut Ports,
+) -> anyhow::Result<()> {
+    let public = &config.public;
+    let tls = TlsMode::ImplicitTls(runtime.tls.for_protocols(&["http/1.1"]));
+    let mut plain_routes = client_setup::redirect_to_https(admin.client_setup.servers.clone());
+    if config.acme.enabled {
+        plain_routes = plain_routes.merge(acme::routes(runtime.stores.certificates.clone()));
+    }
+    let hosts = MailHostSource { public_names: config.public_names(), cluster: runtime.cluster.clone() };
+    let policies = PolicySource { directory: runtime.stores.directory.clone(), hosts };
+    let mut secure_routes = client_setup::router(admin.client_setup.clone())
+        .merge(tls_policy::routes(policies))
+        .merge(list_pages::routes(runtime.stores.directory.clone()));
+    if public.console {
+        secure_routes = secure_routes.merge(http::public_routes(admin));
+    }
+    for (name, addresses, mode, routes) in [
+        ("https", &public.https, tls, secure_routes),
+        ("public http", &public.http, TlsMode::Plain, plain_routes),
+    ] {
+        let options = ListenerOptions {
+            name,
+            mode,
+            connections: public.connections,
+            connections_per_source: public.connections_per_source,
+            for_users: true,
+            busy: BUSY_HTTP,
+        };
+        let serve = http::serve_routes(routes, runtime.drain.clone());
+        let handler = move |connection: Connection| {
+            let client = connection.eviction().cloned().unwrap_or_default();
+            let served = serve(connection);
+            async move {
+                tokio::select! {
+                    () = served => {}
+                    () = without_login(client) => {}
+                }
+            }
+        };
+        ports.add(addresses, options, handler)?;
+    }
+    Ok(())
+}
+
+/// Completes when a connection has been open for too long without a login.
+async fn without_login(client: Eviction) {
+    tokio::time::sleep(PUBLIC_CONNECTION_TIMEOUT).await;
+    if client.is_protected() {
+        std::future::pending().await
+    }
+}
+
+/// Binds the port of the admin API, which at first serves only the routes that manage regions.
+pub(crate) fn bind_early_api(
+    config: &Config,
+    sessions: &SessionResources,
+    clients: &Arc<ClientAdmission>,
+    region: RegionState,
+) -> anyhow::Result<(Vec<BoundListener>, EarlyApi)> {
+    let SessionResources { health, drain, .. } = sessions.clone();
+    let mut ports = Ports::new(sessions, clients);
+    let api = EarlyApi::new(region, admin_token(config)?, health);
+    ports.add(&config.http.listen, admin_options(), api.handler(drain))?;
+    Ok((ports.into_bound(), api))
+}
+
+pub(super) fn bind_admin(
+    config: &Config,
+    admin: Arc<ApiState>,
+    early: Option<EarlyApi>,
+    drain: &Drain,
+    ports: &mut Ports,
+) -> anyhow::Result<()> {
+    for address in config.http.listen.iter().filter(|address| !address.ip().is_loopback()) {
+        tracing::warn!(%address, "admin API is reachable from other machines without TLS: use loopback or a reverse proxy with TLS");
+    }
+    if let Some(early) = early {
+        early.complete(admin);
+        return Ok(());
+    }
+    let handler = http::handler(admin, drain.clone());
+    ports.add(&config.http.listen, admin_options(), handler)
+}
+
+/// Returns the options of the admin API's listener.
+pub(crate) fn admin_options() -> ListenerOptions {
+    ListenerOptions {
+        name: "http",
+        mode: TlsMode::Plain,
+        connections: ADMIN_CONNECTIONS,
+        connections_per_source: ADMIN_CONNECTIONS_PER_SOURCE,
+        for_users: false,
+        busy: BUSY_HTTP,
+    }
+}

@@ -1,0 +1,37 @@
+//! Builds the POP3 service.
+
+use std::sync::Arc;
+
+use sterna_gateway_net::TlsMode;
+use sterna_node_config::Config;
+use sterna_node_pop3::{ALPN, BUSY_REPLY, Pop3Context, serve};
+
+use super::driver::driver_context;
+use crate::context::NodeContext;
+use crate::listeners::{ListenerOptions, Ports};
+
+pub(super) fn bind(config: &Config, runtime: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
+    let shared = Arc::new(Pop3Context::new(
+        driver_context(config, runtime, ALPN),
+        config.host_name().to_string(),
+        runtime.stores.mail.clone(),
+        runtime.stores.queue.incarnation(),
+        runtime.budget.clone(),
+    ));
+    let tls = TlsMode::ImplicitTls(runtime.tls.for_protocols(ALPN));
+    for (name, addresses, mode) in
+        [("pop3", &config.pop3.pop3, TlsMode::Plain), ("pop3s", &config.pop3.pop3s, tls)]
+    {
+        let options = ListenerOptions {
+            name,
+            mode,
+            connections: config.pop3.connections,
+            connections_per_source: config.pop3.connections_per_source,
+            for_users: true,
+            busy: BUSY_REPLY,
+        };
+        let shared = shared.clone();
+        ports.add(addresses, options, move |connection| serve(connection, shared.clone()))?;
+    }
+    Ok(())
+}
