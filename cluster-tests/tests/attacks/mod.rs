@@ -1,5 +1,5 @@
-//! Attacks on the real binary. An ordinary client must be served throughout each attack. `docs/reference/limits.md`
-//! lists which limit each attack exceeds.
+//! Attacks on the real binary. An ordinary client must be served throughout each attack.
+//! `docs/reference/limits.md` lists which limit each attack exceeds.
 
 mod connections;
 mod descriptors;

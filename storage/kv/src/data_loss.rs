@@ -1,6 +1,6 @@
 //! Counts data losses. After a loss, the store may have no record of ids that were already assigned, so each
-//! id allocator skips ahead once before it assigns another id (`docs/develop/decisions/0015`). Each allocator decides
-//! which of its ids to skip, and how many.
+//! id allocator skips ahead once before it assigns another id (`docs/develop/decisions/0015`). Each allocator
+//! decides which of its ids to skip, and how many.
 //!
 //! | key | value |
 //! | --- | --- |

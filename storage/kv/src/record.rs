@@ -1,5 +1,6 @@
 //! Encoding of stored values: a version octet, then the record in postcard format. Postcard is positional:
-//! fields and variants may be renamed, but not reordered. `docs/develop/extending.md` describes how to add a field.
+//! fields and variants may be renamed, but not reordered. `docs/develop/extending.md` describes how to add a
+//! field.
 
 use bytes::Bytes;
 use serde::Serialize;
