@@ -21,7 +21,7 @@ pub struct AccountView {
     pub address: Address,
     /// The person's name.
     pub name: String,
-    /// Whether the account may log in.
+    /// Whether the account may log in. A disabled account still receives mail.
     pub enabled: bool,
     /// Whether the account has a password in Sterna. A password in LDAP or SQL does not count.
     pub has_password: bool,
@@ -88,7 +88,8 @@ pub struct NewAccountView {
     /// The person's name.
     #[serde(default)]
     pub name: String,
-    /// Password. Without one the account cannot log in yet.
+    /// Password. Without one the account cannot log in yet. It needs at least `login.password_characters`
+    /// (12) characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
     /// Password hash to use instead of a password: argon2, or a hash from another mail server.
@@ -112,11 +113,12 @@ pub struct AccountChange {
     /// Whether the account may log in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// The password.
+    /// The password. It needs at least `login.password_characters` (12) characters. `null` forbids logins.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub password: Option<Option<String>>,
-    /// A second password for a tool that copies the account's mail. It is valid for one day.
+    /// A second password for a tool that copies the account's mail. It is valid for one day. Each login with
+    /// it is logged.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub temporary_password: Option<Option<String>>,

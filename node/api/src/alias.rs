@@ -15,7 +15,7 @@ pub struct AliasView {
     /// The address.
     #[schemars(with = "AddressText")]
     pub address: TypedAddress,
-    /// Addresses that receive its mail.
+    /// Addresses that receive its mail. There are at most 500.
     #[schemars(with = "Vec<AddressText>", length(min = 1))]
     pub targets: Vec<TypedAddress>,
 }

@@ -24,7 +24,8 @@ pub struct AuditView {
     pub summary: String,
     /// Addresses and domains that are affected.
     pub objects: Vec<String>,
-    /// What has changed.
+    /// What has changed. Parameters that determine what the request does are listed too, such as `?sender`
+    /// from the query and `{action}` from the path. Values are shortened to 1,000 octets.
     pub changes: Vec<AuditValueView>,
     /// Whether the actor read the mail of another account, or made a change that gives access to that mail.
     #[serde(default)]

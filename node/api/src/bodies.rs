@@ -51,6 +51,6 @@ pub struct VerifyView {
     pub objects: u64,
     /// Number of problems found.
     pub problem_count: u64,
-    /// The problems that were found first. The list may be shorter than `problem_count`.
+    /// The first 1,000 problems that were found.
     pub problems: Vec<String>,
 }

@@ -8,9 +8,9 @@ use sterna_storage_types::Timestamp;
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewTokenView {
-    /// Number of nodes that can join with the token.
+    /// Number of nodes that can join with the token. From 1 to 100.
     pub uses: u32,
-    /// How long the token is valid.
+    /// How long the token is valid. At most 604,800.
     pub lifetime_seconds: u64,
 }
 

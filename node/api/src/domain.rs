@@ -69,7 +69,7 @@ pub struct DomainView {
     /// Whether all its accounts must have a second factor.
     #[serde(default)]
     pub needs_second_factor: bool,
-    /// Days after which messages in Junk and Trash are deleted; `null`: never.
+    /// Days after which messages in Junk and Trash are deleted; `null`: never. 30 in new domains.
     #[serde(default)]
     pub trash_days: Option<u32>,
     /// Address that receives a copy of all mail from and to the domain's accounts.
@@ -80,7 +80,7 @@ pub struct DomainView {
     #[serde(default)]
     #[schemars(with = "Vec<RuleText>")]
     pub rules: Vec<MailRule>,
-    /// Number of personal aliases that each account of the domain may create.
+    /// Number of personal aliases that each account of the domain may create. 0 in new domains.
     #[serde(default)]
     pub personal_aliases: u32,
 }
@@ -193,7 +193,7 @@ pub struct DomainChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<ListedActionText>")]
     pub listed_clients: Option<Option<ListedAction>>,
-    /// Replaces all its rules for incoming mail.
+    /// Replaces all its rules for incoming mail. Each is a text such as `refuse attachment .exe`.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<RuleText>>")]
     pub rules: Option<Option<Vec<MailRule>>>,

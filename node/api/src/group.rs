@@ -129,7 +129,7 @@ pub struct MembersChange {
     pub remove: Vec<TypedAddress>,
 }
 
-/// Result of a [`MembersChange`].
+/// Result of a change of members.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct MembersChanged {
     /// Number of members added. Addresses that were already members do not count.

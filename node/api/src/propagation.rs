@@ -10,7 +10,8 @@ pub struct WithPropagation<T> {
     /// The object after the change.
     #[serde(flatten)]
     pub what: T,
-    /// Which nodes have applied the change; absent if the server is not part of a cluster.
+    /// Which nodes have applied the change; absent if the server is not part of a cluster. The server waits
+    /// up to two seconds for them. The change is stored even if some nodes do not apply it in that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_force: Option<PropagationView>,
 }

@@ -7,7 +7,8 @@ use sterna_storage_types::Timestamp;
 /// A message in the queue.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct QueueView {
-    /// Queue id, as returned in the `250` reply.
+    /// Queue id, as returned in the `250` reply. It has 16 letters and digits, and is also in the `Received`
+    /// field.
     pub id: String,
     /// When it was accepted, in milliseconds since 1970.
     #[schemars(with = "i64")]

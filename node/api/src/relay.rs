@@ -88,7 +88,7 @@ pub struct RecipientsChange {
     pub remove: Vec<TypedAddress>,
 }
 
-/// Result of a [`RecipientsChange`].
+/// Result of a change of recipients.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RecipientsChanged {
     /// Number of recipients added. Addresses that were already listed do not count.

@@ -65,6 +65,7 @@ pub struct Empty {}
 /// Proof that the server knows the admin token.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ProofView {
-    /// HMAC of the client's nonce, with the admin token as key.
+    /// HMAC of the client's nonce, with the admin token as key. It is the HMAC-SHA-256 of `sterna admin API
+    /// NONCE`, in base64url without padding.
     pub proof: String,
 }

@@ -31,7 +31,7 @@ impl SettingsView {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SettingsChange {
-    /// Domain that is assumed for login names without `@`.
+    /// Domain that is assumed for login names without `@`. It can be changed, but not removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<DomainText>")]
     pub default_domain: Option<DomainName>,

@@ -24,7 +24,7 @@ pub struct TraceStepView {
     /// When it happened.
     #[schemars(with = "i64")]
     pub at: Timestamp,
-    /// What has happened, such as `accepted`.
+    /// What has happened, such as `accepted`. Later releases may add steps.
     pub step: String,
     /// Details by name, such as `recipient` and `reply`.
     pub details: BTreeMap<String, String>,

@@ -5,8 +5,9 @@
 //! STERNA_WRITE_REFERENCE=1 cargo test --workspace reference_page
 //! ```
 //!
-//! Reading order: `page` (comparing and writing), `settings`, `commands`, `metrics`, `replies`.
+//! Reading order: `page` (comparing and writing), `settings`, `commands`, `api`, `metrics`, `replies`.
 
+mod api;
 mod commands;
 mod metrics;
 mod page;

@@ -26,7 +26,7 @@ mod health;
 mod mail_access;
 mod metering;
 mod metrics;
-mod openapi;
+pub mod openapi;
 mod problem;
 mod progress;
 mod qr_code;

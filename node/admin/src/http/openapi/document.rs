@@ -3,31 +3,43 @@
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
-use sterna_node_api::{ErrorReply, ProblemView};
+use sterna_node_api::{ErrorReply, ExportedMessageView, ImportedMessageView, ProblemView};
 
 use crate::http::access::Access;
 use crate::http::mail_access::MailAccess;
 use crate::http::problem;
-use crate::http::routes::{self, Route};
+use crate::http::routes::{self, Route, Section};
 use crate::http::state::Entrance;
 
+/// Tag of the routes that need no login.
+const OPEN: &str = "Without a login";
+
 /// Describes all routes.
-pub(in crate::http) fn document() -> Value {
+pub fn document() -> Value {
     let mut settings = SchemaSettings::draft2020_12();
     settings.definitions_path = "/components/schemas".into();
     let mut generator = settings.into_generator();
     let error = generator.subschema_for::<ErrorReply>();
     let details = generator.subschema_for::<ProblemView>();
+    // The lines within a stream of messages have no place in an operation, so only its text names them.
+    generator.subschema_for::<ImportedMessageView>();
+    generator.subschema_for::<ExportedMessageView>();
+    let open = Section { title: OPEN, introduction: "", routes: routes::open(Entrance::Private) };
     let mut paths = Map::new();
-    for route in routes::open(Entrance::Private).into_iter().chain(routes::table()) {
-        let path = paths.entry(route.path).or_insert_with(|| json!({}));
-        path[route.method.as_str().to_lowercase()] = operation(&route, &mut generator);
+    let mut tags = Vec::new();
+    for section in std::iter::once(open).chain(routes::sections()) {
+        tags.push(json!({ "name": section.title, "description": section.introduction }));
+        for route in section.routes {
+            let path = paths.entry(route.path).or_insert_with(|| json!({}));
+            path[route.method.as_str().to_lowercase()] = operation(&route, section.title, &mut generator);
+        }
     }
     paths.insert(
         "/openapi.json".into(),
         json!({ "get": {
         "operationId": "get_openapi_json",
-        "summary": "Returns this document",
+        "summary": "Returns the description of this API in OpenAPI 3.1",
+        "tags": [OPEN],
         "security": [],
         "responses": { "200": { "description": "Success", "content": { "application/json": {} } } },
     } }),
@@ -36,6 +48,7 @@ pub(in crate::http) fn document() -> Value {
         "openapi": "3.1.0",
         "info": { "title": "Sterna admin API", "version": "1" },
         "servers": [{ "url": "/v1" }],
+        "tags": tags,
         "paths": paths,
         "security": [{ "token": [] }, { "session": [], "csrf": [] }],
         "components": {
@@ -74,7 +87,7 @@ fn limit_integers(value: &mut Value) {
     }
 }
 
-fn operation(route: &Route, generator: &mut SchemaGenerator) -> Value {
+fn operation(route: &Route, tag: &str, generator: &mut SchemaGenerator) -> Value {
     let described = (route.description)(generator);
     let names = route.path.split('{').skip(1).filter_map(|rest| rest.split('}').next());
     let mut parameters: Vec<Value> = names
@@ -85,7 +98,8 @@ fn operation(route: &Route, generator: &mut SchemaGenerator) -> Value {
     let mut operation = json!({
         "operationId": id(route),
         "summary": route.summary,
-        "description": format!("For {}.{}", callers(route.access), mail_access(route)),
+        "description": description(route),
+        "tags": [tag],
         "parameters": parameters,
         "responses": { "default": { "$ref": "#/components/responses/error" } },
     });
@@ -111,6 +125,18 @@ fn id(route: &Route) -> String {
     let words = route.path.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty());
     let method = route.method.as_str().to_lowercase();
     std::iter::once(method.as_str()).chain(words).collect::<Vec<_>>().join("_")
+}
+
+/// Returns up to three paragraphs: the callers, the details and the errors.
+fn description(route: &Route) -> String {
+    let mut paragraphs = vec![format!("For {}.{}", callers(route.access), mail_access(route))];
+    if !route.details.is_empty() {
+        paragraphs.push(route.details.to_owned());
+    }
+    if !route.errors.is_empty() {
+        paragraphs.push(format!("Errors: {}", route.errors));
+    }
+    paragraphs.join("\n\n")
 }
 
 /// Returns a sentence, with a leading space, that says when administrators need the right `mail_access`.

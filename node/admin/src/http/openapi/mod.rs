@@ -7,4 +7,4 @@
 pub(in crate::http) mod describe;
 mod document;
 
-pub(in crate::http) use document::document;
+pub use document::document;

@@ -1,0 +1,86 @@
+//! Routes for accounts, their roles and their shares.
+
+use super::route::{Section, delete, get, patch, post, put};
+use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server};
+use crate::http::api::{account, account_list, import, password, role, share};
+use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free, IfInUse};
+
+pub(super) fn accounts() -> Section {
+    let routes = vec![
+        get("/domains/{name}/accounts", Domain, Free, "Lists the accounts of a domain", account::list)
+            .errors("400 for a domain alias."),
+        get("/accounts", Admins, Free, "Lists or searches accounts", account_list::search)
+            .details("Pages may be short or empty.")
+            .errors("404 without the domain."),
+        post("/accounts", Admins, IfInUse, "Creates an account", account::create)
+            .details("Creates its mailboxes too.")
+            .errors("400 for a short password; 404 without the domain; 409 if the address is in use."),
+        post("/accounts/import", Server, Always, "Creates many accounts", import::accounts)
+            .details("Skips existing accounts, so the request can be repeated.")
+            .errors("413 above 256 accounts."),
+        get("/accounts/{address}", Account, Free, "Shows an account", account::show),
+        patch(
+            "/accounts/{address}",
+            Address,
+            Except(&["name", "quota_octets", "enabled"]),
+            "Changes an account",
+            account::update,
+        )
+        .errors("400 for a short password."),
+        delete("/accounts/{address}", Address, ForOthers, "Deletes an account", account::delete)
+            .details("Deletes its mail too."),
+        // With its new address, one's own account can take over the subaddress of another.
+        post("/accounts/{address}/rename", Address, Always, "Renames an account", account::rename)
+            .errors("400 if the new address is in another domain; 409 if it is in use."),
+        put("/accounts/{address}/password", Own, ForOthers, "Changes one's own password", password::change)
+            .details("Accounts, administrators too, change their own password only with this route.")
+            .errors(
+                "403 if the current password is wrong, or if LDAP or SQL checks the password of the \
+                 account.",
+            ),
+    ];
+    Section { title: "Accounts", introduction: "", routes }
+}
+
+pub(super) fn roles() -> Section {
+    let routes = vec![
+        get("/accounts/{address}/role", Account, Free, "Shows what an account may administer", role::show),
+        put(
+            "/accounts/{address}/role",
+            Address,
+            ForOthers,
+            "Replaces what an account may administer",
+            role::update,
+        )
+        .errors(
+            "403 for more rights than the caller has, or for an account's token that adds a right; \
+             413 above 1,000 domains.",
+        ),
+        get("/administrators", Server, Free, "Lists accounts with a role", role::list),
+    ];
+    Section { title: "Roles", introduction: "", routes }
+}
+
+pub(super) fn shares() -> Section {
+    let routes = vec![
+        get(
+            "/accounts/{address}/shares",
+            Own,
+            Free,
+            "Lists the users that an account shares mailboxes with",
+            share::list,
+        ),
+        put("/accounts/{address}/shares", Own, ForOthers, "Shares mailboxes with a user", share::update)
+            .details("Replaces the rights of that user on one mailbox or on all, and returns all shares.")
+            .errors("413 if the list of entries is full."),
+        post(
+            "/accounts/{address}/shares/repair",
+            Own,
+            ForOthers,
+            "Removes entries of deleted accounts from the shares of an account",
+            share::repair,
+        )
+        .details("Also rebuilds the index of what is shared with each user."),
+    ];
+    Section { title: "Shares", introduction: "", routes }
+}

@@ -1,0 +1,63 @@
+//! Routes for the queue, the message trace, and reports from other mail systems.
+
+use super::route::{Section, delete, get, post};
+use crate::http::access::Access::{Admins, Everyone, Server};
+use crate::http::api::{queue, queue_filter, report, trace};
+use crate::http::mail_access::MailAccess::{Always, Free};
+
+pub(super) fn queue() -> Section {
+    let routes = vec![
+        get("/queue", Admins, Free, "Lists queued messages", queue_filter::list)
+            .details("The oldest message comes first. Pages may be short or empty."),
+        post("/queue/actions/{action}", Admins, Free, "Acts on all selected messages", queue_filter::act)
+            .errors("400 without a filter, unless `all=true`."),
+        post(
+            "/queue/redirect/{to}",
+            Server,
+            Always,
+            "Sends the selected messages elsewhere",
+            queue_filter::redirect,
+        )
+        .details(
+            "If `to` is an address, it replaces the matching pending recipients. If `to` is a domain, \
+             these recipients move to that domain. Delivery is then retried. Skips messages that are \
+             being delivered.",
+        )
+        .errors("400 without a filter, unless `all=true`."),
+        get("/queue/counts", Server, Free, "Counts queued messages", queue::counts),
+        get("/queue/{id}", Admins, Free, "Shows a queued message", queue::show),
+        delete("/queue/{id}", Admins, Free, "Deletes a queued message", queue::cancel)
+            .details("Its sender gets no report."),
+        post("/queue/{id}/hold", Admins, Free, "Suspends the delivery of a message", queue::hold),
+        post("/queue/{id}/release", Admins, Free, "Resumes the delivery of a message", queue::release),
+        post("/queue/{id}/retry", Admins, Free, "Tries to deliver a message now", queue::retry)
+            .errors("400 if it is held."),
+    ];
+    let introduction = "An administrator of domains sees the messages that the accounts of these domains have \
+        submitted, and those that their mailing lists send. It does not see copies for an \
+        archive, recipients in other local domains, or the addresses elsewhere to which a \
+        recipient forwards. A message is hidden once only such recipients are left. Holding or \
+        deleting a visible message affects all its recipients.";
+    Section { title: "Queue", introduction, routes }
+}
+
+pub(super) fn trace() -> Section {
+    let routes = vec![
+        get("/trace", Everyone, Free, "Searches the message trace", trace::search)
+            .details("The newest message comes first. Pages may be short or empty."),
+        get("/trace/{id}", Everyone, Free, "Shows what has happened to a message", trace::show)
+            .details("Shows only the steps that the caller may see."),
+    ];
+    Section { title: "Message trace", introduction: "", routes }
+}
+
+pub(super) fn reports() -> Section {
+    let routes = vec![
+        get("/reports/dmarc", Admins, Free, "Shows DMARC reports received about the domains", report::dmarc)
+            .details("Groups the reports by source. Without `domain`, it covers all domains.")
+            .errors("404 without the domain."),
+        get("/reports/tls", Admins, Free, "Shows TLS reports received about the mail hosts", report::tls)
+            .errors("404 without the domain."),
+    ];
+    Section { title: "Reports", introduction: "", routes }
+}

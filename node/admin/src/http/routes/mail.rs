@@ -1,0 +1,194 @@
+//! Routes for stored mail and mail filters.
+
+use super::route::{Section, delete, get, patch, post, put};
+use crate::http::access::Access::{Account, Address, Domain, Own, Server};
+use crate::http::api::{deleted, hold, mail_export, mail_import, mailbox, scripts, search};
+use crate::http::mail_access::MailAccess::{Always, ForOthers, Free};
+
+pub(super) fn scripts() -> Section {
+    let routes = vec![
+        get(
+            "/domains/{name}/scripts",
+            Domain,
+            Free,
+            "Lists mail filter scripts of a domain",
+            scripts::list_of_domain,
+        ),
+        get(
+            "/domains/{name}/scripts/{script}",
+            Domain,
+            Free,
+            "Shows a mail filter script of a domain",
+            scripts::show_of_domain,
+        ),
+        put(
+            "/domains/{name}/scripts/{script}",
+            Domain,
+            Always,
+            "Stores a mail filter script of a domain",
+            scripts::store_of_domain,
+        )
+        .errors(
+            "400 for an invalid script, with line and reason, and if an administrator of the domain \
+             stores a script that could send mail elsewhere; 413 above 32 scripts.",
+        ),
+        delete(
+            "/domains/{name}/scripts/{script}",
+            Domain,
+            Always,
+            "Deletes a mail filter script of a domain",
+            scripts::delete_of_domain,
+        )
+        .errors("400 if it is active."),
+        patch(
+            "/domains/{name}/active-scripts",
+            Domain,
+            Always,
+            "Selects the active scripts of a domain",
+            scripts::activate_of_domain,
+        ),
+        get("/accounts/{address}/scripts", Account, Free, "Lists mail filter scripts", scripts::list),
+        get(
+            "/accounts/{address}/scripts/{name}",
+            Account,
+            ForOthers,
+            "Shows a mail filter script",
+            scripts::show,
+        ),
+        put(
+            "/accounts/{address}/scripts/{name}",
+            Account,
+            ForOthers,
+            "Stores a mail filter script",
+            scripts::store,
+        )
+        .errors("400 for an invalid script, with line and reason; 413 above 32 scripts."),
+        delete(
+            "/accounts/{address}/scripts/{name}",
+            Account,
+            ForOthers,
+            "Deletes a mail filter script",
+            scripts::delete,
+        )
+        .errors("400 if it is active."),
+        put(
+            "/accounts/{address}/active-script",
+            Account,
+            ForOthers,
+            "Selects the active script",
+            scripts::activate,
+        ),
+    ];
+    Section { title: "Mail filters", introduction: "", routes }
+}
+
+pub(super) fn messages() -> Section {
+    let routes = vec![
+        get("/accounts/{address}/mailboxes", Own, Free, "Lists mailboxes", mailbox::list),
+        post("/accounts/{address}/mailboxes", Own, ForOthers, "Creates a mailbox", mailbox::create)
+            .errors("413 above the limits for mailboxes."),
+        get(
+            "/accounts/{address}/mailboxes/{mailbox}/messages",
+            Own,
+            ForOthers,
+            "Exports messages",
+            mail_export::messages,
+        )
+        .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
+        post(
+            "/accounts/{address}/mailboxes/{mailbox}/messages",
+            Own,
+            ForOthers,
+            "Imports messages",
+            mail_import::messages,
+        )
+        .details(
+            "Stores the messages that were not imported before. Each message is an \
+             `ImportedMessageView` on one line, followed by its text, which has CR LF at line ends \
+             and no NUL.",
+        )
+        .errors(
+            "411 without `Content-Length`; 413 above 1,000 messages, or above 8 MiB unless it is a \
+             single message; 507 over quota.",
+        ),
+        get("/accounts/{address}/import", Own, Free, "Shows the limits of an import", mail_import::target),
+        delete(
+            "/accounts/{address}/import",
+            Own,
+            ForOthers,
+            "Deletes the import records",
+            mail_import::forget,
+        )
+        .details("These are the records of which messages were imported."),
+        post(
+            "/accounts/{address}/import/lookup",
+            Own,
+            ForOthers,
+            "Finds imported messages",
+            mail_import::lookup,
+        )
+        .errors("413 above 1,000 ids."),
+    ];
+    let introduction = "`sterna import` and `sterna export` use these routes. Every request can safely be \
+        repeated.";
+    Section { title: "Mailboxes and messages", introduction, routes }
+}
+
+pub(super) fn deleted_mail() -> Section {
+    let routes = vec![
+        get(
+            "/accounts/{address}/deleted",
+            Own,
+            Free,
+            "Lists mailboxes with deleted messages",
+            deleted::mailboxes,
+        ),
+        get("/accounts/{address}/deleted/{mailbox}", Own, ForOthers, "Lists deleted messages", deleted::list)
+            .details("The highest UID comes first."),
+        get(
+            "/accounts/{address}/deleted/{mailbox}/messages",
+            Own,
+            ForOthers,
+            "Exports deleted messages",
+            deleted::export,
+        )
+        .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
+        post(
+            "/accounts/{address}/deleted/{mailbox}/restore",
+            Own,
+            ForOthers,
+            "Restores deleted messages",
+            deleted::restore,
+        )
+        .details("A request stops after 5,000 messages, and then returns `next`.")
+        .errors("507 over quota."),
+        get("/accounts/{address}/hold", Server, Free, "Shows the legal hold of an account", hold::show),
+        put("/accounts/{address}/hold", Server, Always, "Puts an account under a legal hold", hold::begin)
+            .details("The account and its domain then cannot be deleted."),
+        delete("/accounts/{address}/hold", Server, Always, "Releases a legal hold", hold::end),
+    ];
+    Section { title: "Deleted mail", introduction: "", routes }
+}
+
+pub(super) fn search_index() -> Section {
+    let routes = vec![
+        get("/accounts/{address}/search", Own, Free, "Shows the search index of an account", search::list),
+        post(
+            "/accounts/{address}/search/rebuild",
+            Address,
+            ForOthers,
+            "Rebuilds the search index of an account",
+            search::rebuild,
+        )
+        .details("Removes the index, which is then written anew."),
+        get("/search", Server, Free, "Shows how many mailboxes wait for the search index", search::status),
+        post(
+            "/search/rebuild",
+            Server,
+            Free,
+            "Rebuilds the search index of all accounts",
+            search::rebuild_all,
+        ),
+    ];
+    Section { title: "Search index", introduction: "", routes }
+}

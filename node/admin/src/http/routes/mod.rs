@@ -1,0 +1,18 @@
+//! The routes of the admin API, each with the rights that it requires of its callers. The router enforces them.
+//!
+//! Reading order: `route` (one row), the rows by subject, `table` (all rows).
+
+mod accounts;
+mod addresses;
+mod delivery;
+mod domains;
+mod logins;
+mod mail;
+mod nodes;
+mod route;
+mod server;
+mod table;
+
+pub(super) use nodes::region;
+pub(super) use route::{Route, Section};
+pub(super) use table::{open, sections, table};

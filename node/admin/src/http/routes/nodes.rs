@@ -1,0 +1,82 @@
+//! Routes for regions and the cluster.
+
+use axum::extract::FromRef;
+
+use super::route::{Route, Section, delete, get, post};
+use crate::http::access::Access::Server;
+use crate::http::api::{cluster, region, region_merge};
+use crate::http::mail_access::MailAccess::{Always, Free};
+use crate::http::state::RegionState;
+
+/// Returns the routes that a backup region serves even while the primary region does not answer.
+pub(in crate::http) fn region<S>() -> Vec<Route<S>>
+where
+    S: Clone + Send + Sync + 'static,
+    RegionState: FromRef<S>,
+{
+    vec![
+        get("/region", Server, Free, "Shows the region of this node", region::status),
+        get("/region/drill", Server, Free, "Rehearses the promotion of this standby", region::drill)
+            .details("Takes some seconds.")
+            .errors("400 on a node that is not a standby; 503 if the standby's bucket does not answer."),
+        get("/region/held", Server, Free, "Lists messages held for the primary region", region::held)
+            .details("The state `held` means that the primary region has refused the message.")
+            .errors("400 on a node outside a backup region."),
+        delete("/region/held/{id}", Server, Free, "Deletes a held message", region::cancel)
+            .details("Its sender gets no report.")
+            .errors("400 on a node outside a backup region."),
+        post("/region/held/{id}/retry", Server, Free, "Hands over a refused message again", region::retry)
+            .errors("400 on a node outside a backup region."),
+    ]
+}
+
+pub(super) fn regions() -> Section {
+    let mut routes = region();
+    routes.push(
+        post(
+            "/region/merge",
+            Server,
+            Always,
+            "Adds mail that only a former primary region has accepted",
+            region_merge::run,
+        )
+        .errors(
+            "400 on a node that is not in a cluster's primary region, or if `data` is not an absolute \
+             path.",
+        ),
+    );
+    Section { title: "Region", introduction: "", routes }
+}
+
+pub(super) fn cluster() -> Section {
+    let routes = vec![
+        get("/cluster", Server, Free, "Shows nodes and Raft groups", cluster::status)
+            .details("Without a quorum, it returns the last known nodes and a `warning`."),
+        // A node that joins receives the cluster key, which decrypts all mail.
+        post("/cluster/tokens", Server, Always, "Creates a join token", cluster::create_token)
+            .errors("413 above 100 tokens."),
+        delete("/cluster/tokens", Server, Free, "Revokes all join tokens", cluster::revoke_tokens),
+        delete("/cluster/nodes/{id}", Server, Free, "Removes a node permanently", cluster::remove)
+            .errors("400 for the last voter."),
+        post("/cluster/nodes/{id}/voter", Server, Free, "Makes a node a voter", cluster::add_voter)
+            .errors("503 while that node is still copying the metadata: repeat the request."),
+        post(
+            "/cluster/nodes/{id}/copy",
+            Server,
+            Free,
+            "Makes a node a learner of the directory",
+            cluster::add_learner,
+        ),
+        post(
+            "/cluster/nodes/{id}/lead",
+            Server,
+            Free,
+            "Transfers the leadership",
+            cluster::transfer_leadership,
+        )
+        .details("The node becomes the leader of both Raft groups.")
+        .errors("404 if the node is not a voter."),
+    ];
+    let introduction = "All these routes return 400 on a server that is not part of a cluster.";
+    Section { title: "Cluster", introduction, routes }
+}

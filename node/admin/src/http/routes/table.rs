@@ -1,0 +1,65 @@
+//! Puts the routes of all subjects into one table.
+
+use super::route::{Route, Section, get, post};
+use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server};
+use crate::http::access::Access::Anyone;
+use crate::http::api::session;
+use crate::http::auth;
+use crate::http::mail_access::MailAccess::Free;
+use crate::http::state::Entrance;
+
+/// Returns the routes that need no login.
+pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
+    let login = post("/session", Anyone, Free, "Logs in", session::login)
+        .details("The response sets the session's cookie.")
+        .errors(
+            "401 for a wrong password, and with the kind `code_needed` if the code of a second factor \
+             is missing or wrong; 403 for a disabled account, or without HTTPS from another machine; \
+             429 after too many wrong passwords, counted across all protocols, or after five wrong \
+             codes.",
+        );
+    // Before the command line sends the admin token, it requests proof that the server knows the token.
+    let proof =
+        get("/proof/{nonce}", Anyone, Free, "Proves that the server knows the admin token", auth::prove);
+    match entrance {
+        Entrance::Private => vec![login, proof],
+        Entrance::Public => vec![login],
+    }
+}
+
+/// Returns all routes that need a login or the admin token.
+pub(in crate::http) fn table() -> Vec<Route> {
+    sections().into_iter().flat_map(|section| section.routes).collect()
+}
+
+/// Returns the routes of [`table`] by subject, in the order of the API reference.
+pub(in crate::http) fn sections() -> Vec<Section> {
+    vec![
+        logins::sessions(),
+        domains::domains(),
+        domains::domain_aliases(),
+        accounts::accounts(),
+        accounts::roles(),
+        accounts::shares(),
+        logins::app_passwords(),
+        logins::api_tokens(),
+        logins::second_factors(),
+        logins::devices(),
+        addresses::aliases(),
+        addresses::groups(),
+        mail::scripts(),
+        mail::messages(),
+        mail::deleted_mail(),
+        mail::search_index(),
+        delivery::queue(),
+        delivery::trace(),
+        delivery::reports(),
+        server::settings(),
+        server::audit_log(),
+        server::checks(),
+        server::backups(),
+        server::bodies(),
+        nodes::regions(),
+        nodes::cluster(),
+    ]
+}
