@@ -20,15 +20,6 @@ use super::reply::AuditObjects;
 use super::state::ApiState;
 use super::views::{ObjectView, SECRETS};
 
-/// Routes on which changes are not recorded: the logout, and the routes that an import of thousands of
-/// messages calls.
-const UNRECORDED: [&str; 4] = [
-    "/session",
-    "/accounts/{address}/mailboxes",
-    "/accounts/{address}/mailboxes/{mailbox}/messages",
-    "/accounts/{address}/import/lookup",
-];
-
 /// Query parameters that are stored with their values. Most routes ignore unknown parameters, so a client may
 /// have put a secret into any other one.
 const QUERY_PARAMETERS: [&str; 20] = [
@@ -54,9 +45,6 @@ const QUERY_PARAMETERS: [&str; 20] = [
     "state",
 ];
 
-/// Path parameters that determine what a request does.
-const PATH_PARAMETERS: [&str; 2] = ["action", "to"];
-
 /// Fields that change without a request, and are therefore not compared.
 const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 
@@ -68,6 +56,10 @@ pub(super) struct RecordedRoute {
     pub(super) path: &'static str,
     /// What the route does, in a few words.
     pub(super) summary: &'static str,
+    /// Whether its changes are recorded.
+    pub(super) is_recorded: bool,
+    /// The path parameter that is recorded with its value.
+    pub(super) parameter: Option<&'static str>,
 }
 
 impl RecordedRoute {
@@ -99,14 +91,14 @@ pub(super) async fn record(
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let mail_access = request.extensions().get::<UsesMailAccess>().is_some();
     let reads_mail = is_read && mail_access;
-    if !reads_mail && (is_read || UNRECORDED.contains(&route.path)) {
+    if !reads_mail && (is_read || !route.is_recorded) {
         return next.run(request).await;
     }
     let (action, path) = (format!("{} {}", request.method(), route.path), request.uri().path().to_owned());
     let client =
         request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
     let client = (client.unwrap_or_default(), client_name(request.headers()));
-    let given = parameter_values(&parameters, request.uri());
+    let given = parameter_values(&parameters, route.parameter, request.uri());
     let body = request.extensions().get::<JsonBody>().cloned().unwrap_or_default();
     let before = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
     let named = route.named_object(&parameters).await;
@@ -130,8 +122,8 @@ pub(super) async fn record(
 
 /// Returns the parameters to record, named `{name}` for the path and `?name` for the query. The values of
 /// secrets are replaced by `(hidden)`.
-fn parameter_values(path: &RawPathParams, uri: &Uri) -> Vec<(String, String)> {
-    let of_path = path.iter().filter(|(name, _)| PATH_PARAMETERS.contains(name));
+fn parameter_values(path: &RawPathParams, recorded: Option<&str>, uri: &Uri) -> Vec<(String, String)> {
+    let of_path = path.iter().filter(|(name, _)| recorded == Some(*name));
     let mut values: Vec<_> = of_path.map(|(name, value)| (format!("{{{name}}}"), value.to_owned())).collect();
     let query = Query::<BTreeMap<String, String>>::try_from_uri(uri).map(|query| query.0);
     for (name, value) in query.unwrap_or_default() {

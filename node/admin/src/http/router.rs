@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Extension, Request};
-use axum::http::{Method, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -20,7 +20,7 @@ use super::mail_access::{self, GuardedRoute};
 use super::metering::{self, ADMIN_REQUEST_OCTETS};
 use super::recorded_changes::{self, RecordedRoute};
 use super::state::{AdminToken, ApiState, Entrance, RegionState};
-use super::views::{self, ObjectView};
+use super::views::ObjectView;
 use super::{access, auth, health, metrics, openapi, problem, routes};
 use crate::console;
 use crate::metrics::MetricsExporter;
@@ -58,16 +58,24 @@ fn jmap(admin: &ApiState, entrance: Entrance) -> Router {
 
 /// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
 fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
+    let views: Vec<_> = routes::table().into_iter().filter(|route| route.shows_object).collect();
+    let view_paths: Vec<&str> = views.iter().map(|route| route.path).collect();
     let views =
-        routes::table().into_iter().filter(|route| route.method == Method::GET && views::is_view(route.path));
-    let views = views.fold(Router::new(), |router, route| router.route(route.path, route.handler));
+        views.into_iter().fold(Router::new(), |router, route| router.route(route.path, route.handler));
     let views = views.with_state(admin.clone());
     let meter = |body| middleware::from_fn_with_state((admin.budget.clone(), body), metering::meter);
     let mut protected = Router::new();
     for route in routes::table() {
-        let (path, view) = (route.path, ObjectView::new(&views, route.path));
+        let (path, view) = (route.path, ObjectView::new(&views, &view_paths, route.path));
         let guarded = GuardedRoute { admin: admin.clone(), needs: route.mail_access, view: view.clone() };
-        let recorded = RecordedRoute { admin: admin.clone(), view, path, summary: route.summary };
+        let recorded = RecordedRoute {
+            admin: admin.clone(),
+            view,
+            path,
+            summary: route.summary,
+            is_recorded: route.is_recorded,
+            parameter: route.recorded_parameter,
+        };
         // A request passes these layers in this order.
         let layers = (
             middleware::from_fn_with_state((admin.clone(), route.access), access::check),

@@ -11,34 +11,9 @@ use serde_json::{Map, Value};
 
 use super::caller::Caller;
 
-/// Routes that show an object. The object of a request is shown by the first route in this list that is a
-/// prefix of the request's route.
-const VIEWS: [&str; 15] = [
-    "/accounts/{address}/personal-aliases",
-    "/accounts/{address}/tokens",
-    "/accounts/{address}/hold",
-    "/accounts/{address}/role",
-    "/accounts/{address}/shares",
-    "/accounts/{address}/app-passwords",
-    "/accounts/{address}/scripts/{name}",
-    "/accounts/{address}/second-factor",
-    "/accounts/{address}/identity",
-    "/accounts/{address}",
-    "/aliases/{address}",
-    "/groups/{address}",
-    "/domains/{name}/scripts/{script}",
-    "/domains/{name}",
-    "/settings",
-];
-
 /// Fields of requests that are never shown or stored.
 pub(super) const SECRETS: [&str; 6] =
     ["code", "password", "password_hash", "temporary_password", "current", "new"];
-
-/// Returns whether the route shows an object with values to compare.
-pub(super) fn is_view(path: &str) -> bool {
-    VIEWS.contains(&path)
-}
 
 /// Shows the objects of one route.
 #[derive(Clone)]
@@ -49,15 +24,15 @@ pub(super) struct ObjectView {
 }
 
 impl ObjectView {
-    /// Creates the view for a route. `views` serves the routes that [`is_view`] accepts, without checking the
-    /// caller.
-    pub(super) fn new(views: &Router, route: &str) -> Self {
+    /// Creates the view for a route. `views` serves the routes that show an object, without checking the
+    /// caller, and `paths` lists them. The longest path that is a prefix of `route` shows its object.
+    pub(super) fn new(views: &Router, paths: &[&str], route: &str) -> Self {
         let is_part = |view: &&str| {
             route.strip_prefix(*view).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
         Self {
             views: views.clone(),
-            segments: VIEWS.into_iter().find(is_part).map(|view| view.split('/').count()),
+            segments: paths.iter().copied().filter(is_part).map(|view| view.split('/').count()).max(),
         }
     }
 

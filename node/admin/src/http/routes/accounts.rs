@@ -18,7 +18,7 @@ pub(super) fn accounts() -> Section {
         post("/accounts/import", Server, Always, "Creates many accounts", import::accounts)
             .details("Skips existing accounts, so the request can be repeated.")
             .errors("413 above 256 accounts."),
-        get("/accounts/{address}", Account, Free, "Shows an account", account::show),
+        get("/accounts/{address}", Account, Free, "Shows an account", account::show).shows_object(),
         patch(
             "/accounts/{address}",
             Address,
@@ -44,7 +44,8 @@ pub(super) fn accounts() -> Section {
 
 pub(super) fn roles() -> Section {
     let routes = vec![
-        get("/accounts/{address}/role", Account, Free, "Shows what an account may administer", role::show),
+        get("/accounts/{address}/role", Account, Free, "Shows what an account may administer", role::show)
+            .shows_object(),
         put(
             "/accounts/{address}/role",
             Address,
@@ -69,7 +70,8 @@ pub(super) fn shares() -> Section {
             Free,
             "Lists the users that an account shares mailboxes with",
             share::list,
-        ),
+        )
+        .shows_object(),
         put("/accounts/{address}/shares", Own, ForOthers, "Shares mailboxes with a user", share::update)
             .details("Replaces the rights of that user on one mailbox or on all, and returns all shares.")
             .errors("413 if the list of entries is full."),

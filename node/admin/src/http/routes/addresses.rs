@@ -24,7 +24,8 @@ pub(super) fn aliases() -> Section {
             Free,
             "Lists personal aliases",
             personal_alias::list,
-        ),
+        )
+        .shows_object(),
         post(
             "/accounts/{address}/personal-aliases",
             Account,
@@ -42,7 +43,7 @@ pub(super) fn aliases() -> Section {
         ),
         post("/aliases", Admins, Always, "Creates an alias", alias::create)
             .errors("404 without the domain; 409 if the address is in use."),
-        get("/aliases/{address}", Address, Free, "Shows an alias", alias::show),
+        get("/aliases/{address}", Address, Free, "Shows an alias", alias::show).shows_object(),
         put("/aliases/{address}", Address, Always, "Replaces the targets of an alias", alias::update)
             .errors("400 for an account."),
         delete("/aliases/{address}", Address, Always, "Deletes an alias", alias::delete)
@@ -70,7 +71,7 @@ pub(super) fn groups() -> Section {
         .details("Covers only the account's own domain. Pages may be short or empty."),
         post("/groups", Admins, Always, "Creates a group", group::create)
             .errors("404 without the domain; 409 if the address is in use."),
-        get("/groups/{address}", Group, Free, "Shows a group", group::show),
+        get("/groups/{address}", Group, Free, "Shows a group", group::show).shows_object(),
         patch("/groups/{address}", Group, Except(&["name"]), "Changes a group", group::update),
         delete("/groups/{address}", Group, ForOthers, "Deletes a group", group::delete)
             .details("Deletes its list of members too."),

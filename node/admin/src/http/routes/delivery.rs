@@ -10,6 +10,7 @@ pub(super) fn queue() -> Section {
         get("/queue", Admins, Free, "Lists queued messages", queue_filter::list)
             .details("The oldest message comes first. Pages may be short or empty."),
         post("/queue/actions/{action}", Admins, Free, "Acts on all selected messages", queue_filter::act)
+            .records_parameter("action")
             .errors("400 without a filter, unless `all=true`."),
         post(
             "/queue/redirect/{to}",
@@ -18,6 +19,7 @@ pub(super) fn queue() -> Section {
             "Sends the selected messages elsewhere",
             queue_filter::redirect,
         )
+        .records_parameter("to")
         .details(
             "If `to` is an address, it replaces the matching pending recipients. If `to` is a domain, \
              these recipients move to that domain. Delivery is then retried. Skips messages that are \

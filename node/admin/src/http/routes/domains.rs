@@ -26,7 +26,7 @@ pub(super) fn domains() -> Section {
         post("/domains", Server, Except(&["name", "quota_octets"]), "Creates a domain", domain::create)
             .details("The domain gets two DKIM keys.")
             .errors("409 if the name is in use."),
-        get("/domains/{name}", Domain, Free, "Shows a domain", domain::show),
+        get("/domains/{name}", Domain, Free, "Shows a domain", domain::show).shows_object(),
         patch("/domains/{name}", Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update).errors(
             "400 for a domain alias, for `mta_sts` without the setting `public.https`, and if \
              `relay_to` is this server; 413 above 100 `rules`.",

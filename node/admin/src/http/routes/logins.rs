@@ -9,6 +9,7 @@ pub(super) fn sessions() -> Section {
     let routes = vec![
         get("/session", Everyone, Free, "Shows who is logged in", session::show),
         delete("/session", Everyone, Free, "Logs out", session::logout)
+            .unrecorded()
             .errors("400 if the request uses a token instead of a session; the token stays valid."),
     ];
     Section { title: "Sessions", introduction: "", routes }
@@ -16,7 +17,8 @@ pub(super) fn sessions() -> Section {
 
 pub(super) fn app_passwords() -> Section {
     let routes = vec![
-        get("/accounts/{address}/app-passwords", Account, Free, "Lists app passwords", app_password::list),
+        get("/accounts/{address}/app-passwords", Account, Free, "Lists app passwords", app_password::list)
+            .shows_object(),
         post(
             "/accounts/{address}/app-passwords",
             Own,
@@ -43,7 +45,8 @@ pub(super) fn app_passwords() -> Section {
 
 pub(super) fn api_tokens() -> Section {
     let routes = vec![
-        get("/accounts/{address}/tokens", Account, Free, "Lists tokens for this API", tokens::list),
+        get("/accounts/{address}/tokens", Account, Free, "Lists tokens for this API", tokens::list)
+            .shows_object(),
         post("/accounts/{address}/tokens", Own, ForOthers, "Creates a token for this API", tokens::create)
             .errors("400 if the account has no role; 413 above 50 tokens."),
         delete(
@@ -67,7 +70,8 @@ pub(super) fn second_factors() -> Section {
             Free,
             "Shows whether logins need a code",
             second_factor::show,
-        ),
+        )
+        .shows_object(),
         post(
             "/accounts/{address}/second-factor",
             Own,
@@ -143,7 +147,8 @@ pub(super) fn devices() -> Section {
             Free,
             "Shows the user for single sign-on",
             credentials::show_identity,
-        ),
+        )
+        .shows_object(),
         delete(
             "/accounts/{address}/identity",
             Address,

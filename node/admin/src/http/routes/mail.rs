@@ -20,7 +20,8 @@ pub(super) fn scripts() -> Section {
             Free,
             "Shows a mail filter script of a domain",
             scripts::show_of_domain,
-        ),
+        )
+        .shows_object(),
         put(
             "/domains/{name}/scripts/{script}",
             Domain,
@@ -54,7 +55,8 @@ pub(super) fn scripts() -> Section {
             ForOthers,
             "Shows a mail filter script",
             scripts::show,
-        ),
+        )
+        .shows_object(),
         put(
             "/accounts/{address}/scripts/{name}",
             Account,
@@ -86,6 +88,7 @@ pub(super) fn messages() -> Section {
     let routes = vec![
         get("/accounts/{address}/mailboxes", Own, Free, "Lists mailboxes", mailbox::list),
         post("/accounts/{address}/mailboxes", Own, ForOthers, "Creates a mailbox", mailbox::create)
+            .unrecorded()
             .errors("413 above the limits for mailboxes."),
         get(
             "/accounts/{address}/mailboxes/{mailbox}/messages",
@@ -102,6 +105,7 @@ pub(super) fn messages() -> Section {
             "Imports messages",
             mail_import::messages,
         )
+        .unrecorded()
         .details(
             "Stores the messages that were not imported before. Each message is an \
              `ImportedMessageView` on one line, followed by its text, which has CR LF at line ends \
@@ -127,6 +131,7 @@ pub(super) fn messages() -> Section {
             "Finds imported messages",
             mail_import::lookup,
         )
+        .unrecorded()
         .errors("413 above 1,000 ids."),
     ];
     let introduction = "`sterna import` and `sterna export` use these routes. Every request can safely be \
@@ -162,7 +167,8 @@ pub(super) fn deleted_mail() -> Section {
         )
         .details("A request stops after 5,000 messages, and then returns `next`.")
         .errors("507 over quota."),
-        get("/accounts/{address}/hold", Server, Free, "Shows the legal hold of an account", hold::show),
+        get("/accounts/{address}/hold", Server, Free, "Shows the legal hold of an account", hold::show)
+            .shows_object(),
         put("/accounts/{address}/hold", Server, Always, "Puts an account under a legal hold", hold::begin)
             .details("The account and its domain then cannot be deleted."),
         delete("/accounts/{address}/hold", Server, Always, "Releases a legal hold", hold::end),

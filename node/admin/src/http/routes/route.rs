@@ -30,6 +30,14 @@ pub(in crate::http) struct Route<S = Arc<ApiState>> {
     pub(in crate::http) access: Access,
     /// When the caller also needs the right `mail_access`.
     pub(in crate::http) mail_access: MailAccess,
+    /// Whether the audit log records the changes of this route. It does not record the logout, or the routes
+    /// that an import of thousands of messages calls.
+    pub(in crate::http) is_recorded: bool,
+    /// The path parameter that determines what a request does. The audit log records its value.
+    pub(in crate::http) recorded_parameter: Option<&'static str>,
+    /// Whether the route shows the object that the routes at and below its path change. The audit log and the
+    /// check of `mail_access` compare the values of that object.
+    pub(in crate::http) shows_object: bool,
     /// What the handler reads from the request's body.
     pub(in crate::http) body: BodyKind,
     /// What the route does, in a few words, for the API reference.
@@ -44,6 +52,18 @@ pub(in crate::http) struct Route<S = Arc<ApiState>> {
 }
 
 impl<S> Route<S> {
+    pub(super) fn unrecorded(self) -> Self {
+        Self { is_recorded: false, ..self }
+    }
+
+    pub(super) fn records_parameter(self, name: &'static str) -> Self {
+        Self { recorded_parameter: Some(name), ..self }
+    }
+
+    pub(super) fn shows_object(self) -> Self {
+        Self { shows_object: true, ..self }
+    }
+
     pub(super) fn details(self, details: &'static str) -> Self {
         Self { details, ..self }
     }
@@ -76,6 +96,9 @@ macro_rules! row {
                 path,
                 access,
                 mail_access,
+                is_recorded: true,
+                recorded_parameter: None,
+                shows_object: false,
                 body,
                 summary,
                 details: "",

@@ -7,7 +7,7 @@ use crate::http::mail_access::MailAccess::{Always, Free};
 
 pub(super) fn settings() -> Section {
     let routes = vec![
-        get("/settings", Server, Free, "Shows the global settings", settings::show),
+        get("/settings", Server, Free, "Shows the global settings", settings::show).shows_object(),
         patch("/settings", Server, Always, "Changes the global settings", settings::update)
             .errors("404 without the domain."),
     ];
