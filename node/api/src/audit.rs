@@ -44,7 +44,7 @@ pub struct AuditValueView {
 }
 
 /// Query of the audit log. An entry must match all given filters.
-#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditQuery {
     /// Address of the account that has made the change, or `admin token`.

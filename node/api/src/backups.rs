@@ -2,6 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sterna_storage_types::Address;
+
+use super::text_schemas::AddressText;
 
 /// The backups of this installation.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -73,6 +76,23 @@ pub struct BackupProblemView {
     pub at: i64,
     /// What is damaged.
     pub problem: String,
+}
+
+/// What to restore.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreQuery {
+    /// Address of the account.
+    #[schemars(with = "AddressText")]
+    pub account: Address,
+    /// Only this mailbox and the mailboxes below it.
+    pub folder: Option<String>,
+    /// Only the message with this Message-ID.
+    pub message_id: Option<String>,
+    /// Use the last backup made at or before this time, in milliseconds since 1970.
+    pub at: Option<i64>,
+    /// Restore into mailboxes below this mailbox. All messages are then restored, not only the missing ones.
+    pub into: Option<String>,
 }
 
 /// Result of a restore.

@@ -4,6 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::Timestamp;
 
+use super::finding::Finding;
+
 /// Options for checking the server.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 pub struct ChecksQuery {
@@ -29,6 +31,27 @@ pub struct LastRunView {
     pub accepted: u64,
     /// Number of findings in `problems` and `unknown` that were the same in three runs in a row.
     pub alerts: u64,
+}
+
+/// The stored findings about a domain, a mail host or the server.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct SubjectView {
+    /// The domain or host, or `server`.
+    pub subject: String,
+    /// The findings, with problems first.
+    pub findings: Vec<StoredFindingView>,
+}
+
+/// A finding with its history.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct StoredFindingView {
+    /// The finding.
+    #[serde(flatten)]
+    pub finding: Finding,
+    /// Number of runs in a row with this result.
+    pub runs: u32,
+    /// Whether the finding causes an alert.
+    pub alert: bool,
 }
 
 /// Query of the stored findings.

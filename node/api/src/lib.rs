@@ -1,5 +1,5 @@
-//! JSON types of the API. No response contains a secret, unless the request has just created that secret.
-//! Sizes in octets and times in milliseconds are JSON numbers.
+//! The JSON types of the admin API, and its [`client`]. No response contains a secret, unless the request has
+//! just created that secret. Sizes in octets and times in milliseconds are JSON numbers.
 
 mod account;
 mod alias;
@@ -9,16 +9,19 @@ mod audit;
 mod backups;
 mod bodies;
 mod checks;
+pub mod client;
 mod cluster;
 mod deleted;
 mod device;
 mod domain;
+pub mod finding;
 mod group;
 mod import;
 mod mailbox;
 mod message;
 mod nullable;
 mod page;
+pub mod proof;
 mod propagation;
 mod queue;
 mod reference;
@@ -48,11 +51,11 @@ pub use app_password::APP_PASSWORD_MAX_DAYS;
 pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
 pub use audit::{AuditQuery, AuditValueView, AuditView};
 pub use backups::{
-    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoredMailboxView,
-    RestoredView, StoredBackupView,
+    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
+    RestoredMailboxView, RestoredView, StoredBackupView,
 };
 pub use bodies::{BodiesView, RequestsView, VerifyView};
-pub use checks::{AcceptanceView, ChecksQuery, FindingsQuery, LastRunView};
+pub use checks::{AcceptanceView, ChecksQuery, FindingsQuery, LastRunView, StoredFindingView, SubjectView};
 pub use cluster::{ClusterView, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
 pub use deleted::{
     DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,

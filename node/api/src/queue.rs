@@ -71,7 +71,7 @@ pub struct CountsView {
 }
 
 /// Selects queued messages. A message must match all given filters.
-#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct QueueQuery {
     /// Selects only the message with this queue id.

@@ -11,7 +11,7 @@ use sterna_storage_types::DomainName;
 use super::text_schemas::DomainText;
 
 /// Selects reports.
-#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ReportQuery {
     /// Only reports about this domain.

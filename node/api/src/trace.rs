@@ -31,7 +31,7 @@ pub struct TraceStepView {
 }
 
 /// Query of a search. A message must match all given filters.
-#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TraceQuery {
     /// Address or domain of the sender, in the envelope or in From.

@@ -1,12 +1,11 @@
 //! Code shared by all commands that use the admin API: the client, lists, and the results of changes.
 
 use serde::{Deserialize as _, Serialize};
-use serde_json::{Value, json};
-use sterna_node_api::PropagationView;
+use sterna_node_api::client::{Client, Reply, Request, requests};
+use sterna_node_api::{Page, ProgressLine, PropagationView, field};
 use sterna_storage_types::DomainName;
 
-use super::api_client::{Client, percent_encode};
-use super::output::{Column, Output};
+use super::output::{ApiColumn, Output};
 
 /// Runs the commands that need a running server.
 pub(super) struct ApiCommands {
@@ -15,30 +14,74 @@ pub(super) struct ApiCommands {
 }
 
 impl ApiCommands {
-    /// Lists the accounts or aliases of one domain, or of all domains.
-    pub(super) async fn list(
+    /// Lists the accounts, aliases or groups of one domain, or of all domains.
+    pub(super) async fn list<T>(
         &self,
         domain: Option<DomainName>,
-        kind: &str,
-        columns: &[Column],
+        request: fn(&DomainName) -> Request<Page<T>>,
+        columns: &[ApiColumn<T>],
     ) -> anyhow::Result<()> {
-        let domains = match domain {
-            Some(name) => vec![json!({ "name": name })],
-            None => self.client.list_all("/domains").await?,
+        let names = match domain {
+            Some(name) => vec![name],
+            None => self.domain_names().await?,
         };
         let mut items = Vec::new();
-        for domain in &domains {
-            let name = percent_encode(domain["name"].as_str().unwrap_or_default());
-            items.extend(self.client.list_all(&format!("/domains/{name}/{kind}")).await?);
+        for name in &names {
+            items.extend(self.client.list(&request(name)).await?);
         }
         Ok(self.output.table(&items, columns)?)
     }
 
+    /// Returns the names of all domains, without domain aliases.
+    pub(super) async fn domain_names(&self) -> anyhow::Result<Vec<DomainName>> {
+        let domains = self.client.list(&requests::domains()).await?;
+        domains.iter().map(|domain| Ok(field!(domain, name).parse()?)).collect()
+    }
+
+    /// Prints the response to a request.
+    pub(super) async fn show<T>(&self, request: &Request<T>) -> anyhow::Result<()> {
+        Ok(self.output.value(&self.client.send(request).await?)?)
+    }
+
+    /// Prints all items of a listing.
+    pub(super) async fn show_all<T>(
+        &self,
+        request: &Request<Page<T>>,
+        columns: &[ApiColumn<T>],
+    ) -> anyhow::Result<()> {
+        Ok(self.output.table(&self.client.list(request).await?, columns)?)
+    }
+
+    /// Runs a long operation, shows its progress, and returns its result. `what` names the things it counts.
+    pub(super) async fn follow<T>(
+        &self,
+        request: &Request<ProgressLine<T>>,
+        what: &str,
+    ) -> anyhow::Result<Reply<T>> {
+        let mut progress = self.client.start(request).await?;
+        let mut is_shown = false;
+        loop {
+            let line = progress.line().await?;
+            if !matches!(line, ProgressLine::Done(_)) && is_shown {
+                self.output.progress_ends()?;
+            }
+            match line {
+                ProgressLine::Done(things) => {
+                    self.output.progress(what, things)?;
+                    is_shown = true;
+                }
+                ProgressLine::Result(result) => return Ok(result),
+                ProgressLine::Error(error) => anyhow::bail!("{}", error.message),
+            }
+        }
+    }
+
     /// Prints the result of a change as JSON or as a sentence. In a cluster, a second sentence says which
     /// nodes have applied the change.
-    pub(super) fn changed(&self, text: &str, value: &Value) -> anyhow::Result<()> {
+    pub(super) fn changed(&self, text: &str, result: &impl Serialize) -> anyhow::Result<()> {
+        let value = serde_json::to_value(result)?;
         if self.output.json {
-            return Ok(self.output.value(value)?);
+            return Ok(self.output.value(&value)?);
         }
         self.output.say(text)?;
         match value.get("in_force") {

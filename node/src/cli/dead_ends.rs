@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::ops::Deref;
 
-use serde_json::Value;
+use sterna_node_api::client::requests;
+use sterna_node_api::field;
 use sterna_storage_types::Address;
 
-use super::api_client::percent_encode;
 use super::api_commands::ApiCommands;
 use super::output::{Column, cell};
 
@@ -30,22 +30,21 @@ impl ApiCommands {
     /// Lists all addresses that forward to a local address that does not exist. Fails if there are any.
     pub(super) async fn check_directory(&self) -> anyhow::Result<()> {
         let (mut known, mut found) = (HashMap::new(), Vec::new());
-        for domain in self.client.list_all("/domains").await? {
-            let name = domain["name"].as_str().unwrap_or_default();
-            let path = format!("/domains/{}", percent_encode(name));
-            let mut leads: Vec<(String, Value)> = vec![
-                (format!("catch-all of {name}"), domain["catch_all"].clone()),
-                (format!("contact of {name}"), domain["contact"].clone()),
+        for domain in self.client.list(&requests::domains()).await? {
+            let name = field!(domain, name).parse()?;
+            let mut leads = vec![
+                (format!("catch-all of {name}"), field!(domain, catch_all).text()),
+                (format!("contact of {name}"), field!(domain, contact).text()),
             ];
-            for (kind, field) in [("aliases", "targets"), ("accounts", "forward")] {
-                for item in self.client.list_all(&format!("{path}/{kind}")).await? {
-                    let from = item["address"].as_str().unwrap_or_default();
-                    let targets = item[field].as_array().into_iter().flatten();
-                    leads.extend(targets.map(|target| (from.to_owned(), target.clone())));
-                }
+            for alias in self.client.list(&requests::aliases(&name)).await? {
+                let from = field!(alias, address).text();
+                leads.extend(field!(alias, targets).items().iter().map(|to| (from.clone(), to.text())));
             }
-            for (from, target) in leads {
-                let Some(target) = target.as_str() else { continue };
+            for account in self.client.list(&requests::accounts(&name)).await? {
+                let from = field!(account, address).text();
+                leads.extend(field!(account, forward).items().iter().map(|to| (from.clone(), to.text())));
+            }
+            for (from, target) in leads.iter().filter(|(_, target)| !target.is_empty()) {
                 let is_missing = match known.get(target) {
                     Some(is_missing) => *is_missing,
                     None => self.is_missing(target).await?,
@@ -70,8 +69,9 @@ impl ApiCommands {
 
     /// Returns whether the address is in a local domain but does not exist there.
     async fn is_missing(&self, address: &str) -> anyhow::Result<bool> {
-        let found = self.client.get(&format!("/resolve/{}", percent_encode(address))).await?;
-        let is_empty = |field: &str| found[field].as_array().is_none_or(Vec::is_empty);
-        Ok(found["local"] == true && is_empty("accounts") && is_empty("forwards"))
+        let found = self.client.send(&requests::resolve(address)).await?;
+        Ok(field!(found, local).or_default()
+            && field!(found, accounts).items().is_empty()
+            && field!(found, forwards).items().is_empty())
     }
 }

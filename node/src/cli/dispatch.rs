@@ -2,7 +2,7 @@
 
 use sterna_node_server::recovery::mark_restored;
 
-use super::api_client::Client;
+use super::api_client::connect;
 use super::api_commands::ApiCommands;
 use super::args::{
     BackupCommand, BodiesCommand, ClusterCommand, Command, GlobalOptions, RegionCommand, SieveCommand,
@@ -47,7 +47,7 @@ pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> 
         }
         _ => {}
     }
-    let session = ApiCommands { client: Client::new(place, &config)?, output };
+    let session = ApiCommands { client: connect(place, &config)?, output };
     match command {
         Command::Cluster(command) => session.cluster(command).await,
         Command::Doctor(given) => session.doctor(&config, given).await,

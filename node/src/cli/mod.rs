@@ -15,7 +15,7 @@ mod dead_ends;
 mod directory_files;
 mod directory_state;
 mod dispatch;
-mod failure;
+
 mod file_checks;
 mod hints;
 mod mail_export;

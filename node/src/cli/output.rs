@@ -4,13 +4,14 @@
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use serde::Serialize;
 use serde_json::Value;
+use sterna_node_api::client::{Refusal, Reply, Temporary};
 use sterna_node_mailbox::printable;
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::{DateTime, Day};
 
 use super::byte_size::Octets;
-use super::failure::{Refusal, Temporary};
 
 /// Whether a JSON document was printed. A command prints at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
@@ -64,7 +65,10 @@ pub(super) struct Output {
 }
 
 /// A table column: its title, and a function that formats its cell.
-pub(super) type Column = (&'static str, fn(&Value) -> String);
+pub(super) type Column<T = Value> = (&'static str, fn(&T) -> String);
+
+/// A column of a table whose items the API has sent.
+pub(super) type ApiColumn<T> = Column<Reply<T>>;
 
 impl Output {
     /// Prints a line of text. Prints nothing with `--json`.
@@ -87,7 +91,8 @@ impl Output {
     }
 
     /// Prints a value as JSON, or as one line per field.
-    pub(super) fn value(&self, value: &Value) -> io::Result<()> {
+    pub(super) fn value(&self, value: &impl Serialize) -> io::Result<()> {
+        let value = &serde_json::to_value(value)?;
         HAS_PRINTED.store(self.json, Ordering::Relaxed);
         let mut out = io::stdout().lock();
         match (self.json, value) {
@@ -103,13 +108,13 @@ impl Output {
     }
 
     /// Prints a list as a JSON array, or as a table.
-    pub(super) fn table(&self, items: &[Value], columns: &[Column]) -> io::Result<()> {
+    pub(super) fn table<T: Serialize>(&self, items: &[T], columns: &[Column<T>]) -> io::Result<()> {
         HAS_PRINTED.store(self.json, Ordering::Relaxed);
         let mut out = io::stdout().lock();
         if self.json {
-            return write_json(&mut out, &Value::Array(items.to_vec()));
+            return write_json(&mut out, &serde_json::to_value(items)?);
         }
-        let row = |item: &Value| {
+        let row = |item: &T| {
             columns.iter().map(|(_, cell)| printable::line(&cell(item)).into_owned()).collect::<Vec<_>>()
         };
         let mut rows = vec![columns.iter().map(|(title, _)| (*title).to_owned()).collect::<Vec<_>>()];
@@ -222,6 +227,20 @@ fn time(millis: i64) -> String {
 pub(super) fn cell(item: &Value, name: &str) -> String {
     format_value(name, &item[name])
 }
+
+/// Formats a field of a response. Takes the arguments of [`sterna_node_api::field!`].
+macro_rules! shown {
+    ($reply:expr, $flattened:ident.$name:ident) => {
+        $crate::cli::output::format_value(
+            stringify!($name),
+            sterna_node_api::field!($reply, $flattened.$name).json(),
+        )
+    };
+    ($reply:expr, $name:ident) => {
+        $crate::cli::output::format_value(stringify!($name), sterna_node_api::field!($reply, $name).json())
+    };
+}
+pub(super) use shown;
 
 #[cfg(test)]
 mod tests {

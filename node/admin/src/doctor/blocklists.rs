@@ -6,8 +6,7 @@ use futures::future::join_all;
 use sterna_gateway_checks::blocklist::{BlocklistConfig, ListAnswer};
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::ip_network::Network;
-
-use super::finding::{Finding, SERVER, State};
+use sterna_node_api::finding::{Finding, SERVER, State};
 
 /// Maximum addresses that are looked up in block lists for each network in `outbound.public_addresses`.
 const DOCTOR_NETWORK_ADDRESSES: usize = 16;

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use futures::future::join_all;
 use sterna_gateway_net::dns::{CaaRecord, Resolver};
+use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_config::{ChallengeKind, Config};
 
-use super::finding::{Finding, SERVER, State};
 use super::lookup::unknown;
 
 /// Number of domains or hosts that `sterna doctor` checks at the same time.

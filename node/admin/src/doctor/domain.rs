@@ -5,9 +5,9 @@ use std::net::Ipv4Addr;
 use futures::future::join_all;
 use sterna_gateway_checks::spf::{self, SpfRequest, SpfResult};
 use sterna_gateway_net::dns::Resolver;
+use sterna_node_api::finding::{Finding, State};
 use sterna_node_api::{DnsRecord, RelayTarget};
 
-use super::finding::{Finding, State};
 use super::lookup::{addresses, mail_hosts, unknown};
 use super::relay::check_relay;
 

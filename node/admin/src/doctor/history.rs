@@ -2,9 +2,8 @@
 //! comparison shows which findings have lasted long enough for an alert, and which accepted findings no
 //! longer apply.
 
+use sterna_node_api::finding::{ADDRESS, Finding, RECORDS, State};
 use sterna_storage_stores::auxiliary::doctor::{Acceptance, StoredFinding};
-
-use super::finding::{ADDRESS, Finding, RECORDS, State};
 
 /// Number of consecutive doctor runs that must have the same finding before an alert is raised.
 const DOCTOR_EQUAL_RESULTS: u32 = 3;

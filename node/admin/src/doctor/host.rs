@@ -4,10 +4,10 @@
 use std::net::{IpAddr, SocketAddr};
 
 use sterna_gateway_net::dns::Resolver;
+use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_storage_types::DomainName;
 use tokio::net::TcpStream;
 
-use super::finding::{Finding, SERVER, State};
 use super::lookup::{GREETING_TIMEOUT, addresses, mail_host_addresses, read_greeting, unknown};
 use super::tls_ports::TlsClient;
 

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use sterna_gateway_net::dns::{LookupError, Resolver};
 use sterna_node_api::DnsRecord;
+use sterna_node_api::finding::{ADDRESS, Finding, State};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
-
-use super::finding::{ADDRESS, Finding, State};
 
 /// Timeout for connecting and for the greeting. Real senders wait longer, but a healthy server answers within
 /// this time.

@@ -8,12 +8,11 @@ use std::time::Duration;
 
 use rustls::sign::CertifiedKey;
 use sterna_gateway_message::documents::{DocumentConverter, SandboxState};
+use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_storage_types::Timestamp;
 use tokio::net::UdpSocket;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-
-use super::finding::{Finding, SERVER, State};
 
 /// A certificate is reported this long before it expires. A short-lived certificate is reported only in the
 /// last quarter of its lifetime.

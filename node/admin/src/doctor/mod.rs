@@ -13,7 +13,7 @@ mod blocklists;
 mod caa;
 mod checker;
 mod domain;
-mod finding;
+
 mod history;
 mod host;
 mod lookup;
@@ -30,11 +30,11 @@ mod web;
 
 pub use caa::DOCTOR_PARALLEL;
 pub use checker::{CheckSettings, Checker};
-pub use finding::{Finding, RECORDS, SERVER, State};
 pub use history::Tally;
 pub use lookup::mail_hosts;
 pub(crate) use schedule::describe_metrics;
 pub use schedule::run_daily;
 pub use server::{check_server, check_versions};
 pub use service::{Doctor, Installation};
+pub use sterna_node_api::finding::{Finding, RECORDS, SERVER, State};
 pub use strict::check_tls;

@@ -4,9 +4,9 @@
 use std::net::IpAddr;
 
 use sterna_gateway_net::dns::Resolver;
+use sterna_node_api::finding::{Finding, State};
 use sterna_node_api::{DnsRecord, RelayTarget};
 
-use super::finding::{Finding, State};
 use super::host::check_greeting;
 use super::lookup::{addresses, mail_hosts, unknown};
 

@@ -1,11 +1,10 @@
 //! Checks the state that the server reports: old messages in the queue, and nodes or storage that are
 //! unavailable.
 
+use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{BodiesView, ClusterView, CountsView};
 use sterna_storage_raft::cluster::Node;
 use sterna_storage_types::Timestamp;
-
-use super::finding::{Finding, SERVER, State};
 
 /// A message that has been in the queue for longer than this is reported.
 const OLD_MESSAGE_HOURS: i64 = 4;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::join_all;
+use sterna_node_api::finding::Finding;
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
 use sterna_storage_stores::auxiliary::doctor::{Acceptance, DoctorStore, LastRun, SubjectFindings};
@@ -15,7 +16,6 @@ use tokio::time::Instant;
 
 use super::caa::DOCTOR_PARALLEL;
 use super::checker::{CheckSettings, Checker};
-use super::finding::Finding;
 use super::history::{self, Tally};
 
 /// Number of domains or hosts in a page of stored findings. The findings of one domain or host may take

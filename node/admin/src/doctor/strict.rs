@@ -8,8 +8,8 @@ use rustls::sign::CertifiedKey;
 use sterna_gateway_delivery::outbound::{StrictSender, TlsaComparison, compare_tlsa};
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::presented_for;
+use sterna_node_api::finding::{Finding, SERVER, State};
 
-use super::finding::{Finding, SERVER, State};
 use super::lookup::{mail_host_addresses, unknown};
 
 /// Connects to each address of a mail host. `port` is 25, except in tests.

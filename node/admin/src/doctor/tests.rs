@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use sterna_node_api::finding::ADDRESS;
 use sterna_node_config::Config;
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_stores::auxiliary::doctor::{Acceptance, DoctorStore};
 use sterna_storage_types::{DomainName, Error, Result, Timestamp};
 use tokio::sync::watch;
 
-use super::finding::ADDRESS;
 use super::schedule::Schedule;
 use super::{CheckSettings, Checker, Doctor, Finding, Installation, State, Tally};
 

@@ -11,12 +11,12 @@ use sterna_gateway_delivery::outbound::StrictSender;
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::client_tls::verified as verified_tls;
 use sterna_gateway_net::dns::Resolver;
+use sterna_node_api::finding::{ADDRESS, Finding, State};
 use sterna_node_config::Config;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use super::finding::{ADDRESS, Finding, State};
 use super::lookup::{GREETING_TIMEOUT, addresses, read_greeting, unknown};
 
 /// A port with implicit TLS, as mail programs see it.

@@ -10,8 +10,8 @@ use futures::future::join_all;
 use reqwest::{Certificate, StatusCode, redirect};
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_api::DnsRecord;
+use sterna_node_api::finding::{Finding, State};
 
-use super::finding::{Finding, State};
 use super::lookup::{addresses, unknown};
 use crate::tls_policy::announcement;
 

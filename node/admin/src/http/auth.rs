@@ -5,7 +5,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use aws_lc_rs::{constant_time, hmac};
 use axum::Json;
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -16,6 +15,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::ProofView;
+use sterna_node_api::proof::{constant_time_eq, proof};
 use sterna_node_config::data_folder;
 use sterna_storage_types::Secret;
 
@@ -46,21 +46,6 @@ pub fn load(path: &Path) -> io::Result<Secret<String>> {
         )),
         _ => Ok(Secret::new(token)),
     }
-}
-
-/// Compares two tokens in constant time. The timing reveals only whether their lengths are equal.
-pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
-    constant_time::verify_slices_are_equal(a, b).is_ok()
-}
-
-/// Returns the HMAC of a nonce with the token as the key. The HMAC proves that the server knows the token,
-/// but does not reveal the token.
-///
-/// The command line checks this proof before it sends the token. Otherwise any local user could obtain the
-/// token by listening on the server's port while the server is stopped.
-pub fn proof(token: &Secret<String>, nonce: &str) -> String {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, token.expose().as_bytes());
-    URL_SAFE_NO_PAD.encode(hmac::sign(&key, format!("sterna admin API {nonce}").as_bytes()))
 }
 
 /// Proves to the client that this server knows the token.

@@ -1,7 +1,7 @@
 //! The HTTP port serves the health checks and the admin API. The command line sends all its requests to this
 //! API. The monitoring port serves the health checks and the metrics.
 //!
-//! Reading order: `types` (JSON types), `state`, `caller` and `scope` (rights of the caller), `session`
+//! Reading order: `state`, `caller` and `scope` (rights of the caller), `session`
 //! (logins of accounts), `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`,
 //! `entity_tag`, `error`, `problem`, `reply` and `progress` (requests and replies), `api` (handlers, one file
 //! per resource), `routes` (the table of all routes), `access`, `metering`, `views` and `mail_access` (the
@@ -44,7 +44,6 @@ mod tests;
 mod views;
 mod write_timeout;
 
-pub use api::log_page::ADMIN_TRACE_ITEMS;
 pub use api::mail_import::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
 pub use metering::ADMIN_REQUEST_OCTETS;
 pub use router::public_routes;

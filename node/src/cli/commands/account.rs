@@ -2,48 +2,43 @@
 
 use std::io::{self, IsTerminal as _};
 
-use hyper::Method;
 use serde_json::{Value, json};
+use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{
-    AccountChange, AccountDetails, AccountRename, NewAccountView, NewApiTokenView, RoleView,
+    AccountChange, AccountDetails, AccountRename, AccountView, AdministratorView, ApiTokenView,
+    NewAccountView, NewApiTokenView, RoleView, field,
 };
 use sterna_node_config::Config;
 use sterna_storage_types::Address;
 
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, switch};
 use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments, TokenArgs};
-use crate::cli::failure::Refusal;
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 use crate::cli::password::{self, PasswordInput};
 
-const ACCOUNT_COLUMNS: &[Column] = &[
-    ("ADDRESS", |item| cell(item, "address")),
-    ("NAME", |item| cell(item, "name")),
-    ("ENABLED", |item| cell(item, "enabled")),
-    ("QUOTA", |item| cell(item, "quota_octets")),
-    ("FORWARD", |item| cell(item, "forward")),
+const ACCOUNT_COLUMNS: &[ApiColumn<AccountView>] = &[
+    ("ADDRESS", |item| shown!(item, address)),
+    ("NAME", |item| shown!(item, name)),
+    ("ENABLED", |item| shown!(item, enabled)),
+    ("QUOTA", |item| shown!(item, quota_octets)),
+    ("FORWARD", |item| shown!(item, forward)),
 ];
 
-const ADMINISTRATOR_COLUMNS: &[Column] = &[
-    ("ADDRESS", |item| cell(item, "address")),
-    ("SERVER", |item| cell(&item["role"], "server")),
-    ("DOMAINS", |item| cell(&item["role"], "domains")),
-    ("MAIL ACCESS", |item| cell(&item["role"], "mail_access")),
+const ADMINISTRATOR_COLUMNS: &[ApiColumn<AdministratorView>] = &[
+    ("ADDRESS", |item| shown!(item, address)),
+    ("SERVER", |item| shown!(field!(item, role), server)),
+    ("DOMAINS", |item| shown!(field!(item, role), domains)),
+    ("MAIL ACCESS", |item| shown!(field!(item, role), mail_access)),
 ];
 
-const TOKEN_COLUMNS: &[Column] = &[
-    ("ID", |item| cell(item, "id")),
-    ("NAME", |item| cell(item, "name")),
-    ("EXPIRES", |item| cell(item, "expires")),
-    ("READ ONLY", |item| cell(item, "read_only")),
-    ("DOMAINS", |item| cell(item, "domains")),
-    ("MAIL ACCESS", |item| cell(item, "mail_access")),
+const TOKEN_COLUMNS: &[ApiColumn<ApiTokenView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("NAME", |item| shown!(item, name)),
+    ("EXPIRES", |item| shown!(item, expires)),
+    ("READ ONLY", |item| shown!(item, read_only)),
+    ("DOMAINS", |item| shown!(item, domains)),
+    ("MAIL ACCESS", |item| shown!(item, mail_access)),
 ];
-
-pub(in crate::cli) fn at_account(address: &Address) -> String {
-    format!("/accounts/{}", percent_encode(address.to_string()))
-}
 
 impl ApiCommands {
     /// Returns the account with this address, if there is one.
@@ -51,9 +46,9 @@ impl ApiCommands {
         &self,
         address: &Address,
     ) -> anyhow::Result<Option<AccountDetails>> {
-        match self.client.get(&at_account(address)).await {
+        match self.client.send(&requests::account(address)).await {
             Err(error) if Refusal::is(&error, "not_found") => Ok(None),
-            found => Ok(Some(serde_json::from_value(found?)?)),
+            found => Ok(Some(found?.parse()?)),
         }
     }
 
@@ -74,21 +69,18 @@ impl ApiCommands {
                     quota_octets: quota.map(|quota| quota.0),
                     shared,
                 };
-                let made = self.client.call(Method::POST, "/accounts", Some(&new)).await?;
+                let made = self.client.send(&requests::create_account(&new)).await?;
                 self.warn_of_references(&address, &made)?;
-                self.with_password(&format!("Account {address} is created."), made, &obtained)
+                self.with_password(&format!("Account {address} is created."), made.into_json(), &obtained)
             }
             AccountCommand::Import(given) => self.import(&given, config.login.password_characters).await,
-            AccountCommand::List { domain } => self.list(domain, "accounts", ACCOUNT_COLUMNS).await,
-            AccountCommand::Show { address } => {
-                Ok(self.output.value(&self.client.get(&at_account(&address)).await?)?)
-            }
+            AccountCommand::List { domain } => self.list(domain, requests::accounts, ACCOUNT_COLUMNS).await,
+            AccountCommand::Show { address } => self.show(&requests::account(&address)).await,
             AccountCommand::Set(changes) => self.change_account(changes).await,
             AccountCommand::Rename { address, new } => {
                 let text = format!("The account is {new} now, and logs in with that address.");
-                let (path, rename) =
-                    (format!("{}/rename", at_account(&address)), AccountRename { address: new });
-                self.changed(&text, &self.client.call(Method::POST, &path, Some(&rename)).await?)
+                let request = requests::rename_account(&address, &AccountRename { address: new });
+                self.changed(&text, &self.client.send(&request).await?)
             }
             AccountCommand::Password { address, password, revoke_all } => {
                 self.set_password(&address, &password).await?;
@@ -107,11 +99,10 @@ impl ApiCommands {
             AccountCommand::Share(arguments) => self.share(arguments).await,
             AccountCommand::Shares { address, repair } => self.shares(&address, repair).await,
             AccountCommand::SecondFactor { address, remove } => {
-                let path = format!("{}/second-factor", at_account(&address));
                 if !remove {
-                    return Ok(self.output.value(&self.client.get(&path).await?)?);
+                    return self.show(&requests::second_factor(&address)).await;
                 }
-                let result = self.client.delete(&path).await?;
+                let result = self.client.send(&requests::remove_second_factor(&address)).await?;
                 self.changed(&format!("The second factor of {address} is removed."), &result)
             }
             AccountCommand::Deleted { address, mailbox } => self.deleted(&address, mailbox).await,
@@ -121,7 +112,7 @@ impl ApiCommands {
                 if !yes && !self.confirm_deletion(&address).await? {
                     return Ok(self.output.say("Nothing is deleted.")?);
                 }
-                let result = self.client.delete(&at_account(&address)).await?;
+                let result = self.client.send(&requests::delete_account(&address)).await?;
                 self.changed(&format!("Account {address} is deleted."), &result)?;
                 self.name_former_references(&address, &result)
             }
@@ -132,38 +123,38 @@ impl ApiCommands {
         let RoleArguments { address, whole_server: server, domains, mail_access, no_mail_access, none } =
             arguments;
         let Some(address) = address else {
-            let administrators = self.client.list_all("/administrators").await?;
-            return Ok(self.output.table(&administrators, ADMINISTRATOR_COLUMNS)?);
+            return self.show_all(&requests::administrators(), ADMINISTRATOR_COLUMNS).await;
         };
-        let path = format!("{}/role", at_account(&address));
         let mut role = RoleView { server, domains, mail_access: switch(mail_access, no_mail_access) };
         if !server && !none && role.domains.is_empty() {
-            let present = self.client.get(&path).await?;
+            let present = self.client.send(&requests::role(&address)).await?;
             if role.mail_access.is_none() {
                 return Ok(self.output.value(&present)?);
             }
-            role = RoleView { mail_access: role.mail_access, ..serde_json::from_value(present)? };
+            role = RoleView { mail_access: role.mail_access, ..present.parse()? };
             if !role.server && role.domains.is_empty() {
                 anyhow::bail!("{address} has no role: add --domains or --whole-server");
             }
         }
-        let changed = self.client.call(Method::PUT, &path, Some(&role)).await?;
+        let changed = self.client.send(&requests::set_role(&address, &role)).await?;
         self.changed(&format!("The role of {address} is changed."), &changed)
     }
 
     async fn api_token(&self, arguments: TokenArgs) -> anyhow::Result<()> {
         let TokenArgs { address, add, days, read_only, domains, mail_access, remove } = arguments;
-        let path = format!("{}/tokens", at_account(&address));
         if let Some(name) = add {
             let new =
                 NewApiTokenView { name, days, read_only, domains, mail_access, password: None, code: None };
-            let made = self.client.call(Method::POST, &path, Some(&new)).await?;
-            self.changed(&format!("Valid until {}: {}", cell(&made, "expires"), cell(&made, "token")), &made)
+            let made = self.client.send(&requests::create_token(&address, &new)).await?;
+            self.changed(
+                &format!("Valid until {}: {}", shown!(made, view.expires), shown!(made, token)),
+                &made,
+            )
         } else if let Some(id) = remove {
-            let result = self.client.delete(&format!("{path}/{}", percent_encode(id))).await?;
+            let result = self.client.send(&requests::delete_token(&address, &id)).await?;
             self.changed("The token is deleted.", &result)
         } else {
-            Ok(self.output.table(&self.client.list_all(&path).await?, TOKEN_COLUMNS)?)
+            self.show_all(&requests::tokens(&address), TOKEN_COLUMNS).await
         }
     }
 
@@ -172,11 +163,11 @@ impl ApiCommands {
         if !io::stdin().is_terminal() {
             return Ok(true);
         }
-        let account = self.client.get(&at_account(address)).await?;
+        let account = self.client.send(&requests::account(address)).await?;
         let question = format!(
             "Delete {address} with {} messages ({})? This cannot be undone. [y/N] ",
-            cell(&account, "messages"),
-            cell(&account, "used_octets")
+            shown!(account, messages),
+            shown!(account, used_octets)
         );
         password::confirm(&question)
     }
@@ -199,7 +190,7 @@ impl ApiCommands {
                 .or(changes.default_recipients_per_day.then_some(None)),
         };
         ensure_change(&change, "account")?;
-        let changed = self.client.call(Method::PATCH, &at_account(&changes.address), Some(&change)).await?;
+        let changed = self.client.send(&requests::change_account(&changes.address, &change)).await?;
         self.changed(&format!("Account {} is changed.", changes.address), &changed)?;
         self.warn_of_missing(&targets).await
     }
@@ -208,15 +199,15 @@ impl ApiCommands {
         let obtained = password::obtain(source)?;
         let password = obtained.password.as_ref().map(|password| password.expose().clone());
         let change = AccountChange { password: Some(password), ..AccountChange::default() };
-        let changed = self.client.call(Method::PATCH, &at_account(address), Some(&change)).await?;
-        self.with_password(&format!("The password of {address} is changed."), changed, &obtained)
+        let changed = self.client.send(&requests::change_account(address, &change)).await?;
+        self.with_password(&format!("The password of {address} is changed."), changed.into_json(), &obtained)
     }
 
     async fn set_temporary_password(&self, address: &Address, remove: bool) -> anyhow::Result<()> {
         let password = (!remove).then(password::generate);
         let text = password.as_ref().map(|password| password.expose().clone());
         let change = AccountChange { temporary_password: Some(text), ..AccountChange::default() };
-        let mut changed = self.client.call(Method::PATCH, &at_account(address), Some(&change)).await?;
+        let mut changed = self.client.send(&requests::change_account(address, &change)).await?.into_json();
         let Some(password) = password else {
             return self.changed(&format!("The temporary password of {address} is removed."), &changed);
         };

@@ -3,48 +3,39 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use hyper::Method;
-use sterna_node_api::{AccountChange, AccountDetails, AliasView};
+use sterna_node_api::client::{Refusal, Temporary, requests};
+use sterna_node_api::{AccountChange, AccountDetails, AliasDetails, AliasView};
 use sterna_storage_types::Address;
 
-use super::account::at_account;
 use super::import::open;
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::AliasCommand;
 use crate::cli::directory_files::aliases::{self, AliasLine};
-use crate::cli::failure::{Refusal, Temporary};
-use crate::cli::output::{Column, cell, must_finish};
+use crate::cli::output::{ApiColumn, must_finish, shown};
 use crate::cli::rejected_lines::RejectedLines;
 
-const ALIAS_COLUMNS: &[Column] =
-    &[("ALIAS", |item| cell(item, "address")), ("TARGETS", |item| cell(item, "targets"))];
-
-fn at_alias(address: &Address) -> String {
-    format!("/aliases/{}", percent_encode(address.to_string()))
-}
+const ALIAS_COLUMNS: &[ApiColumn<AliasDetails>] =
+    &[("ALIAS", |item| shown!(item, address)), ("TARGETS", |item| shown!(item, targets))];
 
 impl ApiCommands {
     pub(in crate::cli) async fn alias(&self, command: AliasCommand) -> anyhow::Result<()> {
         match command {
             AliasCommand::Add { address, targets } => {
                 let new = AliasView { address, targets };
-                let made = self.client.call(Method::POST, "/aliases", Some(&new)).await?;
+                let made = self.client.send(&requests::create_alias(&new)).await?;
                 self.changed(&format!("Alias {} is created.", new.address), &made)?;
                 self.warn_of_missing(&new.targets).await
             }
             AliasCommand::Import { file } => must_finish(self.import_aliases(&file).await),
-            AliasCommand::List { domain } => self.list(domain, "aliases", ALIAS_COLUMNS).await,
-            AliasCommand::Show { address } => {
-                Ok(self.output.value(&self.client.get(&at_alias(&address)).await?)?)
-            }
+            AliasCommand::List { domain } => self.list(domain, requests::aliases, ALIAS_COLUMNS).await,
+            AliasCommand::Show { address } => self.show(&requests::alias(&address)).await,
             AliasCommand::Set { address, targets } => {
-                let changed = self.client.call(Method::PUT, &at_alias(&address), Some(&targets)).await?;
+                let changed = self.client.send(&requests::set_alias(&address, &targets)).await?;
                 self.changed(&format!("Alias {address} is changed."), &changed)?;
                 self.warn_of_missing(&targets).await
             }
             AliasCommand::Delete { address } => {
-                let result = self.client.delete(&at_alias(&address)).await?;
+                let result = self.client.send(&requests::delete_alias(&address)).await?;
                 self.changed(&format!("Alias {address} is deleted."), &result)
             }
         }
@@ -82,7 +73,7 @@ impl ApiCommands {
         alias.targets.retain(|target| target.lookup_key() != own);
         let keep_copy = alias.targets.len() < count;
         if !keep_copy {
-            match self.client.call(Method::POST, "/aliases", Some(&alias)).await {
+            match self.client.send(&requests::create_alias(&alias)).await {
                 Err(error) if Refusal::is(&error, "exists") => {}
                 created => return created.map(|_| true),
             }
@@ -109,11 +100,10 @@ impl ApiCommands {
         }
         let change =
             AccountChange { forward: Some(targets), keep_copy: Some(keep_copy), ..AccountChange::default() };
-        self.client.call(Method::PATCH, &at_account(&address), Some(&change)).await.map(|_| true)
+        self.client.send(&requests::change_account(&address, &change)).await.map(|_| true)
     }
 
     pub(in crate::cli) async fn resolve(&self, address: &Address) -> anyhow::Result<()> {
-        let found = self.client.get(&format!("/resolve/{}", percent_encode(address.to_string()))).await?;
-        Ok(self.output.value(&found)?)
+        self.show(&requests::resolve(&address.to_string())).await
     }
 }

@@ -1,40 +1,47 @@
 //! `sterna audit`
 
-use serde_json::Value;
+use sterna_node_api::client::{Reply, requests};
+use sterna_node_api::{AuditQuery, AuditView, field};
 
-use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::AuditArgs;
-use crate::cli::output::cell;
+use crate::cli::output::shown;
 
 impl ApiCommands {
     pub(in crate::cli) async fn audit(&self, wanted: AuditArgs) -> anyhow::Result<()> {
-        let milliseconds = |moment: Option<crate::cli::moment::Moment>| {
-            moment.map(|moment| moment.0.as_millis().to_string())
+        let query = AuditQuery {
+            actor: wanted.actor,
+            object: wanted.object,
+            since: wanted.since.map(|moment| moment.0),
+            until: wanted.until.map(|moment| moment.0),
+            ..AuditQuery::default()
         };
-        let query = query_string([
-            ("actor", wanted.actor),
-            ("object", wanted.object),
-            ("since", milliseconds(wanted.since)),
-            ("until", milliseconds(wanted.until)),
-        ]);
-        let items = self.newest("/audit", &query, wanted.limit).await?;
+        let items = self.client.list_first(&requests::audit_log(&query), wanted.limit).await?;
         if self.output.json {
-            return Ok(self.output.value(&items.into())?);
+            return Ok(self.output.value(&items)?);
         }
         items.iter().try_for_each(|item| self.print_change(item))
     }
 
-    fn print_change(&self, item: &Value) -> anyhow::Result<()> {
-        let [at, actor, summary, client] = ["at", "actor", "summary", "client"].map(|name| cell(item, name));
-        let objects = cell(item, "objects");
-        self.output.say(format!("{at}  {actor}  {summary}: {objects}  from {client}"))?;
-        if item["mail_access"] == true {
+    fn print_change(&self, item: &Reply<AuditView>) -> anyhow::Result<()> {
+        self.output.say(format!(
+            "{}  {}  {}: {}  from {}",
+            shown!(item, at),
+            shown!(item, actor),
+            shown!(item, summary),
+            shown!(item, objects),
+            shown!(item, client)
+        ))?;
+        if field!(item, mail_access).or_default() {
             self.output.say("    access to mail")?;
         }
-        for change in item["changes"].as_array().into_iter().flatten() {
-            let [field, old, new] = ["field", "old", "new"].map(|name| cell(change, name));
-            self.output.say(format!("    {field}: {old} -> {new}"))?;
+        for change in field!(item, changes).items() {
+            self.output.say(format!(
+                "    {}: {} -> {}",
+                shown!(change, field),
+                shown!(change, old),
+                shown!(change, new)
+            ))?;
         }
         Ok(())
     }

@@ -1,29 +1,30 @@
 //! `sterna backup`
 
-use hyper::Method;
+use anyhow::Context as _;
+use sterna_node_api::client::requests;
+use sterna_node_api::{RestoreQuery, RestoredMailboxView, StoredBackupView, field};
 use sterna_node_config::{Config, cluster_key, data_folder};
 use sterna_node_server::migrate::restore_all as restore_all_mail;
 
-use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
-use crate::cli::output::{Column, Output, cell};
+use crate::cli::output::{ApiColumn, Output, shown};
 
-const COLUMNS: &[Column] = &[
-    ("TIME", |item| cell(item, "at")),
-    ("STATE", |item| cell(item, "state")),
-    ("ACCOUNTS", |item| cell(item, "accounts")),
-    ("MESSAGES", |item| cell(item, "messages")),
-    ("SIZE", |item| cell(item, "octets")),
-    ("ADDED", |item| cell(item, "written_octets")),
-    ("SECONDS", |item| cell(item, "seconds")),
+const COLUMNS: &[ApiColumn<StoredBackupView>] = &[
+    ("TIME", |item| shown!(item, at)),
+    ("STATE", |item| shown!(item, state)),
+    ("ACCOUNTS", |item| shown!(item, accounts)),
+    ("MESSAGES", |item| shown!(item, messages)),
+    ("SIZE", |item| shown!(item, octets)),
+    ("ADDED", |item| shown!(item, written_octets)),
+    ("SECONDS", |item| shown!(item, seconds)),
 ];
 
-const RESTORED_COLUMNS: &[Column] = &[
-    ("MAILBOX", |item| cell(item, "name")),
-    ("RESTORED", |item| cell(item, "restored")),
-    ("PRESENT", |item| cell(item, "present")),
-    ("UNREADABLE", |item| cell(item, "unreadable")),
+const RESTORED_COLUMNS: &[ApiColumn<RestoredMailboxView>] = &[
+    ("MAILBOX", |item| shown!(item, name)),
+    ("RESTORED", |item| shown!(item, restored)),
+    ("PRESENT", |item| shown!(item, present)),
+    ("UNREADABLE", |item| shown!(item, unreadable)),
 ];
 
 /// Restores everything into an empty installation.
@@ -52,35 +53,33 @@ impl ApiCommands {
     pub(in crate::cli) async fn backup(&self, command: BackupCommand) -> anyhow::Result<()> {
         match command {
             BackupCommand::Run { new_target } => {
-                let path = format!("/backups?new_target={new_target}");
-                let made = self.client.stream_progress(Method::POST, &path, &self.output, "items").await?;
+                let made = self.follow(&requests::make_backup(new_target), "items").await?;
                 self.output.value(&made)?;
                 Ok(self.output.warn(
                     "Without cluster.key from the data folder, no backup can be read. Keep a copy of it in another place.",
                 )?)
             }
             BackupCommand::List => {
-                let backups = self.client.get("/backups").await?;
+                let backups = self.client.send(&requests::backups()).await?;
                 if self.output.json {
                     return Ok(self.output.value(&backups)?);
                 }
-                let items = backups["items"].as_array().map(Vec::as_slice).unwrap_or_default();
-                self.output.table(items, COLUMNS)?;
-                match backups.get("failure") {
+                self.output.table(&field!(backups, items).items(), COLUMNS)?;
+                match field!(backups, failure).present() {
                     Some(failure) => {
-                        let (at, reason) = (cell(failure, "at"), cell(failure, "reason"));
-                        Ok(self.output.warn(format!("The last attempt failed at {at}: {reason}"))?)
+                        let at = shown!(failure, at);
+                        Ok(self
+                            .output
+                            .warn(format!("The last attempt failed at {at}: {}", shown!(failure, reason)))?)
                     }
                     None => Ok(()),
                 }
             }
             BackupCommand::Verify { quick } => {
-                let path = format!("/backups/verify?quick={quick}");
-                let report =
-                    self.client.stream_progress(Method::POST, &path, &self.output, "objects").await?;
+                let report = self.follow(&requests::verify_backups(quick), "objects").await?;
                 self.output.value(&report)?;
-                match report["problem_count"].as_u64() {
-                    Some(0) => Ok(()),
+                match field!(report, problem_count).parse() {
+                    Ok(0) => Ok(()),
                     _ => anyhow::bail!("verification found problems"),
                 }
             }
@@ -89,24 +88,22 @@ impl ApiCommands {
     }
 
     async fn restore(&self, wanted: BackupRestoreArgs) -> anyhow::Result<()> {
-        let query = query_string([
-            ("account", wanted.account.map(|account| account.to_string())),
-            ("folder", wanted.folder),
-            ("message_id", wanted.message),
-            ("at", wanted.at.map(|at| at.0.as_millis().to_string())),
-            ("into", wanted.into),
-        ]);
-        let path = format!("/backups/restore?{}", query.trim_start_matches('&'));
-        let report = self.client.stream_progress(Method::POST, &path, &self.output, "messages").await?;
+        let query = RestoreQuery {
+            account: wanted.account.context("name the account to restore")?,
+            folder: wanted.folder,
+            message_id: wanted.message,
+            at: wanted.at.map(|at| at.0.as_millis()),
+            into: wanted.into,
+        };
+        let report = self.follow(&requests::restore(&query), "messages").await?;
         if self.output.json {
             return Ok(self.output.value(&report)?);
         }
-        if report["account_created"].as_bool() == Some(true) {
+        if field!(report, account_created).or_default() {
             self.output.say("The account was deleted, and has been created again.")?;
         }
-        let mailboxes = report["mailboxes"].as_array().map(Vec::as_slice).unwrap_or_default();
-        self.output.table(mailboxes, RESTORED_COLUMNS)?;
-        let (count, at) = (cell(&report, "restored"), cell(&report, "at"));
-        Ok(self.output.say(format!("{count} messages restored from the backup of {at}"))?)
+        self.output.table(&field!(report, mailboxes).items(), RESTORED_COLUMNS)?;
+        let count = shown!(report, restored);
+        Ok(self.output.say(format!("{count} messages restored from the backup of {}", shown!(report, at)))?)
     }
 }

@@ -1,18 +1,18 @@
 //! `sterna bodies`
 
-use hyper::Method;
-use serde_json::Value;
+use sterna_node_api::client::requests;
+use sterna_node_api::{RequestsView, field};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::BodiesCommand;
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const REQUEST_COLUMNS: &[Column] = &[
-    ("REQUEST", |item| cell(item, "kind")),
-    ("SENT", |item| cell(item, "requests")),
-    ("FAILED", |item| cell(item, "faults")),
-    ("OUT", |item| cell(item, "sent_octets")),
-    ("IN", |item| cell(item, "received_octets")),
+const REQUEST_COLUMNS: &[ApiColumn<RequestsView>] = &[
+    ("REQUEST", |item| shown!(item, kind)),
+    ("SENT", |item| shown!(item, requests)),
+    ("FAILED", |item| shown!(item, faults)),
+    ("OUT", |item| shown!(item, sent_octets)),
+    ("IN", |item| shown!(item, received_octets)),
 ];
 
 impl ApiCommands {
@@ -26,23 +26,25 @@ impl ApiCommands {
     }
 
     async fn bodies_status(&self) -> anyhow::Result<()> {
-        let mut status = self.client.get("/bodies").await?;
+        let status = self.client.send(&requests::bodies()).await?;
         if self.output.json {
             return Ok(self.output.value(&status)?);
         }
-        let requests = status.as_object_mut().and_then(|status| status.remove("requests"));
-        self.output.value(&status)?;
+        let rows = field!(status, requests).items();
+        let mut rest = status.into_json();
+        if let Some(fields) = rest.as_object_mut() {
+            fields.remove("requests");
+        }
+        self.output.value(&rest)?;
         self.output.say("")?;
-        let requests = requests.as_ref().and_then(Value::as_array).map(Vec::as_slice);
-        Ok(self.output.table(requests.unwrap_or_default(), REQUEST_COLUMNS)?)
+        Ok(self.output.table(&rows, REQUEST_COLUMNS)?)
     }
 
     async fn verify(&self, read: bool) -> anyhow::Result<()> {
-        let path = format!("/bodies/verify?read={read}");
-        let report = self.client.stream_progress(Method::POST, &path, &self.output, "bodies").await?;
+        let report = self.follow(&requests::verify_bodies(read), "bodies").await?;
         self.output.value(&report)?;
-        match report["problem_count"].as_u64() {
-            Some(0) => Ok(()),
+        match field!(report, problem_count).parse() {
+            Ok(0) => Ok(()),
             _ => anyhow::bail!("verification found problems"),
         }
     }

@@ -2,9 +2,9 @@
 //! from it. The other subcommands use the admin API.
 
 use anyhow::Context;
-use hyper::Method;
-use serde_json::{Value, json};
-use sterna_node_api::NewTokenView;
+use serde_json::json;
+use sterna_node_api::client::requests;
+use sterna_node_api::{GroupView, NewTokenView, NodeView, field};
 use sterna_node_cluster::NodeCertificate;
 use sterna_node_cluster::join::bootstrap;
 use sterna_node_cluster::join::client::{self, JoinOptions};
@@ -15,25 +15,25 @@ use sterna_storage_types::Timestamp;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ClusterCommand, TokenSource};
-use crate::cli::output::{Column, Output, cell};
+use crate::cli::output::{ApiColumn, Output, shown};
 use crate::cli::password;
 
-const NODE_COLUMNS: &[Column] = &[
-    ("NODE", |item| cell(item, "id")),
-    ("ADDRESS", |item| cell(item, "address")),
-    ("REGION", |item| cell(item, "region")),
-    ("STATE", |item| cell(item, "state")),
-    ("REACHABLE", |item| cell(item, "answers")),
-    ("CERTIFICATE EXPIRES", |item| cell(item, "certified_until")),
+const NODE_COLUMNS: &[ApiColumn<NodeView>] = &[
+    ("NODE", |item| shown!(item, id)),
+    ("ADDRESS", |item| shown!(item, address)),
+    ("REGION", |item| shown!(item, region)),
+    ("STATE", |item| shown!(item, state)),
+    ("REACHABLE", |item| shown!(item, answers)),
+    ("CERTIFICATE EXPIRES", |item| shown!(item, certified_until)),
 ];
 
-const GROUP_COLUMNS: &[Column] = &[
-    ("GROUP", |item| cell(item, "name")),
-    ("LOCAL ROLE", |item| cell(item, "role")),
-    ("LEADER", |item| cell(item, "leader")),
-    ("VOTERS", |item| cell(item, "voters")),
-    ("LEARNERS", |item| cell(item, "learners")),
-    ("ERROR", |item| cell(item, "trouble")),
+const GROUP_COLUMNS: &[ApiColumn<GroupView>] = &[
+    ("GROUP", |item| shown!(item, name)),
+    ("LOCAL ROLE", |item| shown!(item, role)),
+    ("LEADER", |item| shown!(item, leader)),
+    ("VOTERS", |item| shown!(item, voters)),
+    ("LEARNERS", |item| shown!(item, learners)),
+    ("ERROR", |item| shown!(item, trouble)),
 ];
 
 /// `sterna cluster init`
@@ -103,27 +103,25 @@ impl ApiCommands {
     pub(in crate::cli) async fn cluster(&self, command: ClusterCommand) -> anyhow::Result<()> {
         match command {
             ClusterCommand::Token { withdraw: true, .. } => {
-                let result = self.client.delete("/cluster/tokens").await?;
-                self.changed(&format!("Tokens revoked: {}.", cell(&result, "tokens")), &result)
+                let result = self.client.send(&requests::revoke_join_tokens()).await?;
+                self.changed(&format!("Tokens revoked: {}.", shown!(result, tokens)), &result)
             }
             ClusterCommand::Token { uses, hours, withdraw: false } => self.token(uses, hours).await,
             ClusterCommand::Status => self.status().await,
             ClusterCommand::Add { node, copy } => {
-                let (what, told) = match copy {
-                    true => ("copy", "is a learner of the directory now."),
-                    false => ("voter", "is a voter now."),
+                let (request, told) = match copy {
+                    true => (requests::add_learner(node), "is a learner of the directory now."),
+                    false => (requests::add_voter(node), "is a voter now."),
                 };
-                let path = format!("/cluster/nodes/{node}/{what}");
-                let result = self.client.call(Method::POST, &path, None::<&()>).await?;
+                let result = self.client.send(&request).await?;
                 self.changed(&format!("Node {node} {told}"), &result)
             }
             ClusterCommand::Remove { node } => {
-                let result = self.client.delete(&format!("/cluster/nodes/{node}")).await?;
+                let result = self.client.send(&requests::remove_node(node)).await?;
                 self.changed(&format!("Node {node} is removed."), &result)
             }
             ClusterCommand::Transfer { node } => {
-                let path = format!("/cluster/nodes/{node}/lead");
-                let result = self.client.call(Method::POST, &path, None::<&()>).await?;
+                let result = self.client.send(&requests::transfer_leadership(node)).await?;
                 self.changed(&format!("Node {node} is the leader now."), &result)
             }
             // These subcommands run without a server; see `cli::run`.
@@ -136,38 +134,36 @@ impl ApiCommands {
 
     async fn token(&self, uses: u32, hours: u32) -> anyhow::Result<()> {
         let new = NewTokenView { uses, lifetime_seconds: u64::from(hours) * 3600 };
-        let made = self.client.call(Method::POST, "/cluster/tokens", Some(&new)).await?;
+        let made = self.client.send(&requests::create_join_token(&new)).await?;
         if self.output.json {
             return Ok(self.output.value(&made)?);
         }
-        let text = |name: &str| made[name].as_str().unwrap_or_default();
         self.output.say(format!(
             "sterna cluster join {} {} {}",
-            text("address"),
-            text("token"),
-            text("authority")
+            field!(made, address).text(),
+            field!(made, token).text(),
+            field!(made, authority).text()
         ))?;
         Ok(())
     }
 
     async fn status(&self) -> anyhow::Result<()> {
-        let status = self.client.get("/cluster").await?;
+        let status = self.client.send(&requests::cluster()).await?;
         if self.output.json {
             return Ok(self.output.value(&status)?);
         }
-        let items = |name: &str| status[name].as_array().cloned().unwrap_or_default();
         self.output.say(format!(
             "cluster {}, as seen by node {}",
-            cell(&status, "id"),
-            cell(&status, "node")
+            shown!(status, id),
+            shown!(status, node)
         ))?;
         self.output.say("")?;
-        self.output.table(&items("nodes"), NODE_COLUMNS)?;
+        self.output.table(&field!(status, nodes).items(), NODE_COLUMNS)?;
         self.output.say("")?;
-        self.output.table(&items("groups"), GROUP_COLUMNS)?;
-        match &status["warning"] {
-            Value::String(warning) => Ok(self.output.say(format!("\nWarning: {warning}"))?),
-            _ => Ok(()),
+        self.output.table(&field!(status, groups).items(), GROUP_COLUMNS)?;
+        match field!(status, warning).or_default() {
+            Some(warning) => Ok(self.output.say(format!("\nWarning: {warning}"))?),
+            None => Ok(()),
         }
     }
 }

@@ -1,35 +1,29 @@
 //! `sterna account deleted`, `undelete` and `hold`
 
 use anyhow::bail;
-use hyper::Method;
-use serde::Deserialize as _;
 use serde_json::json;
-use sterna_node_api::{DeletedMailView, NewHoldView, Page, UndeleteRequest, UndeletedView};
+use sterna_node_api::client::requests;
+use sterna_node_api::{DeletedMailView, DeletedMessageView, NewHoldView, UndeleteRequest};
 use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
-use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::UndeleteArgs;
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const MAILBOX_COLUMNS: &[Column] = &[
-    ("MAILBOX", |item| cell(item, "name")),
-    ("MESSAGES", |item| cell(item, "messages")),
-    ("LAST DELETION", |item| cell(item, "at")),
-    ("MAILBOX DELETED", |item| cell(item, "mailbox_deleted")),
+const MAILBOX_COLUMNS: &[ApiColumn<DeletedMailView>] = &[
+    ("MAILBOX", |item| shown!(item, name)),
+    ("MESSAGES", |item| shown!(item, messages)),
+    ("LAST DELETION", |item| shown!(item, at)),
+    ("MAILBOX DELETED", |item| shown!(item, mailbox_deleted)),
 ];
 
-const MESSAGE_COLUMNS: &[Column] = &[
-    ("UID", |item| cell(item, "uid")),
-    ("DELETED", |item| cell(item, "at")),
-    ("FROM", |item| cell(item, "from")),
-    ("SUBJECT", |item| cell(item, "subject")),
+const MESSAGE_COLUMNS: &[ApiColumn<DeletedMessageView>] = &[
+    ("UID", |item| shown!(item, uid)),
+    ("DELETED", |item| shown!(item, at)),
+    ("FROM", |item| shown!(item, from)),
+    ("SUBJECT", |item| shown!(item, subject)),
 ];
-
-fn path(address: &Address, rest: &str) -> String {
-    format!("{}/{rest}", at_account(address))
-}
 
 impl ApiCommands {
     pub(super) async fn deleted(
@@ -37,13 +31,12 @@ impl ApiCommands {
         address: &Address,
         mailbox: Option<MailboxName>,
     ) -> anyhow::Result<()> {
-        let all = path(address, "deleted");
         if mailbox.is_none() {
-            return Ok(self.output.table(&self.client.list_all(&all).await?, MAILBOX_COLUMNS)?);
+            return self.show_all(&requests::deleted_mail(address), MAILBOX_COLUMNS).await;
         }
         let mut messages = Vec::new();
         for mailbox in self.with_deleted_mail(address, mailbox.as_ref()).await? {
-            messages.extend(self.client.list_all(&format!("{all}/{}", mailbox.id)).await?);
+            messages.extend(self.client.list(&requests::deleted_messages(address, mailbox.id)).await?);
         }
         Ok(self.output.table(&messages, MESSAGE_COLUMNS)?)
     }
@@ -55,8 +48,7 @@ impl ApiCommands {
         address: &Address,
         name: Option<&MailboxName>,
     ) -> anyhow::Result<Vec<DeletedMailView>> {
-        let found = self.client.get(&path(address, "deleted")).await?;
-        let mut found = Page::<DeletedMailView>::deserialize(found)?.items;
+        let mut found = self.client.send(&requests::deleted_mail(address)).await?.parse()?.items;
         if let Some(name) = name {
             found.retain(|mailbox| mailbox.name == *name);
             if found.is_empty() {
@@ -74,10 +66,9 @@ impl ApiCommands {
         let (uids, since) = ((!uid.is_empty()).then_some(uid), since.map(|moment| moment.0));
         let (mut request, mut restored) = (UndeleteRequest { uids, since, into, after: None }, 0);
         for mailbox in self.with_deleted_mail(&address, mailbox.as_ref()).await? {
-            let path = path(&address, &format!("deleted/{}/restore", mailbox.id));
             loop {
-                let done = self.client.call(Method::POST, &path, Some(&request)).await?;
-                let done = UndeletedView::deserialize(done)?;
+                let done =
+                    self.client.send(&requests::undelete(&address, mailbox.id, &request)).await?.parse()?;
                 restored += done.restored;
                 request.after = done.next;
                 if done.next.is_none() {
@@ -94,17 +85,16 @@ impl ApiCommands {
         reason: Option<String>,
         release: bool,
     ) -> anyhow::Result<()> {
-        let path = path(address, "hold");
         match reason {
             Some(reason) => {
-                let held = self.client.call(Method::PUT, &path, Some(&NewHoldView { reason })).await?;
+                let held = self.client.send(&requests::begin_hold(address, &NewHoldView { reason })).await?;
                 self.changed(&format!("{address} is under a legal hold: its deleted mail is kept."), &held)
             }
             None if release => {
-                let released = self.client.delete(&path).await?;
+                let released = self.client.send(&requests::release_hold(address)).await?;
                 self.changed(&format!("The legal hold of {address} is released."), &released)
             }
-            None => Ok(self.output.value(&self.client.get(&path).await?)?),
+            None => self.show(&requests::hold(address)).await,
         }
     }
 }

@@ -4,13 +4,13 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _};
 
 use anyhow::{Context as _, bail};
-use serde::{Deserialize as _, Serialize};
+use serde::Serialize;
 use serde_json::json;
 use sterna_gateway_net::dns::{DnsUpdater, RecordKind, SetChange, TsigKey, ZoneContent, ZoneEditor};
 use sterna_node_api::DnsRecord;
+use sterna_node_api::client::requests;
 use sterna_node_config::Config;
 
-use super::domain::at_domain;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::PublishArgs;
 use crate::cli::directory_files::utf8::read_text;
@@ -56,9 +56,9 @@ impl ApiCommands {
     /// confirmation.
     pub(in crate::cli) async fn publish(&self, config: &Config, given: &PublishArgs) -> anyhow::Result<()> {
         let updater = updater(config, given)?;
-        let wanted = self.client.get(&format!("{}/dns", at_domain(&given.name))).await?;
+        let wanted = self.client.send(&requests::dns_records(&given.name, None)).await?;
         let editor = ZoneEditor::open(updater, given.name.as_str()).await?;
-        let diff = Diff::read(&editor, &Vec::<DnsRecord>::deserialize(wanted)?).await?;
+        let diff = Diff::read(&editor, &wanted.parse()?).await?;
         for DiffLine { action, name, kind, value, reason } in &diff.lines {
             let sign = match action {
                 Action::Add => '+',

@@ -4,30 +4,26 @@ use std::collections::HashSet;
 
 use anyhow::Context as _;
 use futures::stream::{self, StreamExt as _};
-use hyper::Method;
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::json;
 use sterna_node_admin::doctor::{
     CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts,
 };
-use sterna_node_api::{AcceptanceView, DnsRecord, RelayTarget};
+use sterna_node_api::client::{Refusal, Reply, requests};
+use sterna_node_api::{AcceptanceView, StoredFindingView, field};
 use sterna_node_config::Config;
 use sterna_storage_types::{DomainName, Timestamp};
 
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::DoctorArgs;
-use crate::cli::failure::Refusal;
 use crate::cli::file_checks;
-use crate::cli::output::{Column, cell, format_value};
+use crate::cli::output::{ApiColumn, format_value, shown};
 
-const ACCEPTED: &str = "/checks/accepted";
-
-const ACCEPTED_COLUMNS: &[Column] = &[
-    ("ID", |item| cell(item, "id")),
-    ("SUBJECT", |item| cell(item, "subject")),
-    ("CHECK", |item| cell(item, "check")),
-    ("NOTE", |item| cell(item, "note")),
+const ACCEPTED_COLUMNS: &[ApiColumn<AcceptanceView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("SUBJECT", |item| shown!(item, subject)),
+    ("CHECK", |item| shown!(item, check)),
+    ("NOTE", |item| shown!(item, note)),
 ];
 
 impl ApiCommands {
@@ -37,23 +33,21 @@ impl ApiCommands {
             return self.accept(config, &domains, &id, note.unwrap_or_default()).await;
         }
         if let Some(id) = reopen {
-            let result = self.client.delete(&format!("{ACCEPTED}/{}", percent_encode(&id))).await?;
+            let result = self.client.send(&requests::reopen_finding(&id)).await?;
             return self.changed(&format!("The finding {id} is no longer accepted."), &result);
         }
         if accepted {
-            return Ok(self.output.table(&self.client.list_all(ACCEPTED).await?, ACCEPTED_COLUMNS)?);
+            return self.show_all(&requests::accepted_findings(), ACCEPTED_COLUMNS).await;
         }
         if store {
-            self.client
-                .stream_progress(Method::POST, "/checks/runs", &self.output, "domains checked")
-                .await?;
+            self.follow(&requests::run_checks(), "domains checked").await?;
         }
         if last || store {
             return self.show_last(&domains).await;
         }
         let findings = self.check_now(config, &domains).await?;
         if self.output.json {
-            self.output.value(&json!(findings))?;
+            self.output.value(&findings)?;
         }
         self.say_lines(&findings, true)
     }
@@ -63,16 +57,15 @@ impl ApiCommands {
     async fn check_now(&self, config: &Config, names: &[DomainName]) -> anyhow::Result<Vec<Finding>> {
         let names = match names.is_empty() {
             true => self.all_domains().await?,
-            false => names.iter().map(ToString::to_string).collect(),
+            false => names.to_vec(),
         };
         let checker = Checker::new(&CheckSettings::of(config))?;
         let mut findings = self.check_server(config).await?;
         let mut zones = Vec::new();
         for name in names {
-            let records = self.client.get(&format!("/domains/{}/dns", percent_encode(&name))).await?;
-            let domain = self.client.get(&format!("/domains/{}", percent_encode(&name))).await?;
-            let relay_to = Option::<RelayTarget>::deserialize(&domain["relay_to"])?;
-            zones.push((name, Vec::<DnsRecord>::deserialize(records)?, relay_to));
+            let records = self.client.send(&requests::dns_records(&name, None)).await?;
+            let domain = self.client.send(&requests::domain(&name)).await?;
+            zones.push((name.to_string(), records.parse()?, field!(domain, relay_to).parse()?));
         }
         let mut hosts: Vec<String> = Vec::new();
         for host in zones.iter().flat_map(|(_, records, _)| mail_hosts(records)) {
@@ -89,15 +82,17 @@ impl ApiCommands {
         Ok(findings)
     }
 
-    async fn all_domains(&self) -> anyhow::Result<Vec<String>> {
-        let mut domains = self.client.list_all("/domains").await?;
-        domains.extend(self.client.list_all("/alias-domains").await?);
-        Ok(domains.iter().filter_map(|domain| domain["name"].as_str()).map(str::to_owned).collect())
+    async fn all_domains(&self) -> anyhow::Result<Vec<DomainName>> {
+        let mut names = self.domain_names().await?;
+        for alias in self.client.list(&requests::domain_aliases()).await? {
+            names.push(field!(alias, name).parse()?);
+        }
+        Ok(names)
     }
 
     /// Fetches the server's findings about itself, and checks the files that its configuration names.
     async fn check_server(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
-        let mut findings = Vec::<Finding>::deserialize(self.client.get("/checks?hosts=false").await?)?;
+        let mut findings = self.client.send(&requests::check_server(false)).await?.parse()?;
         // A server of an earlier release ignores `hosts=false`, so its findings about hosts are dropped here.
         findings.retain(|finding| finding.subject == SERVER);
         let files = file_checks::check(config, Timestamp::now());
@@ -108,37 +103,40 @@ impl ApiCommands {
     }
 
     async fn accepted_ids(&self) -> anyhow::Result<HashSet<String>> {
-        let accepted = match self.client.list_all(ACCEPTED).await {
+        let accepted = match self.client.list(&requests::accepted_findings()).await {
             // A server of an earlier release does not have this API route.
             Err(error) if Refusal::is(&error, "not_found") => Vec::new(),
             listed => listed?,
         };
-        Ok(accepted.iter().filter_map(|one| one["id"].as_str()).map(str::to_owned).collect())
+        Ok(accepted.iter().map(|one| field!(one, id).text()).collect())
     }
 
     /// Returns the stored findings about the domains in `names`, or all findings if `names` is empty.
-    async fn last_findings(&self, names: &[DomainName]) -> anyhow::Result<Vec<Value>> {
-        let mut subjects = self.client.list_all("/checks/last/findings").await?;
-        subjects.retain(|one| names.is_empty() || names.iter().any(|name| one["subject"] == name.as_str()));
-        Ok(subjects.iter().filter_map(|one| one["findings"].as_array()).flatten().cloned().collect())
+    async fn last_findings(&self, names: &[DomainName]) -> anyhow::Result<Vec<Reply<StoredFindingView>>> {
+        let mut subjects = self.client.list(&requests::last_findings()).await?;
+        subjects.retain(|one| {
+            names.is_empty() || names.iter().any(|name| field!(one, subject).text() == name.as_str())
+        });
+        Ok(subjects.iter().flat_map(|one| field!(one, findings).items()).collect())
     }
 
     async fn show_last(&self, names: &[DomainName]) -> anyhow::Result<()> {
-        let mut last = self.client.get("/checks/last").await?;
-        anyhow::ensure!(
-            !last["started"].is_null(),
-            "no result is stored yet: run `sterna doctor --store` first"
-        );
-        last["findings"] = self.last_findings(names).await?.into();
-        let findings = Vec::<Finding>::deserialize(&last["findings"])?;
+        let last = self.client.send(&requests::last_run()).await?;
+        let started = field!(last, started)
+            .present()
+            .context("no result is stored yet: run `sterna doctor --store` first")?;
+        let stored = json!(self.last_findings(names).await?);
+        let findings = Vec::<Finding>::deserialize(&stored)?;
         if let Some(name) = names.iter().find(|name| findings.iter().all(|one| one.subject != name.as_str()))
         {
             anyhow::bail!("the last run has not checked {name}");
         }
         if self.output.json {
+            let mut last = last.into_json();
+            last["findings"] = stored;
             self.output.value(&last)?;
         }
-        self.output.say(format!("Checked at {}", format_value("at", &last["started"])))?;
+        self.output.say(format!("Checked at {}", format_value("at", started.json())))?;
         self.say_lines(&findings, true)
     }
 
@@ -151,16 +149,17 @@ impl ApiCommands {
         id: &str,
         note: String,
     ) -> anyhow::Result<()> {
-        let stored = self.last_findings(&[]).await?.into_iter().find(|one| one["id"] == id);
+        let stored =
+            self.last_findings(&[]).await?.into_iter().find(|one| field!(one, finding.id).text() == id);
         let found = match stored {
-            Some(stored) => Some(Finding::deserialize(stored)?),
+            Some(stored) => Some(Finding::deserialize(stored.json())?),
             None => self.check_now(config, names).await?.into_iter().find(|one| one.id == id),
         };
         let Finding { id, subject, check, .. } =
             found.with_context(|| format!("no finding has the id {id}: `sterna doctor` shows the ids"))?;
         let text = format!("{subject}, {check}: accepted until its value changes.");
         let acceptance = AcceptanceView { id, subject, check, note };
-        self.changed(&text, &self.client.call(Method::POST, ACCEPTED, Some(&acceptance)).await?)
+        self.changed(&text, &self.client.send(&requests::accept_finding(&acceptance)).await?)
     }
 
     /// Prints findings as text, without the ids that `--accept` takes. Fails if there are problems.

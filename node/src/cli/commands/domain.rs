@@ -2,29 +2,24 @@
 
 use std::path::Path;
 
-use hyper::Method;
-use sterna_node_api::{AliasDomainView, DomainChange, NewDkimView, NewDomainView};
+use sterna_node_api::client::requests;
+use sterna_node_api::{AliasDomainView, DnsRecord, DomainChange, DomainView, NewDkimView, NewDomainView};
 use sterna_node_config::Config;
 use sterna_storage_types::DomainName;
 
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change, has_fields, switch};
 use crate::cli::args::{DomainChanges, DomainCommand, FailureChoice, ListedChoice, StsChoice};
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const DOMAIN_COLUMNS: &[Column] = &[
-    ("DOMAIN", |item| cell(item, "name")),
-    ("ENABLED", |item| cell(item, "enabled")),
-    ("QUOTA", |item| cell(item, "quota_octets")),
-    ("CATCH-ALL", |item| cell(item, "catch_all")),
+const DOMAIN_COLUMNS: &[ApiColumn<DomainView>] = &[
+    ("DOMAIN", |item| shown!(item, name)),
+    ("ENABLED", |item| shown!(item, enabled)),
+    ("QUOTA", |item| shown!(item, quota_octets)),
+    ("CATCH-ALL", |item| shown!(item, catch_all)),
 ];
 
-const NAME_COLUMNS: &[Column] =
-    &[("NAME", |item| cell(item, "name")), ("DOMAIN", |item| cell(item, "target"))];
-
-pub(super) fn at_domain(name: &DomainName) -> String {
-    format!("/domains/{}", percent_encode(name.as_str()))
-}
+const NAME_COLUMNS: &[ApiColumn<AliasDomainView>] =
+    &[("NAME", |item| shown!(item, name)), ("DOMAIN", |item| shown!(item, target))];
 
 impl ApiCommands {
     pub(in crate::cli) async fn domain(&self, config: &Config, command: DomainCommand) -> anyhow::Result<()> {
@@ -34,18 +29,12 @@ impl ApiCommands {
                 let new = NewDomainView { name, catch_all, contact, quota_octets, relay_to, any_recipient };
                 self.add_domain(&new, recipients.as_deref()).await
             }
-            DomainCommand::List => {
-                Ok(self.output.table(&self.client.list_all("/domains").await?, DOMAIN_COLUMNS)?)
-            }
-            DomainCommand::Show { name } => {
-                Ok(self.output.value(&self.client.get(&at_domain(&name)).await?)?)
-            }
+            DomainCommand::List => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
+            DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
             DomainCommand::Set(changes) => self.change_domain(changes).await,
             DomainCommand::Delete { name, with_accounts } => {
-                let path = format!("{}?accounts={with_accounts}", at_domain(&name));
-                let deleting =
-                    self.client.stream_progress(Method::DELETE, &path, &self.output, "accounts deleted");
-                let result = deleting.await?;
+                let result =
+                    self.follow(&requests::delete_domain(&name, with_accounts), "accounts deleted").await?;
                 self.changed(&format!("Domain {name} is deleted."), &result)
             }
             DomainCommand::Dns { name, all } => self.dns(&name, all).await,
@@ -55,32 +44,27 @@ impl ApiCommands {
             DomainCommand::DeleteRecipient { addresses } => self.change_each(&addresses, false).await,
             DomainCommand::AddName { name, target } => {
                 let new = AliasDomainView { name: name.clone(), target: target.clone() };
-                let made = self.client.call(Method::POST, "/alias-domains", Some(&new)).await?;
+                let made = self.client.send(&requests::create_domain_alias(&new)).await?;
                 let hint = format!(
                     "{name} is an alias of {target}. `sterna domain dns {name}` prints its DNS records."
                 );
                 self.changed(&hint, &made)
             }
             DomainCommand::DeleteName { name } => {
-                let path = format!("/alias-domains/{}", percent_encode(name.as_str()));
-                let result = self.client.delete(&path).await?;
+                let result = self.client.send(&requests::delete_domain_alias(&name)).await?;
                 self.changed(&format!("Domain alias {name} is deleted."), &result)
             }
-            DomainCommand::Names => {
-                Ok(self.output.table(&self.client.list_all("/alias-domains").await?, NAME_COLUMNS)?)
-            }
+            DomainCommand::Names => self.show_all(&requests::domain_aliases(), NAME_COLUMNS).await,
             DomainCommand::AddKey { name, selector, algorithm } => {
-                let path = format!("{}/dkim", at_domain(&name));
                 let new = NewDkimView { selector, algorithm };
-                let made = self.client.call(Method::POST, &path, Some(&new)).await?;
+                let made = self.client.send(&requests::create_dkim_key(&name, &new)).await?;
                 let hint = format!(
                     "The key is created. `sterna domain dns {name}` prints its DNS record: publish it now."
                 );
                 self.changed(&hint, &made)
             }
             DomainCommand::DeleteKey { name, selector } => {
-                let path = format!("{}/dkim/{}", at_domain(&name), percent_encode(&selector));
-                let result = self.client.delete(&path).await?;
+                let result = self.client.send(&requests::delete_dkim_key(&name, &selector)).await?;
                 self.changed(&format!("The key {selector} of {name} is deleted."), &result)
             }
         }
@@ -90,7 +74,7 @@ impl ApiCommands {
     async fn add_domain(&self, new: &NewDomainView, recipients: Option<&Path>) -> anyhow::Result<()> {
         let name = &new.name;
         let recipients = recipients.map(|file| self.read_recipients(name, file)).transpose()?;
-        let made = self.client.call(Method::POST, "/domains", Some(new)).await?;
+        let made = self.client.send(&requests::create_domain(new)).await?;
         match &recipients {
             Some(recipients) => self.replace_recipients(name, recipients).await?,
             None if new.relay_to.is_some() && !new.any_recipient => {
@@ -127,31 +111,25 @@ impl ApiCommands {
         if let Some(file) = &changes.recipients {
             let recipients = self.read_recipients(&changes.name, file)?;
             if has_fields(&change)? {
-                self.client.call(Method::PATCH, &at_domain(&changes.name), Some(&change)).await?;
+                self.client.send(&requests::change_domain(&changes.name, &change)).await?;
             }
             return self.replace_recipients(&changes.name, &recipients).await;
         }
         ensure_change(&change, "domain")?;
-        let path = at_domain(&changes.name);
-        let changed = self.client.call(Method::PATCH, &path, Some(&change)).await?;
+        let changed = self.client.send(&requests::change_domain(&changes.name, &change)).await?;
         self.changed(&format!("Domain {} is changed.", changes.name), &changed)?;
         self.warn_of_missing(&targets).await
     }
 
     async fn dns(&self, name: &DomainName, all: bool) -> anyhow::Result<()> {
-        let records = self.client.get(&format!("{}/dns?all={all}", at_domain(name))).await?;
+        let records = self.client.send(&requests::dns_records(name, Some(all))).await?;
         if self.output.json {
             return Ok(self.output.value(&records)?);
         }
-        for record in records.as_array().into_iter().flatten() {
-            let text = |field: &str| record[field].as_str().unwrap_or_default().to_owned();
-            let value = match text("type").as_str() {
-                "TXT" => in_strings(&text("value")),
-                _ => text("value"),
-            };
-            let (name, ttl, kind) = (text("name"), &record["ttl_seconds"], text("type"));
-            let line = format!("{name}. {ttl} IN {kind} {value}");
-            self.output.say(match record["note"].as_str() {
+        for DnsRecord { name, kind, ttl_seconds, value, note, .. } in records.parse()? {
+            let value = if kind == "TXT" { in_strings(&value) } else { value };
+            let line = format!("{name}. {ttl_seconds} IN {kind} {value}");
+            self.output.say(match note {
                 Some(note) => format!("; {line} ; {note}"),
                 None => line,
             })?;

@@ -3,53 +3,48 @@
 use std::io::Read as _;
 use std::path::Path;
 
-use hyper::Method;
 use serde_json::json;
-use sterna_node_api::{GroupChange, MembersChange, NewGroupView, TypedAddress};
+use sterna_node_api::client::requests;
+use sterna_node_api::{
+    AddressGroupView, GroupChange, GroupMemberView, MembersChange, NewGroupView, TypedAddress, field,
+};
 use sterna_storage_stores::directory::GROUP_MEMBERS_BATCH;
 use sterna_storage_types::Address;
 
 use super::import::open;
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::{ApiCommands, ensure_change};
 use crate::cli::args::{GroupChanges, GroupCommand, MemberArgs};
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const GROUP_COLUMNS: &[Column] = &[
-    ("GROUP", |item| cell(item, "address")),
-    ("NAME", |item| cell(item, "name")),
-    ("LIST", |item| cell(item, "list")),
-    ("MEMBERS", |item| cell(item, "members")),
-    ("SENDERS", |item| cell(item, "senders")),
-    ("OWNERS", |item| cell(item, "owners")),
+const GROUP_COLUMNS: &[ApiColumn<AddressGroupView>] = &[
+    ("GROUP", |item| shown!(item, address)),
+    ("NAME", |item| shown!(item, name)),
+    ("LIST", |item| shown!(item, list)),
+    ("MEMBERS", |item| shown!(item, members)),
+    ("SENDERS", |item| shown!(item, senders)),
+    ("OWNERS", |item| shown!(item, owners)),
 ];
 
-const MEMBER_COLUMNS: &[Column] = &[
-    ("MEMBER", |item| cell(item, "address")),
-    ("BOUNCES", |item| cell(item, "bounces")),
-    ("SUSPENDED", |item| cell(item, "suspended")),
+const MEMBER_COLUMNS: &[ApiColumn<GroupMemberView>] = &[
+    ("MEMBER", |item| shown!(item, address)),
+    ("BOUNCES", |item| shown!(item, bounces)),
+    ("SUSPENDED", |item| shown!(item, suspended)),
 ];
-
-fn at_group(address: &Address) -> String {
-    format!("/groups/{}", percent_encode(address.to_string()))
-}
 
 impl ApiCommands {
     pub(in crate::cli) async fn group(&self, command: GroupCommand) -> anyhow::Result<()> {
         match command {
             GroupCommand::Add { address, owners, list, members } => {
                 let new = NewGroupView { address, list, owners };
-                let mut made = self.client.call(Method::POST, "/groups", Some(&new)).await?;
+                let mut made = self.client.send(&requests::create_group(&new)).await?.into_json();
                 if !members.is_empty() {
                     let added = self.change_members(&new.address, &members, true).await?;
                     made["members"] = json!(added);
                 }
                 self.changed(&format!("Group {} is created.", new.address), &made)
             }
-            GroupCommand::List { domain } => self.list(domain, "groups", GROUP_COLUMNS).await,
-            GroupCommand::Show { address } => {
-                Ok(self.output.value(&self.client.get(&at_group(&address)).await?)?)
-            }
+            GroupCommand::List { domain } => self.list(domain, requests::groups, GROUP_COLUMNS).await,
+            GroupCommand::Show { address } => self.show(&requests::group(&address)).await,
             GroupCommand::Set(changes) => {
                 let GroupChanges { address, name, owners, senders, named_senders, no_named_senders, send_as } =
                     changes;
@@ -61,16 +56,15 @@ impl ApiCommands {
                     send_as: send_as.map(Into::into),
                 };
                 ensure_change(&change, "group")?;
-                let changed = self.client.call(Method::PATCH, &at_group(&address), Some(&change)).await?;
+                let changed = self.client.send(&requests::change_group(&address, &change)).await?;
                 self.changed(&format!("Group {address} is changed."), &changed)
             }
             GroupCommand::Delete { address } => {
-                let result = self.client.delete(&at_group(&address)).await?;
+                let result = self.client.send(&requests::delete_group(&address)).await?;
                 self.changed(&format!("Group {address} is deleted."), &result)
             }
             GroupCommand::Members { address } => {
-                let members = self.client.list_all(&format!("{}/members", at_group(&address))).await?;
-                Ok(self.output.table(&members, MEMBER_COLUMNS)?)
+                self.show_all(&requests::members(&address), MEMBER_COLUMNS).await
             }
             GroupCommand::AddMember(arguments) => {
                 let (address, members) = members_of(arguments)?;
@@ -93,17 +87,15 @@ impl ApiCommands {
         group: &Address,
         members: &[TypedAddress],
         is_added: bool,
-    ) -> anyhow::Result<u64> {
+    ) -> anyhow::Result<usize> {
         let mut count = 0;
         for part in members.chunks(GROUP_MEMBERS_BATCH) {
             let change = match is_added {
                 true => MembersChange { add: part.to_vec(), remove: Vec::new() },
                 false => MembersChange { add: Vec::new(), remove: part.to_vec() },
             };
-            let path = format!("{}/members", at_group(group));
-            let result = self.client.call(Method::PATCH, &path, Some(&change)).await?;
-            let field = if is_added { "added" } else { "removed" };
-            count += result[field].as_u64().unwrap_or_default();
+            let result = self.client.send(&requests::change_members(group, &change)).await?;
+            count += if is_added { field!(result, added) } else { field!(result, removed) }.or_default();
         }
         Ok(count)
     }

@@ -5,11 +5,10 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use anyhow::Context;
-use hyper::Method;
-use serde::Deserialize;
 use serde_json::Value;
 use sterna_gateway_login::password::{HashCost, PasswordPool};
 use sterna_node_admin::http::ADMIN_REQUEST_OCTETS;
+use sterna_node_api::client::requests;
 use sterna_node_api::{ImportView, ImportedAccountView, PropagationView, WithPropagation};
 use sterna_storage_stores::directory::ACCOUNTS_BATCH;
 
@@ -121,12 +120,11 @@ impl ApiCommands {
 
     async fn make(&self, part: ImportBatch, sum: &mut ImportTotals) -> anyhow::Result<()> {
         let Some(first) = part.lines.first() else { return Ok(()) };
-        let answer = self.client.call(Method::POST, "/accounts/import", Some(&part.accounts)).await;
+        let answer = self.client.send(&requests::import_accounts(&part.accounts)).await;
         let answer = answer.with_context(|| {
             format!("import stopped: accounts from line {first} on may be missing. Fix the cause and run the command again; existing accounts are skipped")
         })?;
-        let WithPropagation { what: ImportView { made, existed, refused }, in_force } =
-            WithPropagation::deserialize(answer)?;
+        let WithPropagation { what: ImportView { made, existed, refused }, in_force } = answer.parse()?;
         for one in refused {
             let number = part.lines.get(one.place).copied().unwrap_or_default();
             sum.rejected.add(&self.output, number, &one.error.message)?;

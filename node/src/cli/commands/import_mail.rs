@@ -1,11 +1,11 @@
 //! `sterna import`: copies mail from a Maildir, from mbox files or from an IMAP server.
 
+use sterna_node_api::client::requests;
 use sterna_node_import::imap::{ImapServer, ImapSource, LoginProof, Security};
 use sterna_node_import::maildir::Maildir;
 use sterna_node_import::mbox::Mbox;
 use sterna_storage_types::Address;
 
-use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand};
 use crate::cli::mail_import::{ImportOptions, message_limit, run};
@@ -30,8 +30,7 @@ impl ApiCommands {
             }
             ImportCommand::Hmailserver(arguments) => self.import_hmailserver(arguments).await,
             ImportCommand::Forget { account } => {
-                let path = format!("{}/import", at_account(&account));
-                let result = self.client.delete(&path).await?;
+                let result = self.client.send(&requests::forget_imports(&account)).await?;
                 self.changed(&format!("The next import copies all mail to {account} again."), &result)
             }
         }

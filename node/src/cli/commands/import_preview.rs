@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use sterna_gateway_login::password::is_usable_hash;
+use sterna_node_api::client::{Refusal, requests};
 use sterna_storage_types::DomainName;
 
 use super::import_remarks::Remarks;
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::directory_files::account_line::{AccountLine, FileAccount};
 use crate::cli::directory_files::accounts::AccountFile;
-use crate::cli::failure::Refusal;
 use crate::cli::output::{Column, cell};
 use crate::cli::rejected_lines::RejectedLines;
 
@@ -92,11 +91,10 @@ impl ApiCommands {
         }
         let domain = account.view.address.domain();
         if !domains.contains_key(domain) {
-            let exists =
-                match self.client.get(&format!("/domains/{}", percent_encode(domain.to_string()))).await {
-                    Err(error) if Refusal::is(&error, "not_found") => false,
-                    found => found.map(|_| true)?,
-                };
+            let exists = match self.client.send(&requests::domain(domain)).await {
+                Err(error) if Refusal::is(&error, "not_found") => false,
+                found => found.map(|_| true)?,
+            };
             domains.insert(domain.clone(), exists);
         }
         Ok((!domains[domain]).then(|| format!("domain {domain} not found")))

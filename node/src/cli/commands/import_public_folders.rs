@@ -3,19 +3,14 @@
 use std::collections::{BTreeSet, HashMap};
 
 use anyhow::bail;
-use hyper::Method;
-use serde::Deserialize as _;
-use serde_json::json;
-use sterna_node_api::{NewMailboxView, Page, ShareChange, ShareView};
+use sterna_node_api::client::{Refusal, requests};
+use sterna_node_api::{NewMailboxView, ShareChange, field};
 use sterna_node_import::hmailserver::backup::Backup;
 use sterna_node_import::hmailserver::{Entries, public_rights, source_folders};
 use sterna_storage_stores::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
-use super::account::at_account;
-use super::domain::at_domain;
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::failure::Refusal;
 use crate::cli::mail_import::mailbox_names;
 
 impl ApiCommands {
@@ -30,10 +25,9 @@ impl ApiCommands {
         address: &Address,
     ) -> anyhow::Result<Vec<String>> {
         self.create_shared_mailbox(address).await?;
-        let (path, accounts) = (at_account(address), self.addresses_in(domains).await?);
+        let accounts = self.addresses_in(domains).await?;
         let mut stored = HashMap::<MailboxName, Entries>::new();
-        for share in Page::<ShareView>::deserialize(self.client.get(&format!("{path}/shares")).await?)?.items
-        {
+        for share in self.client.send(&requests::shares(address)).await?.parse()?.items {
             if let Some(mailbox) = share.mailbox {
                 stored
                     .entry(mailbox)
@@ -54,13 +48,13 @@ impl ApiCommands {
             if !stored.contains_key(&name) {
                 let new =
                     NewMailboxView { name: name.clone(), subscribe: false, create: true, import_id: None };
-                self.client.call(Method::POST, &format!("{path}/mailboxes"), Some(&new)).await?;
+                self.client.send(&requests::create_mailbox(address, &new)).await?;
             }
             for ((with, negative), rights) in changes(stored.get(&name), inherited, &wanted) {
                 let change = ShareChange { mailbox: Some(name.clone()), with, negative, rights };
                 let is_foreign =
                     change.with.parse().is_ok_and(|with: Address| with.domain() != address.domain());
-                match self.client.call(Method::PUT, &format!("{path}/shares"), Some(&change)).await {
+                match self.client.send(&requests::share(address, &change)).await {
                     Err(error) if is_foreign && Refusal::is(&error, "forbidden") => {
                         warnings.push(format!("not imported: {name}: rights of {:?}: {error}", change.with));
                     }
@@ -76,8 +70,8 @@ impl ApiCommands {
         if self.find_account(address).await?.is_some_and(|found| found.account.shared) {
             return Ok(());
         }
-        let new = json!({ "address": address, "name": "Public folders", "shared": true });
-        match self.client.call(Method::POST, "/accounts", Some(&new)).await {
+        let new = requests::NewSharedMailbox { address, name: "Public folders", shared: true };
+        match self.client.send(&requests::create_shared_mailbox(&new)).await {
             Err(error) if Refusal::is(&error, "exists") => {
                 bail!("the address exists and is not a shared mailbox: choose another with --public-folders")
             }
@@ -90,14 +84,12 @@ impl ApiCommands {
     async fn addresses_in(&self, domains: &[DomainName]) -> anyhow::Result<BTreeSet<String>> {
         let mut addresses = BTreeSet::new();
         for domain in domains {
-            let path = format!("{}/accounts", at_domain(domain));
-            let accounts = match self.client.list_all(&path).await {
+            let accounts = match self.client.list(&requests::accounts(domain)).await {
                 Err(error) if Refusal::is(&error, "not_found") => continue,
                 accounts => accounts?,
             };
-            let personal = accounts.iter().filter(|account| account["shared"] != true);
-            addresses
-                .extend(personal.filter_map(|account| account["address"].as_str()).map(str::to_lowercase));
+            let personal = accounts.iter().filter(|account| !field!(account, shared).or_default());
+            addresses.extend(personal.map(|account| field!(account, address).text().to_lowercase()));
         }
         Ok(addresses)
     }

@@ -1,17 +1,14 @@
 //! Stores the rules of an hMailServer account as a mail filter script, without replacing anything that a user
 //! wrote.
 
-use hyper::Method;
-use serde::Deserialize as _;
-use serde_json::json;
 use sterna_gateway_sieve::Script;
-use sterna_node_api::{MailboxView, Page, ScriptEntryView, ScriptView};
+use sterna_node_api::client::requests;
+use sterna_node_api::{ActiveScriptChange, ScriptView};
 use sterna_node_import::hmailserver::backup::{Account, Naming};
 use sterna_node_import::hmailserver::{Folders, Translation, source_folders, translate};
 use sterna_node_import::source::SourceFolder;
 use sterna_storage_types::Address;
 
-use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::mail_import::mailbox_names;
 
@@ -43,12 +40,9 @@ impl ApiCommands {
             return Ok(Vec::new());
         }
         let address: Address = account.address.parse()?;
-        let path = at_account(&address);
         let mailboxes = match dry_run {
             true => Vec::new(),
-            false => {
-                Page::<MailboxView>::deserialize(self.client.get(&format!("{path}/mailboxes")).await?)?.items
-            }
+            false => self.client.send(&requests::mailboxes(&address)).await?.parse()?.items,
         };
         let mailbox = |levels| {
             let mut folders = source_folders(&account.folders);
@@ -70,7 +64,7 @@ impl ApiCommands {
             ));
         }
         if !dry_run {
-            warnings.extend(self.store_rules(&path, &text, needs_review).await?);
+            warnings.extend(self.store_rules(&address, &text, needs_review).await?);
         }
         Ok(warnings)
     }
@@ -79,20 +73,20 @@ impl ApiCommands {
     /// Returns a warning if an existing script is not replaced, or if another script stays active.
     async fn store_rules(
         &self,
-        path: &str,
+        address: &Address,
         text: &str,
         needs_review: bool,
     ) -> anyhow::Result<Option<String>> {
-        let scripts =
-            Vec::<ScriptEntryView>::deserialize(self.client.get(&format!("{path}/scripts")).await?)?;
+        let scripts = self.client.send(&requests::scripts(address)).await?.parse()?;
         let active = scripts.iter().find(|script| script.active).map(|script| script.name.as_str());
-        let at_script = format!("{path}/scripts/{SCRIPT}");
         let stored = match scripts.iter().any(|script| script.name == SCRIPT) {
-            true => Some(ScriptView::deserialize(self.client.get(&at_script).await?)?.text),
+            true => Some(self.client.send(&requests::script(address, SCRIPT)).await?.parse()?.text),
             false => None,
         };
         let put = async |text: &str| {
-            self.client.call(Method::PUT, &at_script, Some(&json!({ "text": text }))).await
+            self.client
+                .send(&requests::store_script(address, SCRIPT, &ScriptView { text: text.to_owned() }))
+                .await
         };
         // A new script is first stored empty, then activated, then filled. So if a later run finds an empty
         // script, an earlier import was interrupted, and the later run completes the remaining steps. If a
@@ -112,8 +106,8 @@ impl ApiCommands {
             }
             None if active.is_none() && !needs_review => {
                 put(&empty).await?;
-                let name = json!({ "name": SCRIPT });
-                self.client.call(Method::PUT, &format!("{path}/active-script"), Some(&name)).await?;
+                let change = ActiveScriptChange { name: Some(SCRIPT.to_owned()) };
+                self.client.send(&requests::activate_script(address, &change)).await?;
             }
             Some(_) | None => {}
         }

@@ -1,106 +1,102 @@
 //! `sterna queue`
 
 use anyhow::bail;
-use hyper::Method;
-use serde_json::Value;
+use sterna_node_api::client::{Request, requests};
+use sterna_node_api::{Empty, QueueQuery, QueueView, field};
+use sterna_storage_types::QueueId;
 
-use crate::cli::api_client::{percent_encode, query_string};
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{QueueCommand, QueueFilter, QueueSelection, QueueState};
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-pub(super) const QUEUE_COLUMNS: &[Column] = &[
-    ("ID", |item| cell(item, "id")),
-    ("ARRIVED", |item| cell(item, "created")),
-    ("NEXT TRY", |item| cell(item, "due")),
-    ("SIZE", |item| cell(item, "size_octets")),
-    ("STATE", |item| cell(item, "state")),
-    ("SENDER", |item| cell(item, "sender")),
+pub(super) const QUEUE_COLUMNS: &[ApiColumn<QueueView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("ARRIVED", |item| shown!(item, created)),
+    ("NEXT TRY", |item| shown!(item, due)),
+    ("SIZE", |item| shown!(item, size_octets)),
+    ("STATE", |item| shown!(item, state)),
+    ("SENDER", |item| shown!(item, sender)),
     ("RECIPIENTS", |item| {
-        item["recipients"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|one| cell(one, "address"))
-            .collect::<Vec<_>>()
-            .join(", ")
+        field!(item, recipients).items().iter().map(|one| shown!(one, address)).collect::<Vec<_>>().join(", ")
     }),
 ];
 
-/// An action on queued messages: its name in the API, and the text that is printed after it succeeds.
-type Action = (&'static str, &'static str);
+/// An action on queued messages.
+struct Action {
+    /// Its name in the route for all selected messages.
+    name: &'static str,
+    /// Returns the request for one message.
+    on_one: fn(QueueId) -> Request<Empty>,
+    /// The text that is printed after it succeeds.
+    done: &'static str,
+}
+
+const HOLD: Action = Action { name: "hold", on_one: requests::hold_queued, done: "on hold" };
+const RELEASE: Action = Action { name: "release", on_one: requests::release_queued, done: "released" };
+const RETRY: Action = Action { name: "retry", on_one: requests::retry_queued, done: "retried now" };
+const CANCEL: Action =
+    Action { name: "cancel", on_one: requests::cancel_queued, done: "removed from the queue" };
 
 impl ApiCommands {
     pub(in crate::cli) async fn queue(&self, command: QueueCommand) -> anyhow::Result<()> {
         match command {
             QueueCommand::List(filter) => {
-                let listed = self.client.list_matching("/queue", &query(&filter)).await?;
-                Ok(self.output.table(&listed, QUEUE_COLUMNS)?)
+                self.show_all(&requests::queue(&query(&filter)), QUEUE_COLUMNS).await
             }
-            QueueCommand::Show { id } => {
-                Ok(self.output.value(&self.client.get(&format!("/queue/{id}")).await?)?)
-            }
-            QueueCommand::Counts => Ok(self.output.value(&self.client.get("/queue/counts").await?)?),
-            QueueCommand::Hold(selected) => self.act(selected, ("hold", "on hold")).await,
-            QueueCommand::Release(selected) => self.act(selected, ("release", "released")).await,
-            QueueCommand::Retry(selected) => self.act(selected, ("retry", "retried now")).await,
+            QueueCommand::Show { id } => self.show(&requests::queued(id)).await,
+            QueueCommand::Counts => self.show(&requests::queue_counts()).await,
+            QueueCommand::Hold(selected) => self.act(&selected, HOLD).await,
+            QueueCommand::Release(selected) => self.act(&selected, RELEASE).await,
+            QueueCommand::Retry(selected) => self.act(&selected, RETRY).await,
             QueueCommand::Redirect { to, selected } => self.redirect(&to, &selected).await,
-            QueueCommand::Cancel(selected) => self.act(selected, ("cancel", "removed from the queue")).await,
+            QueueCommand::Cancel(selected) => self.act(&selected, CANCEL).await,
         }
     }
 
-    async fn act(&self, selected: QueueSelection, (action, done): Action) -> anyhow::Result<()> {
+    async fn act(&self, selected: &QueueSelection, action: Action) -> anyhow::Result<()> {
+        let Action { name, on_one, done } = action;
         if let Some(id) = selected.id {
-            let result = match action {
-                "cancel" => self.client.delete(&format!("/queue/{id}")).await?,
-                _ => {
-                    let path = format!("/queue/{id}/{action}");
-                    self.client.call(Method::POST, &path, None::<&()>).await?
-                }
-            };
+            let result = self.client.send(&on_one(id)).await?;
             return self.changed(&format!("Message {id} is {done}."), &result);
         }
-        let result = self.change_selected(&format!("actions/{action}"), &selected).await?;
-        self.changed(&format!("{} messages are {done}.", result["changed"]), &result)
+        let result = self.follow(&requests::act_on_queue(name, &selection(selected)?), "messages").await?;
+        self.changed(&format!("{} messages are {done}.", result.parse()?.changed), &result)
     }
 
     async fn redirect(&self, to: &str, selected: &QueueSelection) -> anyhow::Result<()> {
-        let result = self.change_selected(&format!("redirect/{}", percent_encode(to)), selected).await?;
-        if let Some(id) = selected.id.filter(|_| result["changed"] == 0) {
+        let result = self.follow(&requests::redirect_queue(to, &selection(selected)?), "messages").await?;
+        let changed = result.parse()?.changed;
+        if let Some(id) = selected.id.filter(|_| changed == 0) {
             bail!("message {id} is not in the queue, or is being delivered: see `sterna queue show {id}`");
         }
-        self.changed(&format!("{} messages are redirected to {to}.", result["changed"]), &result)
-    }
-
-    /// Calls a route below `/queue` for all selected messages.
-    async fn change_selected(&self, route: &str, selected: &QueueSelection) -> anyhow::Result<Value> {
-        let mut query =
-            query(&selected.filter) + &query_string([("id", selected.id.map(|id| id.to_string()))]);
-        if query.is_empty() && !selected.all {
-            bail!("nothing selected: name a message by its id, or use --all or a filter such as --sender");
-        }
-        if selected.all {
-            query.push_str("&all=true");
-        }
-        let path = format!("/queue/{route}?{}", query.trim_start_matches('&'));
-        self.client.stream_progress(Method::POST, &path, &self.output, "messages").await
+        self.changed(&format!("{changed} messages are redirected to {to}."), &result)
     }
 }
 
-/// Returns the parameters of a filter as a query string. Each parameter begins with `&`.
-fn query(filter: &QueueFilter) -> String {
+/// Returns the query of an action on all selected messages. Fails if nothing is selected.
+fn selection(selected: &QueueSelection) -> anyhow::Result<QueueQuery> {
+    let id = selected.id.map(|id| id.to_string());
+    let query = QueueQuery { id, all: selected.all.then_some(true), ..query(&selected.filter) };
+    if query.selects_all() && !selected.all {
+        bail!("nothing selected: name a message by its id, or use --all or a filter such as --sender");
+    }
+    Ok(query)
+}
+
+fn query(filter: &QueueFilter) -> QueueQuery {
     let QueueFilter { sender, recipient, destination, older_than, error, state } = filter;
     let state = state.map(|state| match state {
         QueueState::Waiting => "waiting".to_owned(),
         QueueState::Active => "active".to_owned(),
         QueueState::Held => "held".to_owned(),
     });
-    query_string([
-        ("sender", sender.clone()),
-        ("recipient", recipient.clone()),
-        ("destination", destination.clone()),
-        ("older_than_seconds", older_than.map(|age| age.as_secs().to_string())),
-        ("error", error.clone()),
-        ("state", state),
-    ])
+    QueueQuery {
+        sender: sender.clone(),
+        recipient: recipient.clone(),
+        destination: destination.clone(),
+        older_than_seconds: older_than.map(|age| age.as_secs()),
+        error: error.clone(),
+        state,
+        ..QueueQuery::default()
+    }
 }

@@ -1,8 +1,7 @@
 //! `sterna region`
 
-use hyper::Method;
-use serde::Deserialize as _;
 use serde_json::json;
+use sterna_node_api::client::requests;
 use sterna_node_api::{BackupView, BodyCopyView, RegionView};
 
 use super::queue::QUEUE_COLUMNS;
@@ -14,26 +13,23 @@ impl ApiCommands {
     pub(in crate::cli) async fn region(&self, command: RegionCommand) -> anyhow::Result<()> {
         match command {
             RegionCommand::Status => {
-                let status = self.client.get("/region").await?;
+                let status = self.client.send(&requests::region()).await?;
                 if self.output.json {
                     return Ok(self.output.value(&status)?);
                 }
-                let status = RegionView::deserialize(&status)?;
+                let status = status.parse()?;
                 sentences(&status).into_iter().try_for_each(|line| Ok(self.output.say(line)?))
             }
             RegionCommand::Merge { data, dry_run } => self.region_merge(&data, dry_run).await,
             // Unreachable: these subcommands are dispatched elsewhere.
             RegionCommand::Promote { .. } | RegionCommand::Drill { .. } => Ok(()),
-            RegionCommand::Held => {
-                Ok(self.output.table(&self.client.list_all("/region/held").await?, QUEUE_COLUMNS)?)
-            }
+            RegionCommand::Held => self.show_all(&requests::held(), QUEUE_COLUMNS).await,
             RegionCommand::Retry { id } => {
-                let path = format!("/region/held/{id}/retry");
-                let result = self.client.call(Method::POST, &path, None::<&()>).await?;
+                let result = self.client.send(&requests::retry_held(id)).await?;
                 self.changed(&format!("Message {id} is handed over again."), &result)
             }
             RegionCommand::Cancel { id } => {
-                let result = self.client.delete(&format!("/region/held/{id}")).await?;
+                let result = self.client.send(&requests::cancel_held(id)).await?;
                 self.changed(&format!("Message {id} is deleted."), &result)
             }
         }

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::Deserialize as _;
 use serde_json::json;
 use sterna_gateway_delivery::outbound::StrictSender;
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_admin::doctor::{Finding, State, check_tls};
 use sterna_node_api::DrillView;
+use sterna_node_api::client::requests;
 use sterna_node_config::Config;
 
 use crate::cli::api_commands::ApiCommands;
@@ -27,7 +27,7 @@ impl ApiCommands {
         config: &Config,
         authority: Option<PathBuf>,
     ) -> anyhow::Result<()> {
-        let drill = DrillView::deserialize(self.client.get("/region/drill").await?)?;
+        let drill = self.client.send(&requests::drill()).await?.parse()?;
         let mut findings = check_standby(&drill);
         let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
         let sender = StrictSender::new(config.host_name().to_string(), authority)?;

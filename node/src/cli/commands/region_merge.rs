@@ -3,36 +3,31 @@
 use std::path::{Path, absolute};
 
 use anyhow::{Context as _, bail};
-use hyper::Method;
-use serde::Deserialize as _;
-use sterna_node_api::{MergeView, MergedCountsView};
+use sterna_node_api::client::requests;
+use sterna_node_api::{MergeView, MergedCountsView, MergedMailboxView, field};
 
-use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const COLUMNS: &[Column] = &[
-    ("ACCOUNT", |item| cell(item, "account")),
-    ("MAILBOX", |item| cell(item, "mailbox")),
-    ("NEW", |item| cell(item, "new")),
-    ("KNOWN", |item| cell(item, "known")),
-    ("FAILED", |item| cell(item, "failed")),
+const COLUMNS: &[ApiColumn<MergedMailboxView>] = &[
+    ("ACCOUNT", |item| shown!(item, account)),
+    ("MAILBOX", |item| shown!(item, mailbox)),
+    ("NEW", |item| shown!(item, messages.new)),
+    ("KNOWN", |item| shown!(item, messages.known)),
+    ("FAILED", |item| shown!(item, messages.failed)),
 ];
 
 impl ApiCommands {
     /// Merges the mail of a former primary region. Fails if some messages could not be added.
     pub(super) async fn region_merge(&self, data: &Path, is_dry_run: bool) -> anyhow::Result<()> {
         let data = absolute(data).context("reading the current folder")?;
-        let data = data.to_str().context("the path is not UTF-8")?.to_owned();
-        let query = query_string([("data", Some(data)), ("dry_run", Some(is_dry_run.to_string()))]);
-        let path = format!("/region/merge?{}", query.trim_start_matches('&'));
-        let result = self.client.stream_progress(Method::POST, &path, &self.output, "messages").await?;
-        let MergeView { messages, queued, missing_accounts, .. } = MergeView::deserialize(&result)?;
+        let data = data.to_str().context("the path is not UTF-8")?;
+        let result = self.follow(&requests::merge_region(data, is_dry_run), "messages").await?;
+        let MergeView { messages, queued, missing_accounts, .. } = result.parse()?;
         if self.output.json {
             self.output.value(&result)?;
         } else {
-            let mailboxes = result["mailboxes"].as_array().map(Vec::as_slice).unwrap_or_default();
-            self.output.table(mailboxes, COLUMNS)?;
+            self.output.table(&field!(result, mailboxes).items(), COLUMNS)?;
         }
         let verb = if is_dry_run { "would be added" } else { "added" };
         let counts = |counts: MergedCountsView| {

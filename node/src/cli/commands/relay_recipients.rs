@@ -3,29 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use hyper::Method;
-use serde_json::{Value, json};
-use sterna_node_api::TypedAddress;
+use serde_json::json;
+use sterna_node_api::client::{Reply, requests};
+use sterna_node_api::{TypedAddress, field};
 use sterna_storage_stores::directory::RELAY_RECIPIENTS_BATCH;
 use sterna_storage_types::DomainName;
 
-use super::domain::at_domain;
 use super::import::open;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::directory_files::recipients::{self, RecipientFile};
 
-fn at_recipients(domain: &DomainName) -> String {
-    format!("{}/recipients", at_domain(domain))
-}
-
 impl ApiCommands {
     /// Prints the recipients, one on each line.
     pub(in crate::cli) async fn list_recipients(&self, domain: &DomainName) -> anyhow::Result<()> {
-        let found = self.client.list_all(&at_recipients(domain)).await?;
+        let found = self.client.list(&requests::recipients(domain)).await?;
         if self.output.json {
-            return Ok(self.output.value(&json!(found))?);
+            return Ok(self.output.value(&found)?);
         }
-        found.iter().filter_map(Value::as_str).try_for_each(|address| Ok(self.output.say(address)?))
+        found.iter().try_for_each(|address| Ok(self.output.say(address.text())?))
     }
 
     /// Reads a file of recipients. Callers do this before they change anything, so that an invalid file has
@@ -48,8 +43,8 @@ impl ApiCommands {
         domain: &DomainName,
         wanted: &BTreeSet<String>,
     ) -> anyhow::Result<()> {
-        let found = self.client.list_all(&at_recipients(domain)).await?;
-        let known: BTreeSet<String> = found.iter().filter_map(Value::as_str).map(str::to_owned).collect();
+        let found = self.client.list(&requests::recipients(domain)).await?;
+        let known: BTreeSet<String> = found.iter().map(Reply::text).collect();
         let add: Vec<String> = wanted.difference(&known).cloned().collect();
         let remove: Vec<String> = known.difference(wanted).cloned().collect();
         self.change_recipients(domain, &add, &remove).await
@@ -79,13 +74,14 @@ impl ApiCommands {
         add: &[String],
         remove: &[String],
     ) -> anyhow::Result<()> {
-        let adding = add.chunks(RELAY_RECIPIENTS_BATCH).map(|part| json!({ "add": part }));
-        let removing = remove.chunks(RELAY_RECIPIENTS_BATCH).map(|part| json!({ "remove": part }));
+        let adding = add.chunks(RELAY_RECIPIENTS_BATCH).map(requests::RecipientsBatch::Add);
+        let removing = remove.chunks(RELAY_RECIPIENTS_BATCH).map(requests::RecipientsBatch::Remove);
         let (mut added, mut removed, mut result) = (0, 0, json!({}));
         for change in adding.chain(removing) {
-            result = self.client.call(Method::PATCH, &at_recipients(domain), Some(&change)).await?;
-            added += result["added"].as_u64().unwrap_or_default();
-            removed += result["removed"].as_u64().unwrap_or_default();
+            let reply = self.client.send(&requests::change_recipients(domain, &change)).await?;
+            added += field!(reply, what.added).or_default();
+            removed += field!(reply, what.removed).or_default();
+            result = reply.into_json();
         }
         (result["added"], result["removed"]) = (json!(added), json!(removed));
         self.changed(&format!("Recipients of {domain}: {added} added, {removed} removed."), &result)

@@ -1,41 +1,36 @@
 //! `sterna search`
 
-use hyper::Method;
+use sterna_node_api::client::requests;
+use sterna_node_api::{MailboxIndexView, field};
 
-use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::SearchCommand;
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const COLUMNS: &[Column] = &[
-    ("MAILBOX", |item| cell(item, "mailbox")),
-    ("MESSAGES", |item| cell(item, "messages")),
-    ("INDEXED", |item| cell(item, "indexed")),
-    ("UP TO UID", |item| cell(item, "indexed_uid")),
-    ("PARTS", |item| cell(item, "parts")),
-    ("OCTETS", |item| cell(item, "octets")),
+const COLUMNS: &[ApiColumn<MailboxIndexView>] = &[
+    ("MAILBOX", |item| shown!(item, mailbox)),
+    ("MESSAGES", |item| shown!(item, messages)),
+    ("INDEXED", |item| shown!(item, indexed)),
+    ("UP TO UID", |item| shown!(item, indexed_uid)),
+    ("PARTS", |item| shown!(item, parts)),
+    ("OCTETS", |item| shown!(item, octets)),
 ];
 
 impl ApiCommands {
     pub(in crate::cli) async fn search(&self, command: SearchCommand) -> anyhow::Result<()> {
         match command {
             SearchCommand::Status { account: Some(address) } => {
-                let index = self.client.get(&format!("{}/search", at_account(&address))).await?;
+                let index = self.client.send(&requests::index(&address)).await?;
                 if self.output.json {
                     return Ok(self.output.value(&index)?);
                 }
-                let items = index["items"].as_array().map(Vec::as_slice);
-                Ok(self.output.table(items.unwrap_or_default(), COLUMNS)?)
+                Ok(self.output.table(&field!(index, items).items(), COLUMNS)?)
             }
-            SearchCommand::Status { account: None } => {
-                Ok(self.output.value(&self.client.get("/search").await?)?)
-            }
+            SearchCommand::Status { account: None } => self.show(&requests::indexing()).await,
             SearchCommand::Rebuild { account, .. } => {
-                let path = match &account {
-                    Some(address) => format!("{}/search/rebuild", at_account(address)),
-                    None => "/search/rebuild".to_owned(),
-                };
-                self.client.call(Method::POST, &path, None::<&()>).await?;
+                let request =
+                    account.as_ref().map_or_else(requests::rebuild_indexes, requests::rebuild_index);
+                self.client.send(&request).await?;
                 Ok(self.output.say("The index is removed and will be rebuilt.")?)
             }
         }

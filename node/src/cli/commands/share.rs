@@ -1,21 +1,22 @@
 //! `sterna account share` and `sterna account shares`.
 
-use hyper::Method;
-use sterna_node_api::ShareChange;
+use sterna_node_api::client::requests;
+use sterna_node_api::{ShareChange, ShareView, field};
 use sterna_storage_stores::mailstore::Rights;
 use sterna_storage_types::Address;
 
-use super::account::at_account;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ShareArgs;
-use crate::cli::output::{Column, cell};
+use crate::cli::output::{ApiColumn, shown};
 
-const SHARE_COLUMNS: &[Column] = &[
-    ("MAILBOX", |item| if item["mailbox"].is_null() { "(all)".to_owned() } else { cell(item, "mailbox") }),
-    ("WITH", |item| cell(item, "with")),
+const SHARE_COLUMNS: &[ApiColumn<ShareView>] = &[
+    ("MAILBOX", |item| {
+        if field!(item, mailbox).present().is_none() { "(all)".to_owned() } else { shown!(item, mailbox) }
+    }),
+    ("WITH", |item| shown!(item, with)),
     ("RIGHTS", |item| {
-        let sign = if item["negative"] == true { "-" } else { "" };
-        format!("{sign}{}", cell(item, "rights"))
+        let sign = if field!(item, negative).or_default() { "-" } else { "" };
+        format!("{sign}{}", shown!(item, rights))
     }),
 ];
 
@@ -30,8 +31,7 @@ impl ApiCommands {
         let what =
             mailbox.as_ref().map_or_else(|| address.to_string(), |name| format!("{name} of {address}"));
         let change = ShareChange { mailbox, with: with.clone(), negative: false, rights };
-        let path = format!("{}/shares", at_account(&address));
-        let shares = self.client.call(Method::PUT, &path, Some(&change)).await?;
+        let shares = self.client.send(&requests::share(&address, &change)).await?;
         self.changed(
             &match rights.is_empty() {
                 true => format!("{what} is no longer shared with {with}."),
@@ -42,15 +42,14 @@ impl ApiCommands {
     }
 
     pub(super) async fn shares(&self, address: &Address, repair: bool) -> anyhow::Result<()> {
-        let path = format!("{}/shares", at_account(address));
         if repair {
-            let repaired = self.client.call(Method::POST, &format!("{path}/repair"), None::<&()>).await?;
-            let removed = cell(&repaired, "removed");
+            let repaired = self.client.send(&requests::repair_shares(address)).await?;
+            let removed = shown!(repaired, removed);
             return self.changed(
                 &format!("Repaired. Removed {removed} entries that referred to deleted accounts."),
                 &repaired,
             );
         }
-        Ok(self.output.table(&self.client.list_all(&path).await?, SHARE_COLUMNS)?)
+        self.show_all(&requests::shares(address), SHARE_COLUMNS).await
     }
 }

@@ -4,35 +4,22 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
-use hyper::Method;
 use sterna_gateway_sieve::Script;
-use sterna_node_api::{ActiveScriptChange, DomainScriptsChange, ScriptView};
+use sterna_node_api::client::requests;
+use sterna_node_api::{ActiveScriptChange, DomainScriptsChange, ScriptEntryView, ScriptView, field};
 
-use super::account::at_account;
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{ScriptOwner, SieveCommand};
-use crate::cli::output::{Column, Output, cell};
+use crate::cli::output::{ApiColumn, Output, shown};
 
-const COLUMNS: &[Column] = &[
-    ("SCRIPT", |item| cell(item, "name")),
-    ("SIZE", |item| cell(item, "octets")),
-    ("ACTIVE", |item| match item["active_after"].as_bool() {
-        Some(true) => "after accounts".into(),
-        _ => cell(item, "active"),
+const COLUMNS: &[ApiColumn<ScriptEntryView>] = &[
+    ("SCRIPT", |item| shown!(item, name)),
+    ("SIZE", |item| shown!(item, octets)),
+    ("ACTIVE", |item| match field!(item, active_after).or_default() {
+        true => "after accounts".into(),
+        false => shown!(item, active),
     }),
 ];
-
-fn at_owner(owner: &ScriptOwner, rest: &str) -> String {
-    match owner {
-        ScriptOwner::Account(address) => format!("{}/{rest}", at_account(address)),
-        ScriptOwner::Domain(name) => format!("/domains/{name}/{rest}"),
-    }
-}
-
-fn at_script(owner: &ScriptOwner, name: &str) -> String {
-    at_owner(owner, &format!("scripts/{}", percent_encode(name)))
-}
 
 fn read(file: &Path) -> anyhow::Result<String> {
     fs::read_to_string(file).with_context(|| format!("reading {}", file.display()))
@@ -48,19 +35,30 @@ impl ApiCommands {
     pub(in crate::cli) async fn sieve(&self, command: SieveCommand) -> anyhow::Result<()> {
         match command {
             SieveCommand::List { owner } => {
-                let scripts = self.client.get(&at_owner(&owner, "scripts")).await?;
-                Ok(self.output.table(scripts.as_array().map(Vec::as_slice).unwrap_or_default(), COLUMNS)?)
+                let request = match &owner {
+                    ScriptOwner::Account(address) => requests::scripts(address),
+                    ScriptOwner::Domain(domain) => requests::domain_scripts(domain),
+                };
+                Ok(self.output.table(&self.client.send(&request).await?.items(), COLUMNS)?)
             }
             SieveCommand::Get { owner, name } => {
-                let script = self.client.get(&at_script(&owner, &name)).await?;
+                let request = match &owner {
+                    ScriptOwner::Account(address) => requests::script(address, &name),
+                    ScriptOwner::Domain(domain) => requests::domain_script(domain, &name),
+                };
+                let script = self.client.send(&request).await?;
                 if self.output.json {
                     return Ok(self.output.value(&script)?);
                 }
-                Ok(self.output.file(script["text"].as_str().unwrap_or_default())?)
+                Ok(self.output.file(&field!(script, text).text())?)
             }
             SieveCommand::Put { owner, name, file, activate, activate_after } => {
                 let script = ScriptView { text: read(&file)? };
-                let stored = self.client.call(Method::PUT, &at_script(&owner, &name), Some(&script)).await?;
+                let request = match &owner {
+                    ScriptOwner::Account(address) => requests::store_script(address, &name, &script),
+                    ScriptOwner::Domain(domain) => requests::store_domain_script(domain, &name, &script),
+                };
+                let stored = self.client.send(&request).await?;
                 self.changed(&format!("Script {name} is stored."), &stored)?;
                 if activate || activate_after {
                     self.activate(&owner, Some(name), activate_after).await
@@ -70,7 +68,11 @@ impl ApiCommands {
             }
             SieveCommand::Activate { owner, name, after } => self.activate(&owner, name, after).await,
             SieveCommand::Delete { owner, name } => {
-                let deleted = self.client.delete(&at_script(&owner, &name)).await?;
+                let request = match &owner {
+                    ScriptOwner::Account(address) => requests::delete_script(address, &name),
+                    ScriptOwner::Domain(domain) => requests::delete_domain_script(domain, &name),
+                };
+                let deleted = self.client.send(&request).await?;
                 self.changed(&format!("Script {name} is deleted."), &deleted)
             }
             SieveCommand::Check { file } => check(&file, &self.output),
@@ -78,32 +80,30 @@ impl ApiCommands {
     }
 
     async fn activate(&self, owner: &ScriptOwner, name: Option<String>, after: bool) -> anyhow::Result<()> {
-        let (whose, path) = match owner {
+        let whose = match owner {
             ScriptOwner::Account(_) if after => {
                 return Err(anyhow!("only a script of a domain can run after the accounts' scripts"));
             }
-            ScriptOwner::Account(address) => (address.to_string(), at_owner(owner, "active-script")),
+            ScriptOwner::Account(address) => address.to_string(),
             ScriptOwner::Domain(domain) => {
                 let stage = if after { "after" } else { "before" };
-                (format!("{domain}, {stage} the scripts of its accounts"), at_owner(owner, "active-scripts"))
+                format!("{domain}, {stage} the scripts of its accounts")
             }
         };
         let text = match &name {
             Some(name) => format!("Script {name} filters the mail of {whose}."),
             None => format!("No script filters the mail of {whose}."),
         };
-        let changed = match owner {
-            ScriptOwner::Account(_) => {
-                self.client.call(Method::PUT, &path, Some(&ActiveScriptChange { name })).await?
-            }
-            ScriptOwner::Domain(_) => {
+        let request = match owner {
+            ScriptOwner::Account(address) => requests::activate_script(address, &ActiveScriptChange { name }),
+            ScriptOwner::Domain(domain) => {
                 let change = match after {
                     true => DomainScriptsChange { after: Some(name), before: None },
                     false => DomainScriptsChange { before: Some(name), after: None },
                 };
-                self.client.call(Method::PATCH, &path, Some(&change)).await?
+                requests::activate_domain_scripts(domain, &change)
             }
         };
-        self.changed(&text, &changed)
+        self.changed(&text, &self.client.send(&request).await?)
     }
 }

@@ -1,20 +1,19 @@
 //! `sterna trace`
 
-use serde_json::Value;
-use sterna_node_admin::http::ADMIN_TRACE_ITEMS;
+use sterna_node_api::client::{Reply, requests};
+use sterna_node_api::{TraceQuery, TraceStepView, TraceView, field};
 
-use crate::cli::api_client::query_string;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::TraceArgs;
-use crate::cli::output::{Column, cell, format_value};
+use crate::cli::output::{ApiColumn, format_value, shown};
 
-const COLUMNS: &[Column] = &[
-    ("ID", |item| cell(item, "id")),
-    ("ARRIVED", |item| cell(item, "created")),
+const COLUMNS: &[ApiColumn<TraceView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("ARRIVED", |item| shown!(item, created)),
     ("SENDER", |item| first_detail(item, "sender")),
     ("RECIPIENTS", |item| first_detail(item, "recipients")),
-    ("LAST STEP", |item| cell(last_step(item), "step")),
-    ("REASON", |item| reason(last_step(item))),
+    ("LAST STEP", |item| last_step(item).map_or_else(none, |step| shown!(step, step))),
+    ("REASON", |item| last_step(item).and_then(|step| detail(&step, &REASONS)).unwrap_or_else(none)),
 ];
 
 /// Names of the details that explain a step, the most important one first.
@@ -23,49 +22,28 @@ const REASONS: [&str; 5] = ["reply", "folder", "error", "reason", "host"];
 impl ApiCommands {
     pub(in crate::cli) async fn trace(&self, wanted: TraceArgs) -> anyhow::Result<()> {
         if let Some(id) = wanted.id {
-            let message = self.client.get(&format!("/trace/{id}")).await?;
+            let message = self.client.send(&requests::trace(id)).await?;
             return match self.output.json {
                 true => Ok(self.output.value(&message)?),
                 false => self.print_steps(&message),
             };
         }
-        let since = wanted.since.map(|since| since.0.as_millis().to_string());
-        let until = wanted.until.map(|until| until.0.as_millis().to_string());
-        let query = query_string([
-            ("sender", wanted.sender),
-            ("recipient", wanted.recipient),
-            ("message_id", wanted.message_id),
-            ("since", since),
-            ("until", until),
-        ]);
-        let items = self.newest("/trace", &query, wanted.limit).await?;
+        let query = TraceQuery {
+            sender: wanted.sender,
+            recipient: wanted.recipient,
+            message_id: wanted.message_id,
+            since: wanted.since.map(|since| since.0),
+            until: wanted.until.map(|until| until.0),
+            ..TraceQuery::default()
+        };
+        let items = self.client.list_first(&requests::traces(&query), wanted.limit).await?;
         Ok(self.output.table(&items, COLUMNS)?)
     }
 
-    /// Reads at most `limit` items of a list that is sorted newest first.
-    pub(in crate::cli) async fn newest(
-        &self,
-        path: &str,
-        query: &str,
-        limit: usize,
-    ) -> anyhow::Result<Vec<Value>> {
-        let (mut items, mut after) = (Vec::new(), String::new());
-        while items.len() < limit {
-            let limit = (limit - items.len()).min(ADMIN_TRACE_ITEMS);
-            let page = self.client.get(&format!("{path}?limit={limit}{query}{after}")).await?;
-            items.extend(page["items"].as_array().into_iter().flatten().cloned());
-            match page["next"].as_str() {
-                Some(next) => after = format!("&after={next}"),
-                None => break,
-            }
-        }
-        Ok(items)
-    }
-
-    fn print_steps(&self, message: &Value) -> anyhow::Result<()> {
-        for step in message["steps"].as_array().into_iter().flatten() {
-            self.output.say(format!("{}  {}", cell(step, "at"), cell(step, "step")))?;
-            for (name, value) in step["details"].as_object().into_iter().flatten() {
+    fn print_steps(&self, message: &Reply<TraceView>) -> anyhow::Result<()> {
+        for step in field!(message, steps).items() {
+            self.output.say(format!("{}  {}", shown!(step, at), shown!(step, step)))?;
+            for (name, value) in field!(step, details).json().as_object().into_iter().flatten() {
                 self.output.say(format!("    {name}: {}", format_value(name, value)))?;
             }
         }
@@ -73,18 +51,21 @@ impl ApiCommands {
     }
 }
 
-fn last_step(item: &Value) -> &Value {
-    item["steps"].as_array().and_then(|steps| steps.last()).unwrap_or(&Value::Null)
+fn last_step(item: &Reply<TraceView>) -> Option<Reply<TraceStepView>> {
+    field!(item, steps).items().pop()
 }
 
 /// Returns the detail `name` from the first step that has such a detail.
-fn first_detail(item: &Value, name: &str) -> String {
-    let steps = item["steps"].as_array().into_iter().flatten();
-    let found = steps.filter_map(|step| step["details"].get(name)).next();
-    found.map_or_else(|| "-".to_owned(), |value| format_value(name, value))
+fn first_detail(item: &Reply<TraceView>, name: &str) -> String {
+    field!(item, steps).items().iter().find_map(|step| detail(step, &[name])).unwrap_or_else(none)
 }
 
-fn reason(step: &Value) -> String {
-    let known = REASONS.iter().find_map(|name| step["details"].get(name));
-    known.map_or_else(|| "-".to_owned(), |value| format_value("reason", value))
+/// Returns the first of these details that the step has.
+fn detail(step: &Reply<TraceStepView>, names: &[&str]) -> Option<String> {
+    let details = field!(step, details);
+    names.iter().find_map(|name| Some(format_value(name, details.json().get(name)?)))
+}
+
+fn none() -> String {
+    "-".to_owned()
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
-use sterna_node_api::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress};
-use sterna_storage_types::DomainName;
+use sterna_node_api::client::{Client, Reply, requests};
+use sterna_node_api::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress, field};
+use sterna_storage_types::{Address, DomainName};
 
 use super::file::fields;
 use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
-use crate::cli::api_client::{Client, percent_encode};
 
 /// Reads all domains, or only the given ones.
 pub(super) async fn current(
@@ -20,52 +20,52 @@ pub(super) async fn current(
 ) -> anyhow::Result<DirectoryState> {
     let is_meant = |name: &DomainName| only.is_none_or(|names| names.contains(name));
     let mut state = DirectoryState {
-        settings: Some(parse::<SettingsState>(client.get("/settings").await?)?),
+        settings: Some(parse::<SettingsState>(client.send(&requests::settings()).await?.into_json())?),
         ..DirectoryState::default()
     };
-    for domain in client.list_all("/domains").await? {
-        let name: DomainName = name(&domain, "name")?;
+    for domain in client.list(&requests::domains()).await? {
+        let name = field!(domain, name).parse().context("unexpected name in a response")?;
         if !is_meant(&name) {
             continue;
         }
-        let path = format!("/domains/{}", percent_encode(name.to_string()));
-        let mut domain: DomainState = parse(domain)?;
+        let mut domain: DomainState = parse(domain.into_json())?;
         if domain.relay_to.is_some() {
-            let found = client.list_all(&format!("{path}/recipients")).await?;
-            domain.recipients = serde_json::from_value(Value::Array(found))?;
+            let found = client.list(&requests::recipients(&name)).await?;
+            domain.recipients = serde_json::from_value(json!(found))?;
         }
-        for account in client.list_all(&format!("{path}/accounts")).await? {
-            state.accounts.insert(self::name(&account, "address")?, parse::<AccountState>(account)?);
+        for account in client.list(&requests::accounts(&name)).await? {
+            state.accounts.insert(
+                typed_address(&field!(account, address))?,
+                parse::<AccountState>(account.into_json())?,
+            );
         }
-        for alias in client.list_all(&format!("{path}/aliases")).await? {
+        for alias in client.list(&requests::aliases(&name)).await? {
             // Personal aliases are left out, because their owners manage them.
-            if let AliasDetails { address, targets, personal: false, .. } = serde_json::from_value(alias)? {
+            if let AliasDetails { address, targets, personal: false, .. } = alias.parse()? {
                 state.aliases.insert(address, targets.into_iter().collect());
             }
         }
-        for mut group in client.list_all(&format!("{path}/groups")).await? {
-            let address: TypedAddress = self::name(&group, "address")?;
+        for group in client.list(&requests::groups(&name)).await? {
+            let address = typed_address(&field!(group, address))?;
             // The list of groups contains only the number of members, not their addresses.
-            let members = match group["members"].as_u64() {
-                Some(0) => Vec::new(),
-                _ => {
-                    let path = format!("/groups/{}/members", percent_encode(address.to_string()));
-                    client.list_all(&path).await?
-                }
+            let members = match field!(group, members).parse() {
+                Ok(0) => Vec::new(),
+                _ => client.list(&requests::members(&address)).await?,
             };
-            group["members"] = members.iter().map(|member| member["address"].clone()).collect();
+            let mut group = group.into_json();
+            group["members"] = members.iter().map(|member| field!(member, address).into_json()).collect();
             state.groups.insert(address, parse::<GroupState>(group)?);
         }
         state.domains.insert(name, domain);
     }
-    for alias in client.list_all("/alias-domains").await? {
-        let AliasDomainView { name, target } = serde_json::from_value(alias)?;
+    for alias in client.list(&requests::domain_aliases()).await? {
+        let AliasDomainView { name, target } = alias.parse()?;
         if is_meant(&target) || is_meant(&name) {
             state.domain_aliases.insert(name, target);
         }
     }
-    for administrator in client.list_all("/administrators").await? {
-        let AdministratorView { address, role } = serde_json::from_value(administrator)?;
+    for administrator in client.list(&requests::administrators()).await? {
+        let AdministratorView { address, role } = administrator.parse()?;
         if let Some(account) = state.accounts.get_mut(&TypedAddress::from(address)) {
             account.role = role.into();
         }
@@ -73,8 +73,8 @@ pub(super) async fn current(
     Ok(state)
 }
 
-fn name<T: DeserializeOwned>(item: &Value, field: &str) -> anyhow::Result<T> {
-    serde_json::from_value(item[field].clone()).with_context(|| format!("unexpected {field} in a response"))
+fn typed_address(address: &Reply<Address>) -> anyhow::Result<TypedAddress> {
+    TypedAddress::deserialize(address.json()).context("unexpected address in a response")
 }
 
 /// Parses the fields of a response that `T` knows, and ignores the others. Fields that the server does not

@@ -7,13 +7,13 @@ use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use sterna_node_api::PropagationView;
+use sterna_node_api::client::Request;
 use sterna_storage_stores::directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
 
 use super::current::current;
 use super::file;
 use super::model::DirectoryState;
 use super::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
-use crate::cli::api_client::percent_encode;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ApplyArgs;
 use crate::cli::directory_files::quota::SMALLEST_QUOTA_OCTETS;
@@ -21,8 +21,9 @@ use crate::cli::directory_files::quota::SMALLEST_QUOTA_OCTETS;
 /// Number of changes that `sterna apply` requests at the same time.
 const APPLY_REQUESTS: usize = 8;
 
-/// A request to the API: method, path and JSON body (null for no body).
-type Request = (Method, String, Value);
+/// A request for the object of a step: method, route and JSON body (null for no body). The fields that differ
+/// determine the body, so it has no fixed type.
+type StepRequest = (Method, String, Value);
 
 /// Results of all steps.
 pub(in crate::cli) struct Applied {
@@ -109,8 +110,10 @@ impl ApiCommands {
     /// Applies one step. Returns the last response.
     async fn take(&self, step: &Step) -> anyhow::Result<Value> {
         let mut reply = Value::Null;
-        for (method, path, body) in requests(step) {
-            reply = self.client.call(method, &path, (!body.is_null()).then_some(&body)).await?;
+        for (method, route, body) in step_requests(step) {
+            let request = Request::<Value>::new(method, &route, &[&step.name]);
+            let request = if body.is_null() { request } else { request.with_body(&body) };
+            reply = self.client.send(&request).await?.into_json();
         }
         Ok(reply)
     }
@@ -130,7 +133,7 @@ fn check_quota(step: &Step) -> anyhow::Result<()> {
 }
 
 /// Returns the requests of a step, in their order.
-fn requests(step: &Step) -> Vec<Request> {
+fn step_requests(step: &Step) -> Vec<StepRequest> {
     let table = match step.kind {
         Kind::Settings => "/settings",
         Kind::Domain => "/domains",
@@ -141,14 +144,14 @@ fn requests(step: &Step) -> Vec<Request> {
     };
     let path = match step.kind {
         Kind::Settings => table.to_owned(),
-        _ => format!("{table}/{}", percent_encode(&step.name)),
+        _ => format!("{table}/{{name}}"),
     };
     let new = |name: &str| step.fields.iter().find(|field| field.name == name).map(|field| &field.new);
     if step.action == Action::Delete {
         return vec![(Method::DELETE, path, Value::Null)];
     }
     let is_new = step.action == Action::Create;
-    let mut requests: Vec<Request> = Vec::new();
+    let mut requests: Vec<StepRequest> = Vec::new();
     // The fields that the first request already contains.
     let mut sent: &[&str] = &[];
     match step.kind {
@@ -203,7 +206,7 @@ fn picked(step: &Step, names: &[&str]) -> Map<String, Value> {
 }
 
 /// Returns the requests that change a list of members or recipients, in batches.
-fn list_changes(path: &str, field: &Difference, batch: usize) -> Vec<Request> {
+fn list_changes(path: &str, field: &Difference, batch: usize) -> Vec<StepRequest> {
     let path = format!("{path}/{}", field.name);
     let (added, removed) = list_difference(&field.old, &field.new);
     let request = |part: &[&str], verb: &str| (Method::PATCH, path.clone(), json!({ verb: part }));

@@ -6,7 +6,7 @@
 
 mod folder_name;
 mod maildir_folder;
-mod message_stream;
+
 mod recovery;
 mod run;
 

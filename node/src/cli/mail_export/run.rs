@@ -5,17 +5,14 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::bail;
-use serde::Deserialize as _;
 use serde_json::{Value, json};
-use sterna_node_api::{DeletedMailView, MailboxView, Page};
+use sterna_node_api::MailboxView;
+use sterna_node_api::client::{Client, MessageStream, Request, requests};
 use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
 use super::folder_name;
 use super::maildir_folder::{MaildirFolder, replace};
-use super::message_stream::MessageStream;
-use crate::cli::api_client::Client;
-use crate::cli::commands::account::at_account;
 use crate::cli::output::Output;
 use crate::cli::progress_bar::Bar;
 
@@ -38,22 +35,20 @@ pub(in crate::cli) async fn run(
     root: &Path,
     with_deleted: bool,
 ) -> anyhow::Result<()> {
-    let path = at_account(account);
-    let mailboxes = Page::<MailboxView>::deserialize(client.get(&format!("{path}/mailboxes")).await?)?.items;
+    let mailboxes = client.send(&requests::mailboxes(account)).await?.parse()?.items;
     let mut export = Export { client, output, root, bar: Bar::new(), totals: Totals::default() };
     for mailbox in &mailboxes {
         let levels: Vec<&str> = mailbox.name.levels().collect();
-        let messages = |after| format!("{path}/mailboxes/{}/messages?after={after}", mailbox.id);
-        export.mailbox(&mailbox.name, (&levels, mailbox.uid_validity), messages).await?;
+        let messages = |after| requests::export_messages(account, mailbox.id, after);
+        export.mailbox(&mailbox.name, &levels, mailbox.uid_validity, messages).await?;
     }
     if with_deleted {
-        let deleted = client.get(&format!("{path}/deleted")).await?;
-        for mailbox in Page::<DeletedMailView>::deserialize(deleted)?.items {
+        for mailbox in client.send(&requests::deleted_mail(account)).await?.parse()?.items {
             let levels: Vec<&str> = ["Deleted"].into_iter().chain(mailbox.name.levels()).collect();
             // Requests all deleted messages, not only those after the last exported UID, because messages are
             // not deleted in the order of their UIDs.
-            let messages = |_| format!("{path}/deleted/{}/messages", mailbox.id);
-            export.mailbox(&mailbox.name, (&levels, mailbox.uid_validity), messages).await?;
+            let messages = |_| requests::export_deleted(account, mailbox.id);
+            export.mailbox(&mailbox.name, &levels, mailbox.uid_validity, messages).await?;
         }
     }
     export.bar.finish()?;
@@ -70,13 +65,14 @@ struct Export<'a> {
 }
 
 impl Export<'_> {
-    /// Exports a mailbox into the folder with these levels. `messages` returns the API's path for the messages
+    /// Exports a mailbox into the folder with these levels. `messages` returns the request for the messages
     /// after a UID. A failure is reported and counted, so that the other mailboxes are still exported.
     async fn mailbox(
         &mut self,
         mailbox: &MailboxName,
-        (levels, uid_validity): (&[&str], u32),
-        messages: impl FnOnce(u32) -> String,
+        levels: &[&str],
+        uid_validity: u32,
+        messages: impl FnOnce(u32) -> Request<MessageStream>,
     ) -> anyhow::Result<()> {
         let name = folder_name::choose(levels);
         let path = name.as_ref().map_or_else(|| self.root.to_owned(), |name| self.root.join(name));
@@ -95,16 +91,16 @@ impl Export<'_> {
         Ok(())
     }
 
-    /// Fetches the messages from this path of the API, and writes those that the folder does not contain yet.
+    /// Fetches the messages, and writes those that the folder does not contain yet.
     async fn write(
         &mut self,
-        path: &str,
+        request: &Request<MessageStream>,
         mailbox: &MailboxName,
         mut folder: MaildirFolder,
     ) -> anyhow::Result<()> {
         let Self { client, output, bar, totals, .. } = self;
         totals.existed += folder.existing.len() as u64;
-        let mut stream = MessageStream::new(client.download(path).await?);
+        let mut stream = client.download(request).await?;
         while let Some(message) = stream.next().await? {
             if folder.existing.contains(&message.uid) {
                 while stream.text().await?.is_some() {}

@@ -4,6 +4,7 @@
 use anyhow::bail;
 use serde_json::{Value, json};
 use sterna_node_admin::http::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
+use sterna_node_api::client::Client;
 use sterna_node_api::{ImportIdView, ImportOutcomeView, ImportedMessageView, NewMailboxView, parse_flags};
 use sterna_node_import::source::{ListedMessage, MailSource, SourceMessage, Unreadable};
 use sterna_storage_stores::mailstore::MailboxName;
@@ -13,7 +14,6 @@ use super::covered::{Covered, Mark};
 use super::folders::{self, Choice, Folder};
 use super::pending::Pending;
 use super::target::{Target, Upload};
-use crate::cli::api_client::Client;
 use crate::cli::byte_size::Octets;
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::progress_bar::Bar;

@@ -4,28 +4,21 @@
 use std::io::{self, Write as _};
 
 use anyhow::Context as _;
-use bytes::Bytes;
-use hyper::Method;
-use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use sterna_node_api::client::{Client, Request, Temporary, requests};
 use sterna_node_api::{
-    ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView, ImportedMessageView,
-    ImportedView, MailboxView, NewMailboxView, Page,
+    ImportIdView, ImportLookup, ImportOutcomeView, ImportTargetView, ImportedMessageView, MailboxView,
+    NewMailboxView,
 };
 use sterna_node_import::{IMPORT_FIRST_BACKOFF, IMPORT_MAX_BACKOFF};
 use sterna_node_mailbox::printable;
 use sterna_storage_stores::mailstore::{IMPORT_LOOKUPS, MailboxName};
 use sterna_storage_types::{Address, ImportId};
 
-use crate::cli::api_client::Client;
-use crate::cli::commands::account::at_account;
-use crate::cli::failure::Temporary;
-
 /// An account of the server.
 pub(super) struct Target<'a> {
     client: &'a Client,
-    path: String,
+    address: Address,
 }
 
 /// A message to upload: its attributes, which are sent as a line before the text, and the text itself.
@@ -36,25 +29,22 @@ pub(super) struct Upload {
 
 impl<'a> Target<'a> {
     pub(super) fn new(client: &'a Client, account: &Address) -> Self {
-        Self { client, path: at_account(account) }
+        Self { client, address: account.clone() }
     }
 
     /// Returns how much mail fits into the account. This is the first request of an import. It is not
     /// retried, so that a wrong address or token is reported at once.
     pub(super) async fn limits(&self) -> anyhow::Result<ImportTargetView> {
-        Ok(ImportTargetView::deserialize(self.client.get(&format!("{}/import", self.path)).await?)?)
+        Ok(self.client.send(&requests::import_target(&self.address)).await?.parse()?)
     }
 
     pub(super) async fn mailboxes(&self) -> anyhow::Result<Vec<MailboxView>> {
-        let path = format!("{}/mailboxes", self.path);
-        let page: Page<MailboxView> = persist(async || self.client.get(&path).await).await?;
-        Ok(page.items)
+        Ok(persist(self.client, &requests::mailboxes(&self.address)).await?.items)
     }
 
     /// Creates a missing mailbox, subscribes to the mailbox, or does both. `new` selects the actions.
     pub(super) async fn create(&self, new: &NewMailboxView) -> anyhow::Result<()> {
-        let path = format!("{}/mailboxes", self.path);
-        let _: Value = persist(async || self.client.call(Method::POST, &path, Some(new)).await).await?;
+        persist(self.client, &requests::create_mailbox(&self.address, new)).await?;
         Ok(())
     }
 
@@ -67,12 +57,10 @@ impl<'a> Target<'a> {
     /// Looks up import ids. Returns for each id the content hash of its message, or `None` if the account has
     /// not imported that id.
     pub(super) async fn imported(&self, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>> {
-        let path = format!("{}/import/lookup", self.path);
         let mut contents = Vec::with_capacity(ids.len());
         for ids in ids.chunks(IMPORT_LOOKUPS) {
             let lookup = ImportLookup { ids: ids.iter().copied().map(ImportIdView).collect() };
-            let found: ImportedView =
-                persist(async || self.client.call(Method::POST, &path, Some(&lookup)).await).await?;
+            let found = persist(self.client, &requests::look_up_imports(&self.address, &lookup)).await?;
             contents.extend(found.contents.into_iter().map(|content| content.map(|content| content.0)));
         }
         Ok(contents)
@@ -87,17 +75,14 @@ impl<'a> Target<'a> {
         if messages.is_empty() {
             return Ok(Vec::new());
         }
-        let path = format!("{}/mailboxes/{mailbox}/messages", self.path);
         let mut octets = Vec::with_capacity(messages.iter().map(|one| one.text.len() + 512).sum());
         for Upload { head, text } in messages {
             serde_json::to_writer(&mut octets, &head)?;
             octets.push(b'\n');
             octets.extend_from_slice(&text);
         }
-        let octets = Bytes::from(octets);
-        let stored: ImportOutcomesView =
-            persist(async || self.client.upload(&path, octets.clone()).await).await?;
-        Ok(stored.outcomes)
+        let request = requests::import_messages(&self.address, mailbox).with_octets(octets.into());
+        Ok(persist(self.client, &request).await?.outcomes)
     }
 }
 
@@ -107,11 +92,11 @@ pub(in crate::cli) async fn message_limit(client: &Client, account: &Address) ->
 }
 
 /// Retries a request for about two minutes while the server is unavailable.
-async fn persist<T: DeserializeOwned>(request: impl AsyncFn() -> anyhow::Result<Value>) -> anyhow::Result<T> {
+async fn persist<T: DeserializeOwned>(client: &Client, request: &Request<T>) -> anyhow::Result<T> {
     let mut wait = IMPORT_FIRST_BACKOFF;
     loop {
-        match request().await {
-            Ok(value) => return Ok(T::deserialize(value)?),
+        match client.send(request).await {
+            Ok(reply) => return Ok(reply.parse()?),
             Err(error) if error.downcast_ref::<Temporary>().is_some() && wait <= IMPORT_MAX_BACKOFF => {
                 // A write error is ignored, because there is nowhere else to report it.
                 let _ = writeln!(

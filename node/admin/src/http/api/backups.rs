@@ -6,16 +6,15 @@ use axum::Json;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sterna_gateway_message::header;
-use sterna_node_api::text_schemas::AddressText;
 use sterna_node_api::{
-    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoredMailboxView,
-    RestoredView, StoredBackupView,
+    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
+    RestoredMailboxView, RestoredView, StoredBackupView,
 };
 use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_transfer::backup::{
     BackupProgress, BackupSummary, BackupVerification, HeaderFilter, RestoreTotals, RestoreWish,
 };
-use sterna_storage_types::{Address, Timestamp};
+use sterna_storage_types::Timestamp;
 use tokio::sync::watch;
 
 use crate::backups::BackupService;
@@ -39,23 +38,6 @@ pub(in crate::http) struct RunQuery {
 pub(in crate::http) struct VerifyQuery {
     /// Check only the existence and length of message bodies.
     quick: bool,
-}
-
-/// What to restore.
-#[derive(Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::http) struct RestoreQuery {
-    /// Address of the account.
-    #[schemars(with = "AddressText")]
-    account: Address,
-    /// Only this mailbox and the mailboxes below it.
-    folder: Option<String>,
-    /// Only the message with this Message-ID.
-    message_id: Option<String>,
-    /// Use the last backup made at or before this time, in milliseconds since 1970.
-    at: Option<i64>,
-    /// Restore into mailboxes below this mailbox. All messages are then restored, not only the missing ones.
-    into: Option<String>,
 }
 
 fn service(admin: &ApiState) -> ApiResult<BackupService> {

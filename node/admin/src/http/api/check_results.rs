@@ -1,9 +1,9 @@
 //! Handlers for the stored result of `sterna doctor`, and for accepted findings.
 
 use axum::Json;
-use schemars::JsonSchema;
-use serde::Serialize;
-use sterna_node_api::{AcceptanceView, Empty, FindingsQuery, LastRunView, Page, PageQuery};
+use sterna_node_api::{
+    AcceptanceView, Empty, FindingsQuery, LastRunView, Page, PageQuery, StoredFindingView, SubjectView,
+};
 use sterna_storage_stores::auxiliary::doctor::{Acceptance, StoredFinding, SubjectFindings};
 use sterna_storage_types::Timestamp;
 use tokio::sync::watch;
@@ -20,26 +20,6 @@ use crate::http::state::Context;
 /// Maximum length of each text field in an operator's request to accept a doctor finding, in octets. These
 /// fields are the subject (such as a domain or host), the name of the check, and the note.
 pub(crate) const DOCTOR_TEXT_OCTETS: usize = 400;
-
-/// The stored findings about a domain, a mail host or the server.
-#[derive(Debug, Serialize, JsonSchema)]
-pub(in crate::http) struct SubjectView {
-    /// The domain or host, or `server`.
-    subject: String,
-    /// The findings, with problems first.
-    findings: Vec<StoredFindingView>,
-}
-
-/// A finding with its history.
-#[derive(Debug, Serialize, JsonSchema)]
-struct StoredFindingView {
-    #[serde(flatten)]
-    finding: Finding,
-    /// Number of runs in a row with this result.
-    runs: u32,
-    /// Whether the finding causes an alert.
-    alert: bool,
-}
 
 pub(in crate::http) async fn last(admin: Context) -> ApiResult<Json<LastRunView>> {
     Ok(Json(last_run(&admin.doctor).await?))

@@ -10,7 +10,7 @@ use sterna_storage_types::{Error, QueueId, Result};
 use super::account::ADMIN_PAGE_ITEMS;
 
 /// Maximum messages on one page of the message trace.
-pub const ADMIN_TRACE_ITEMS: usize = 1000;
+const ADMIN_TRACE_ITEMS: usize = 1000;
 
 /// Entries of the caller's scope that one page examines. If none of them matches, the page is empty although
 /// more pages may follow.

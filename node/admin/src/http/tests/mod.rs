@@ -222,8 +222,11 @@ async fn api_without_token_returns_401() {
     assert_eq!(status, StatusCode::OK);
     let (status, text) = server.raw(Method::GET, "/api/v1/proof/once", None, String::new()).await;
     assert_eq!(status, StatusCode::OK);
-    let proof = super::auth::proof(&server.admin.token, "once");
-    assert!(text.contains(&proof) && proof != super::auth::proof(&server.admin.token, "twice"), "{text}");
+    let proof = sterna_node_api::proof::proof(&server.admin.token, "once");
+    assert!(
+        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.admin.token, "twice"),
+        "{text}"
+    );
     let ready = async || server.raw(Method::GET, "/health/ready", None, String::new()).await;
     let (status, text) = ready().await;
     let expected = json!({ "status": "not ready", "reason": "starting" });

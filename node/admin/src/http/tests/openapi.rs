@@ -1,5 +1,7 @@
 //! The description of the API.
 
+use sterna_node_api::client::requests;
+
 use crate::http::openapi;
 
 #[test]
@@ -16,4 +18,12 @@ fn openapi_document_has_valid_names_and_references() {
     assert!(["get", "post", "delete"].iter().all(|method| session[method].is_object()), "{session}");
     let page = &document["paths"]["/domains"]["get"]["responses"]["200"]["content"]["application/json"];
     assert_eq!(page["schema"]["$ref"], "#/components/schemas/DomainViewPage");
+}
+
+#[test]
+fn client_uses_only_described_routes() {
+    let document = openapi::document();
+    for (method, path) in requests::ROUTES {
+        assert!(document["paths"][path][method.to_lowercase()].is_object(), "{method} {path}");
+    }
 }

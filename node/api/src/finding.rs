@@ -8,7 +8,7 @@ use sterna_storage_types::OperationId;
 pub const SERVER: &str = "server";
 
 /// Name of the check of a host's addresses. The host's other checks depend on this check.
-pub(super) const ADDRESS: &str = "address";
+pub const ADDRESS: &str = "address";
 
 /// Name of the check in the finding that is reported if the server cannot determine which DNS records a
 /// domain requires. That domain then has no other findings.
@@ -93,7 +93,7 @@ impl Finding {
     /// finding's text. Use this method if that text omits the value that was found, or if the text changes
     /// while the cause stays the same. In the state `Unknown` the values are ignored, so all unknown results
     /// of a check have the same id.
-    pub(super) fn with_values<V: AsRef<[u8]>>(self, values: impl IntoIterator<Item = V>) -> Self {
+    pub fn with_values<V: AsRef<[u8]>>(self, values: impl IntoIterator<Item = V>) -> Self {
         let values: Vec<V> = values.into_iter().filter(|_| self.state != State::Unknown).collect();
         let mut parts: Vec<&[u8]> = values.iter().map(AsRef::as_ref).collect();
         parts.sort_unstable();
@@ -104,7 +104,7 @@ impl Finding {
 
     /// Derives the id from the text of an error, with all digits removed. Otherwise the id would change with
     /// each run, because the error about an expired certificate contains the current time.
-    pub(super) fn with_error(self, reason: &str) -> Self {
+    pub fn with_error(self, reason: &str) -> Self {
         self.with_values([reason.replace(|one: char| one.is_ascii_digit(), "")])
     }
 

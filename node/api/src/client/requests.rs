@@ -1,0 +1,238 @@
+//! The requests that the command line sends: one function for each route, with the types of its parameters,
+//! its body and its response.
+
+use hyper::Method;
+use serde::Serialize;
+use sterna_storage_types::{Address, DomainName, QueueId};
+
+use super::request::Request;
+use super::streams::MessageStream;
+use crate::finding::Finding;
+use crate::{
+    AcceptanceView, AccountChange, AccountDetails, AccountRename, AccountView, ActiveScriptChange,
+    AddressGroupView, AdministratorView, AliasDetails, AliasDomainView, AliasView, ApiTokenView,
+    AppPasswordView, AuditQuery, AuditView, BackupVerificationView, BackupsView, BodiesView,
+    BrowserSessionView, ClusterView, CountsView, DeletedMailView, DeletedMessageView, DeletedView,
+    DmarcSourceView, DnsRecord, DomainChange, DomainScriptsChange, DomainView, DrillView, Empty, GroupChange,
+    GroupMemberView, HoldView, IdentityView, ImportLookup, ImportOutcomesView, ImportTargetView, ImportView,
+    ImportedAccountView, ImportedView, IndexingView, LastRunView, MailboxIndexView, MailboxView,
+    MembersChange, MembersChanged, MergeView, NewAccountView, NewApiTokenReply, NewApiTokenView,
+    NewAppPasswordReply, NewAppPasswordView, NewDkimView, NewDomainView, NewGroupView, NewHoldView,
+    NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult, QueueQuery, QueueView,
+    RecentLoginView, RecipientsChanged, RegionView, ReportQuery, ResolutionView, RestoreQuery, RestoredView,
+    RevokedTokensView, RoleView, ScriptEntryView, ScriptView, SecondFactorView, SettingsChange, SettingsView,
+    ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView, TlsResultView, TokenView,
+    TraceQuery, TraceView, TypedAddress, UndeleteRequest, UndeletedView, VerifyView, WithPropagation,
+    WithReferences,
+};
+
+type Changed<T> = WithPropagation<T>;
+
+/// One half of a [`RecipientsChange`](crate::RecipientsChange). The server validates the addresses.
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RecipientsBatch<'a> {
+    /// Addresses to add.
+    Add(&'a [String]),
+    /// Addresses to remove.
+    Remove(&'a [String]),
+}
+
+/// The fields of a [`NewAccountView`] that a shared mailbox needs.
+#[derive(Serialize)]
+pub struct NewSharedMailbox<'a> {
+    /// Its address.
+    pub address: &'a Address,
+    /// Its name.
+    pub name: &'a str,
+    /// Must be true.
+    pub shared: bool,
+}
+
+/// Declares a function for each row. Its arguments are the parameters of the path, then single parameters of
+/// the `query` or a struct of them (`filter`), then the JSON `body`.
+macro_rules! requests {
+    ($(
+        $name:ident($($segment:ident: $segment_type:ty),*)
+        $(query($($parameter:ident: $parameter_type:ty),+))? $(filter($filter:ty))? $(body($body:ty))?
+        -> $response:ty = $method:ident $path:literal;
+    )*) => {
+        /// Method and path of each request.
+        pub const ROUTES: &[(&str, &str)] = &[$((stringify!($method), $path)),*];
+
+        $(
+            #[doc = concat!("Returns the request `", stringify!($method), " ", $path, "`.")]
+            pub fn $name(
+                $($segment: $segment_type,)*
+                $($($parameter: $parameter_type,)+)?
+                $(filter: &$filter,)?
+                $(body: &$body,)?
+            ) -> Request<$response> {
+                Request::new(Method::$method, $path, &[$(&$segment),*])
+                    $($(.with_parameter(stringify!($parameter), &$parameter))+)?
+                    $(.with_parameters::<$filter>(filter))?
+                    $(.with_body::<$body>(body))?
+            }
+        )*
+    };
+}
+
+requests! {
+    domains() -> Page<DomainView> = GET "/domains";
+    create_domain() body(NewDomainView) -> Changed<DomainView> = POST "/domains";
+    domain(name: &DomainName) -> DomainView = GET "/domains/{name}";
+    change_domain(name: &DomainName) body(DomainChange) -> Changed<DomainView> = PATCH "/domains/{name}";
+    delete_domain(name: &DomainName) query(accounts: bool) -> ProgressLine<Changed<DeletedView>>
+        = DELETE "/domains/{name}";
+    dns_records(name: &DomainName) query(all: Option<bool>) -> Vec<DnsRecord> = GET "/domains/{name}/dns";
+    recipients(name: &DomainName) -> Page<String> = GET "/domains/{name}/recipients";
+    change_recipients(name: &DomainName) body(RecipientsBatch<'_>) -> Changed<RecipientsChanged>
+        = PATCH "/domains/{name}/recipients";
+    create_dkim_key(name: &DomainName) body(NewDkimView) -> Changed<DomainView> = POST "/domains/{name}/dkim";
+    delete_dkim_key(name: &DomainName, selector: &str) -> Changed<DomainView>
+        = DELETE "/domains/{name}/dkim/{selector}";
+    domain_aliases() -> Page<AliasDomainView> = GET "/alias-domains";
+    create_domain_alias() body(AliasDomainView) -> Changed<AliasDomainView> = POST "/alias-domains";
+    delete_domain_alias(name: &DomainName) -> Changed<Empty> = DELETE "/alias-domains/{name}";
+
+    accounts(name: &DomainName) -> Page<AccountView> = GET "/domains/{name}/accounts";
+    create_account() body(NewAccountView) -> Changed<WithReferences<AccountView>> = POST "/accounts";
+    create_shared_mailbox() body(NewSharedMailbox<'_>) -> Changed<WithReferences<AccountView>>
+        = POST "/accounts";
+    import_accounts() body([ImportedAccountView]) -> Changed<ImportView> = POST "/accounts/import";
+    account(address: &Address) -> AccountDetails = GET "/accounts/{address}";
+    change_account(address: &Address) body(AccountChange) -> Changed<AccountView>
+        = PATCH "/accounts/{address}";
+    delete_account(address: &Address) -> Changed<WithReferences<Empty>> = DELETE "/accounts/{address}";
+    rename_account(address: &Address) body(AccountRename) -> Changed<AccountView>
+        = POST "/accounts/{address}/rename";
+    administrators() -> Page<AdministratorView> = GET "/administrators";
+    role(address: &Address) -> RoleView = GET "/accounts/{address}/role";
+    set_role(address: &Address) body(RoleView) -> RoleView = PUT "/accounts/{address}/role";
+    shares(address: &Address) -> Page<ShareView> = GET "/accounts/{address}/shares";
+    share(address: &Address) body(ShareChange) -> Page<ShareView> = PUT "/accounts/{address}/shares";
+    repair_shares(address: &Address) -> SharesRepaired = POST "/accounts/{address}/shares/repair";
+
+    app_passwords(address: &Address) -> Page<AppPasswordView> = GET "/accounts/{address}/app-passwords";
+    create_app_password(address: &Address) body(NewAppPasswordView) -> NewAppPasswordReply
+        = POST "/accounts/{address}/app-passwords";
+    delete_app_password(address: &Address, id: &str) -> Changed<Empty>
+        = DELETE "/accounts/{address}/app-passwords/{id}";
+    tokens(address: &Address) -> Page<ApiTokenView> = GET "/accounts/{address}/tokens";
+    create_token(address: &Address) body(NewApiTokenView) -> NewApiTokenReply
+        = POST "/accounts/{address}/tokens";
+    delete_token(address: &Address, id: &str) -> Empty = DELETE "/accounts/{address}/tokens/{id}";
+    second_factor(address: &Address) -> SecondFactorView = GET "/accounts/{address}/second-factor";
+    remove_second_factor(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/second-factor";
+    sessions(address: &Address) -> Page<BrowserSessionView> = GET "/accounts/{address}/sessions";
+    end_sessions(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/sessions";
+    end_session(address: &Address, id: &str) -> Empty = DELETE "/accounts/{address}/sessions/{id}";
+    logins(address: &Address) -> Page<RecentLoginView> = GET "/accounts/{address}/logins";
+    revoke_credentials(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/credentials";
+    identity(address: &Address) -> IdentityView = GET "/accounts/{address}/identity";
+    reset_identity(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/identity";
+
+    aliases(name: &DomainName) -> Page<AliasDetails> = GET "/domains/{name}/aliases";
+    create_alias() body(AliasView) -> Changed<AliasView> = POST "/aliases";
+    alias(address: &Address) -> AliasView = GET "/aliases/{address}";
+    set_alias(address: &Address) body([TypedAddress]) -> Changed<AliasView> = PUT "/aliases/{address}";
+    delete_alias(address: &Address) -> Changed<Empty> = DELETE "/aliases/{address}";
+    resolve(address: &str) -> ResolutionView = GET "/resolve/{address}";
+    groups(name: &DomainName) -> Page<AddressGroupView> = GET "/domains/{name}/groups";
+    create_group() body(NewGroupView) -> Changed<AddressGroupView> = POST "/groups";
+    group(address: &Address) -> AddressGroupView = GET "/groups/{address}";
+    change_group(address: &Address) body(GroupChange) -> AddressGroupView = PATCH "/groups/{address}";
+    delete_group(address: &Address) -> Changed<Empty> = DELETE "/groups/{address}";
+    members(address: &Address) -> Page<GroupMemberView> = GET "/groups/{address}/members";
+    change_members(address: &Address) body(MembersChange) -> MembersChanged
+        = PATCH "/groups/{address}/members";
+
+    scripts(address: &Address) -> Vec<ScriptEntryView> = GET "/accounts/{address}/scripts";
+    script(address: &Address, name: &str) -> ScriptView = GET "/accounts/{address}/scripts/{name}";
+    store_script(address: &Address, name: &str) body(ScriptView) -> Changed<Empty>
+        = PUT "/accounts/{address}/scripts/{name}";
+    delete_script(address: &Address, name: &str) -> Changed<Empty>
+        = DELETE "/accounts/{address}/scripts/{name}";
+    activate_script(address: &Address) body(ActiveScriptChange) -> Changed<Empty>
+        = PUT "/accounts/{address}/active-script";
+    domain_scripts(name: &DomainName) -> Vec<ScriptEntryView> = GET "/domains/{name}/scripts";
+    domain_script(name: &DomainName, script: &str) -> ScriptView = GET "/domains/{name}/scripts/{script}";
+    store_domain_script(name: &DomainName, script: &str) body(ScriptView) -> Changed<Empty>
+        = PUT "/domains/{name}/scripts/{script}";
+    delete_domain_script(name: &DomainName, script: &str) -> Changed<Empty>
+        = DELETE "/domains/{name}/scripts/{script}";
+    activate_domain_scripts(name: &DomainName) body(DomainScriptsChange) -> Changed<Empty>
+        = PATCH "/domains/{name}/active-scripts";
+
+    mailboxes(address: &Address) -> Page<MailboxView> = GET "/accounts/{address}/mailboxes";
+    create_mailbox(address: &Address) body(NewMailboxView) -> Empty = POST "/accounts/{address}/mailboxes";
+    export_messages(address: &Address, mailbox: u64) query(after: u32) -> MessageStream
+        = GET "/accounts/{address}/mailboxes/{mailbox}/messages";
+    import_messages(address: &Address, mailbox: u64) -> ImportOutcomesView
+        = POST "/accounts/{address}/mailboxes/{mailbox}/messages";
+    import_target(address: &Address) -> ImportTargetView = GET "/accounts/{address}/import";
+    forget_imports(address: &Address) -> Empty = DELETE "/accounts/{address}/import";
+    look_up_imports(address: &Address) body(ImportLookup) -> ImportedView
+        = POST "/accounts/{address}/import/lookup";
+    deleted_mail(address: &Address) -> Page<DeletedMailView> = GET "/accounts/{address}/deleted";
+    deleted_messages(address: &Address, mailbox: u64) -> Page<DeletedMessageView>
+        = GET "/accounts/{address}/deleted/{mailbox}";
+    export_deleted(address: &Address, mailbox: u64) -> MessageStream
+        = GET "/accounts/{address}/deleted/{mailbox}/messages";
+    undelete(address: &Address, mailbox: u64) body(UndeleteRequest) -> UndeletedView
+        = POST "/accounts/{address}/deleted/{mailbox}/restore";
+    hold(address: &Address) -> HoldView = GET "/accounts/{address}/hold";
+    begin_hold(address: &Address) body(NewHoldView) -> HoldView = PUT "/accounts/{address}/hold";
+    release_hold(address: &Address) -> HoldView = DELETE "/accounts/{address}/hold";
+    indexing() -> IndexingView = GET "/search";
+    rebuild_indexes() -> Empty = POST "/search/rebuild";
+    index(address: &Address) -> Page<MailboxIndexView> = GET "/accounts/{address}/search";
+    rebuild_index(address: &Address) -> Empty = POST "/accounts/{address}/search/rebuild";
+
+    queue() filter(QueueQuery) -> Page<QueueView> = GET "/queue";
+    act_on_queue(action: &str) filter(QueueQuery) -> ProgressLine<QueueActionResult>
+        = POST "/queue/actions/{action}";
+    redirect_queue(to: &str) filter(QueueQuery) -> ProgressLine<QueueActionResult>
+        = POST "/queue/redirect/{to}";
+    queue_counts() -> CountsView = GET "/queue/counts";
+    queued(id: QueueId) -> QueueView = GET "/queue/{id}";
+    cancel_queued(id: QueueId) -> Empty = DELETE "/queue/{id}";
+    hold_queued(id: QueueId) -> Empty = POST "/queue/{id}/hold";
+    release_queued(id: QueueId) -> Empty = POST "/queue/{id}/release";
+    retry_queued(id: QueueId) -> Empty = POST "/queue/{id}/retry";
+    traces() filter(TraceQuery) -> Page<TraceView> = GET "/trace";
+    trace(id: QueueId) -> TraceView = GET "/trace/{id}";
+    dmarc_reports() filter(ReportQuery) -> Page<DmarcSourceView> = GET "/reports/dmarc";
+    tls_reports() filter(ReportQuery) -> Page<TlsResultView> = GET "/reports/tls";
+
+    settings() -> SettingsView = GET "/settings";
+    change_settings() body(SettingsChange) -> Changed<SettingsView> = PATCH "/settings";
+    audit_log() filter(AuditQuery) -> Page<AuditView> = GET "/audit";
+    check_server() query(hosts: bool) -> Vec<Finding> = GET "/checks";
+    run_checks() -> ProgressLine<LastRunView> = POST "/checks/runs";
+    last_run() -> LastRunView = GET "/checks/last";
+    last_findings() -> Page<SubjectView> = GET "/checks/last/findings";
+    accepted_findings() -> Page<AcceptanceView> = GET "/checks/accepted";
+    accept_finding() body(AcceptanceView) -> AcceptanceView = POST "/checks/accepted";
+    reopen_finding(id: &str) -> Empty = DELETE "/checks/accepted/{id}";
+    backups() -> BackupsView = GET "/backups";
+    make_backup() query(new_target: bool) -> ProgressLine<StoredBackupView> = POST "/backups";
+    verify_backups() query(quick: bool) -> ProgressLine<BackupVerificationView> = POST "/backups/verify";
+    restore() filter(RestoreQuery) -> ProgressLine<RestoredView> = POST "/backups/restore";
+    bodies() -> BodiesView = GET "/bodies";
+    verify_bodies() query(read: bool) -> ProgressLine<VerifyView> = POST "/bodies/verify";
+
+    region() -> RegionView = GET "/region";
+    drill() -> DrillView = GET "/region/drill";
+    held() -> Page<QueueView> = GET "/region/held";
+    cancel_held(id: QueueId) -> Empty = DELETE "/region/held/{id}";
+    retry_held(id: QueueId) -> Empty = POST "/region/held/{id}/retry";
+    merge_region() query(data: &str, dry_run: bool) -> ProgressLine<MergeView> = POST "/region/merge";
+    cluster() -> ClusterView = GET "/cluster";
+    create_join_token() body(NewTokenView) -> TokenView = POST "/cluster/tokens";
+    revoke_join_tokens() -> RevokedTokensView = DELETE "/cluster/tokens";
+    remove_node(id: u64) -> Empty = DELETE "/cluster/nodes/{id}";
+    add_voter(id: u64) -> Empty = POST "/cluster/nodes/{id}/voter";
+    add_learner(id: u64) -> Empty = POST "/cluster/nodes/{id}/copy";
+    transfer_leadership(id: u64) -> Empty = POST "/cluster/nodes/{id}/lead";
+}
