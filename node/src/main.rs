@@ -15,19 +15,19 @@ const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    let Cli { place, mut command } = cli::parse();
-    let json = place.json;
+    let Cli { options, mut command } = cli::parse();
+    let json = options.json;
     if matches!(command, Command::DocumentText) {
         return sterna_gateway_message::documents::run();
     }
-    if let Err(error) = cli::assume_owner(&place, &mut command) {
+    if let Err(error) = cli::assume_owner(&options, &mut command) {
         cli::print_error(&error, json);
         return ExitCode::FAILURE;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let result = match runtime {
         Ok(runtime) => {
-            let result = runtime.block_on(run(place, command));
+            let result = runtime.block_on(run(options, command));
             // A blocking DNS lookup cannot be cancelled, so the runtime is shut down with a timeout.
             runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
             #[cfg(feature = "foundationdb")]
@@ -47,22 +47,22 @@ fn main() -> ExitCode {
     }
 }
 
-async fn run(place: GlobalOptions, command: Command) -> anyhow::Result<()> {
+async fn run(options: GlobalOptions, command: Command) -> anyhow::Result<()> {
     match command {
-        Command::Serve => serve(&place).await,
+        Command::Serve => serve(&options).await,
         Command::Demo(arguments) => demo::run(arguments).await,
         Command::Probe(arguments) => demo::probe(arguments).await,
-        command => Box::pin(cli::run(&place, command)).await,
+        command => Box::pin(cli::run(&options, command)).await,
     }
 }
 
 /// Loads the configuration, starts logging, and runs the node until it is stopped.
-async fn serve(place: &GlobalOptions) -> anyhow::Result<()> {
-    let config = place.configuration()?;
+async fn serve(options: &GlobalOptions) -> anyhow::Result<()> {
+    let config = options.configuration()?;
     let export = config.monitoring.opentelemetry.as_ref();
     let spans = export.map(|export| SpanExport::start(export, config.host_name().to_string())).transpose()?;
     telemetry::start(&config.log, spans.as_ref())?;
-    let file = place.file()?.map_or_else(|| "none".into(), |file| file.display().to_string());
+    let file = options.file()?.map_or_else(|| "none".into(), |file| file.display().to_string());
     let version = env!("CARGO_PKG_VERSION");
     tracing::info!(version, host = %config.host_name(), configuration = file, "starting");
     let Some(node) = Node::start(&config).await? else { return Ok(()) };

@@ -37,7 +37,8 @@ pub struct HostRecords {
 impl HostRecords {
     /// Derives the records from the configuration.
     pub fn of(config: &Config) -> Self {
-        let (hosts, mut fixed) = (config.public_names(), Vec::<HostRecord>::new());
+        let hosts = config.public_names();
+        let mut fixed = Vec::<HostRecord>::new();
         let mut add = |name: String, kind: &'static str, value: String, note: &'static str| {
             if !fixed.iter().any(|one| one.name == name && (one.value == value || kind == "PTR")) {
                 fixed.push(HostRecord { name, kind, value, note });

@@ -76,7 +76,8 @@ mod tests {
     fn own_policy_is_valid_and_announced() {
         let name = |text: &str| text.parse::<DomainName>().expect("a name");
         let hosts = MailHosts { primary: vec![name("mx.a.example")], backup: vec![name("mx.b.example")] };
-        let (testing, enforce) = (text(StsMode::Testing, &hosts), text(StsMode::Enforce, &hosts));
+        let testing = text(StsMode::Testing, &hosts);
+        let enforce = text(StsMode::Enforce, &hosts);
         let policy = Policy::parse(&enforce).expect("valid");
         assert!(
             policy.allows("mx.a.example") && policy.allows("mx.b.example") && !policy.allows("a.example")

@@ -78,7 +78,9 @@ pub struct Finding {
 impl Finding {
     /// Creates a finding without a suggested fix (`cure`). Its id is derived from its text.
     pub fn new(subject: &str, check: &str, state: State, text: impl Into<String>) -> Self {
-        let (subject, check, text) = (subject.to_owned(), check.to_owned(), text.into());
+        let subject = subject.to_owned();
+        let check = check.to_owned();
+        let text = text.into();
         let value = text.clone();
         Self { id: String::new(), subject, check, state, text, cure: String::new(), accepted: false }
             .with_values([value])

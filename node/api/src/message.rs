@@ -139,7 +139,8 @@ pub fn flag_names(flags: &Flags) -> Vec<String> {
 /// Returns the flags with these names, and the names that are not valid keywords. Ignores unknown system
 /// flags, because they are specific to the server that defined them.
 pub fn parse_flags<'a>(names: impl IntoIterator<Item = &'a str>) -> (Flags, Vec<&'a str>) {
-    let (mut flags, mut invalid) = (Flags { system: SystemFlags::EMPTY, ..Flags::default() }, Vec::new());
+    let mut flags = Flags { system: SystemFlags::EMPTY, ..Flags::default() };
+    let mut invalid = Vec::new();
     for name in names {
         match SYSTEM_FLAGS.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)) {
             Some((_, flag)) => flags.system = flags.system.with(*flag),

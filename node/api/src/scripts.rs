@@ -23,7 +23,8 @@ pub struct ScriptEntryView {
 
 impl From<FilterScriptEntry> for ScriptEntryView {
     fn from(entry: FilterScriptEntry) -> Self {
-        let (active, active_after) = (entry.is_active, entry.is_active_after);
+        let active = entry.is_active;
+        let active_after = entry.is_active_after;
         Self { name: entry.name, octets: entry.octets, active, active_after }
     }
 }

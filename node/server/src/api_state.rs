@@ -52,7 +52,7 @@ pub(super) fn api_state(
         authenticator: runtime.authenticator.clone(),
         cluster: runtime.cluster.clone(),
         region,
-        health: runtime.health.clone(),
+        readiness: runtime.health.clone(),
         host_name: config.host_name(),
         public_names: config.public_names(),
         public_addresses: config.outbound.public_addresses.clone(),

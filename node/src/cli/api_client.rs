@@ -12,13 +12,13 @@ use sterna_storage_types::Secret;
 use super::args::GlobalOptions;
 
 /// Creates a client for the server that the options or the configuration name.
-pub(super) fn connect(place: &GlobalOptions, config: &Config) -> anyhow::Result<Client> {
-    let base = match &place.server {
+pub(super) fn connect(options: &GlobalOptions, config: &Config) -> anyhow::Result<Client> {
+    let base = match &options.server {
         Some(url) if url.starts_with("http://") => url.trim_end_matches('/').to_owned(),
         Some(url) => bail!("--server {url}: expected a URL such as http://127.0.0.1:8425"),
         None => format!("http://{}", first_address(config)?),
     };
-    let token = match (&place.token_file, std::env::var("STERNA_TOKEN")) {
+    let token = match (&options.token_file, std::env::var("STERNA_TOKEN")) {
         (Some(file), _) => read_token(file)?,
         (None, Ok(token)) => Secret::new(token),
         (None, Err(_)) => read_token(&config.token_file())?,

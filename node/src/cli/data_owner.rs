@@ -12,7 +12,7 @@ use super::args::{BackupCommand, BackupRestoreArgs, ClusterCommand, Command, Glo
 
 /// Switches to the owner of the data folder if root runs a command that writes to that folder. Must be called
 /// before the process starts other threads, because the switch applies only to the calling thread.
-pub fn assume_owner(place: &GlobalOptions, command: &mut Command) -> anyhow::Result<()> {
+pub fn assume_owner(options: &GlobalOptions, command: &mut Command) -> anyhow::Result<()> {
     let writes = matches!(
         command,
         Command::Cluster(ClusterCommand::Init | ClusterCommand::Join { .. } | ClusterCommand::Recover { .. })
@@ -24,10 +24,11 @@ pub fn assume_owner(place: &GlobalOptions, command: &mut Command) -> anyhow::Res
     if !writes || !geteuid().is_root() {
         return Ok(());
     }
-    let data = place.configuration()?.server.data;
+    let data = options.configuration()?.server.data;
     // If the folder does not exist, the command creates it as root.
     let Ok(folder) = fs::metadata(&data) else { return Ok(()) };
-    let (user, group) = (Uid::from_raw(folder.uid()), Gid::from_raw(folder.gid()));
+    let user = Uid::from_raw(folder.uid());
+    let group = Gid::from_raw(folder.gid());
     if user.is_root() {
         return Ok(());
     }

@@ -29,7 +29,8 @@ impl ApiCommands {
 
     /// Lists all addresses that forward to a local address that does not exist. Fails if there are any.
     pub(super) async fn check_directory(&self) -> anyhow::Result<()> {
-        let (mut known, mut found) = (HashMap::new(), Vec::new());
+        let mut known = HashMap::new();
+        let mut found = Vec::new();
         for domain in self.client.list(&requests::domains()).await? {
             let name = field!(domain, name).parse()?;
             let mut leads = vec![

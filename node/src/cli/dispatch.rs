@@ -12,12 +12,12 @@ use super::mail_export;
 use super::output::{Output, must_finish};
 
 /// Runs any command except `serve`, `demo` and `probe`.
-pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> {
-    let config = place.configuration()?;
-    let output = Output { json: place.json };
+pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()> {
+    let config = options.configuration()?;
+    let output = Output { json: options.json };
     match &command {
         Command::Check(arguments) => {
-            check::run(place, &config, arguments, &output)?;
+            check::run(options, &config, arguments, &output)?;
             if !arguments.directory {
                 return Ok(());
             }
@@ -34,7 +34,7 @@ pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> 
             return recovery::promote(&config, *accept_loss, &output).await;
         }
         Command::Sieve(SieveCommand::Check { file }) => return sieve::check(file, &output),
-        Command::Migrate(migrating) => return migrate::run(&config, migrating, &output).await,
+        Command::Migrate(arguments) => return migrate::run(&config, arguments, &output).await,
         Command::Backup(BackupCommand::Restore(wanted)) if wanted.all => {
             return backup::restore_all(&config, wanted, &output).await;
         }
@@ -47,34 +47,36 @@ pub async fn run(place: &GlobalOptions, command: Command) -> anyhow::Result<()> 
         }
         _ => {}
     }
-    let session = ApiCommands { client: connect(place, &config)?, output };
+    let commands = ApiCommands { client: connect(options, &config)?, output };
     match command {
-        Command::Cluster(command) => session.cluster(command).await,
-        Command::Doctor(given) => session.doctor(&config, given).await,
-        Command::Domain(command) => session.domain(&config, command).await,
-        Command::Account(command) => session.account(&config, command).await,
-        Command::Alias(command) => session.alias(command).await,
-        Command::Group(command) => session.group(command).await,
-        Command::Import(command) => must_finish(session.import_mail(command).await),
-        Command::Apply(arguments) if arguments.dry_run => session.apply(arguments).await,
-        Command::Apply(arguments) => must_finish(session.apply(arguments).await),
+        Command::Cluster(command) => commands.cluster(command).await,
+        Command::Doctor(given) => commands.doctor(&config, given).await,
+        Command::Domain(command) => commands.domain(&config, command).await,
+        Command::Account(command) => commands.account(&config, command).await,
+        Command::Alias(command) => commands.alias(command).await,
+        Command::Group(command) => commands.group(command).await,
+        Command::Import(command) => must_finish(commands.import_mail(command).await),
+        Command::Apply(arguments) if arguments.dry_run => commands.apply(arguments).await,
+        Command::Apply(arguments) => must_finish(commands.apply(arguments).await),
         Command::Export { account: Some(account), path: Some(path), deleted, .. } => {
-            must_finish(mail_export::run(&session.client, &session.output, &account, &path, deleted).await)
+            must_finish(mail_export::run(&commands.client, &commands.output, &account, &path, deleted).await)
         }
-        Command::Export { .. } => session.export_directory().await,
-        Command::Sieve(command) => session.sieve(command).await,
-        Command::Queue(command) => session.queue(command).await,
-        Command::Report(command) => session.report(command).await,
-        Command::Audit(wanted) => session.audit(wanted).await,
-        Command::Trace(wanted) => session.trace(wanted).await,
-        Command::Backup(command) => session.backup(command).await,
-        Command::Bodies(command) => session.bodies(command).await,
-        Command::Search(command) => session.search(command).await,
-        Command::Region(RegionCommand::Drill { authority }) => session.region_drill(&config, authority).await,
-        Command::Region(command) => session.region(command).await,
-        Command::Settings(command) => session.settings(command).await,
-        Command::Resolve { address } => session.resolve(&address).await,
-        Command::Check(_) => session.check_directory().await,
+        Command::Export { .. } => commands.export_directory().await,
+        Command::Sieve(command) => commands.sieve(command).await,
+        Command::Queue(command) => commands.queue(command).await,
+        Command::Report(command) => commands.report(command).await,
+        Command::Audit(wanted) => commands.audit(wanted).await,
+        Command::Trace(wanted) => commands.trace(wanted).await,
+        Command::Backup(command) => commands.backup(command).await,
+        Command::Bodies(command) => commands.bodies(command).await,
+        Command::Search(command) => commands.search(command).await,
+        Command::Region(RegionCommand::Drill { authority }) => {
+            commands.region_drill(&config, authority).await
+        }
+        Command::Region(command) => commands.region(command).await,
+        Command::Settings(command) => commands.settings(command).await,
+        Command::Resolve { address } => commands.resolve(&address).await,
+        Command::Check(_) => commands.check_directory().await,
         // These commands run without the admin API.
         Command::Serve | Command::Demo(_) | Command::Probe(_) | Command::Migrate(_) | Command::Restored => {
             Ok(())

@@ -44,7 +44,8 @@ impl FileFindings {
         let default = config.tls.certificate.clone().zip(config.tls.key.clone());
         let default = default.map(|(chain, key)| ("tls.certificate", CertificateFiles { chain, key }));
         let others = config.tls.domain_files().into_iter().map(|files| ("tls.domain", files));
-        let (mut loaded, mut is_complete) = (Vec::new(), default.is_some());
+        let mut loaded = Vec::new();
+        let mut is_complete = default.is_some();
         for (setting, files) in default.into_iter().chain(others) {
             match load_certificate(&files) {
                 Ok(key) => {
@@ -77,7 +78,8 @@ impl FileFindings {
         let Some((_, leaf)) = key.cert.first().and_then(|leaf| X509Certificate::from_der(leaf).ok()) else {
             return;
         };
-        let (from, until) = (leaf.validity().not_before, leaf.validity().not_after);
+        let from = leaf.validity().not_before;
+        let until = leaf.validity().not_after;
         let now = now.as_millis() / 1000;
         let state = match until.timestamp() - now {
             left if left < 0 => format!("expired on {until}"),

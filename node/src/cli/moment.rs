@@ -41,9 +41,12 @@ fn absolute(text: &str) -> Option<Timestamp> {
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "0:0"));
     let mut parts = date.splitn(3, '-');
     let mut number = || parts.next()?.parse::<u16>().ok();
-    let (year, month, day) = (number()?, number()?, number()?);
+    let year = number()?;
+    let month = number()?;
+    let day = number()?;
     let day = Day::new(year.into(), month.try_into().ok()?, day.try_into().ok()?)?;
-    let (mut seconds, mut factor) = (0, 3600);
+    let mut seconds = 0;
+    let mut factor = 3600;
     for (part, below) in time.splitn(3, ':').zip([24, 60, 60]) {
         let part = part.parse::<u16>().ok().filter(|part| *part < below)?;
         seconds += u64::from(part) * factor;

@@ -131,7 +131,8 @@ impl Output {
 
     /// Prints the progress of a long operation; on a terminal it overwrites the previous line.
     pub(super) fn progress(&self, what: &str, done: u64) -> io::Result<()> {
-        let (mut out, what) = (io::stderr(), printable::line(what));
+        let mut out = io::stderr();
+        let what = printable::line(what);
         match out.is_terminal() {
             true => write!(out, "\r{done} {what}"),
             false => writeln!(out, "{done} {what}"),
@@ -172,7 +173,8 @@ fn shorten(text: &str, width: usize) -> String {
     if length <= width {
         return text.to_owned();
     }
-    let (start, end) = (width / 2, width.saturating_sub(width / 2 + 1));
+    let start = width / 2;
+    let end = width.saturating_sub(width / 2 + 1);
     text.chars().take(start).chain(['…']).chain(text.chars().skip(length - end)).collect()
 }
 

@@ -45,7 +45,8 @@ pub(super) fn obtain(source: &PasswordSource) -> anyhow::Result<PasswordInput> {
     if !io::stdin().is_terminal() {
         bail!("no terminal to ask for the password: use --password-stdin, --generate or --no-password");
     }
-    let (first, second) = (ask("Password: ")?, ask("Repeat password: ")?);
+    let first = ask("Password: ")?;
+    let second = ask("Repeat password: ")?;
     if first.expose() != second.expose() {
         bail!("the passwords differ");
     }
@@ -127,7 +128,8 @@ mod tests {
 
     #[test]
     fn generated_passwords_are_long_and_unique() {
-        let (one, other) = (generate(), generate());
+        let one = generate();
+        let other = generate();
         assert_eq!(one.expose().len(), MADE_CHARACTERS);
         assert_ne!(one.expose(), other.expose());
     }

@@ -93,7 +93,8 @@ mod tests {
     #[test]
     fn only_own_earlier_records_are_deleted() {
         use RecordKind::{Alias, Exchange, Service, Text};
-        let (spf, key) = ("v=spf1 mx ip4:192.0.2.7 -all", "v=DKIM1; k=rsa; p=BBBB");
+        let spf = "v=spf1 mx ip4:192.0.2.7 -all";
+        let key = "v=DKIM1; k=rsa; p=BBBB";
         let [old_id, new_id] = ["a", "b"].map(|digit| format!("v=STSv1; id={}", digit.repeat(32)));
         // The numbers of added, deleted, foreign and omitted records.
         for (kind, wanted, published, expected) in [

@@ -57,8 +57,8 @@ fn smtp() -> BTreeMap<String, BTreeSet<String>> {
     let created = pattern(
         r"Reply::(?:new|with_text)\(\s*(\d{3}),\s*(?:\w+::)*(?:EnhancedCode|E)\((\d), (\d+), (\d+)\),\s*",
     );
-    let (literal, computed) =
-        (pattern(&format!("^(?:format!\\()?{TEXT}")), pattern(&format!("format!\\(\\s*{TEXT}")));
+    let literal = pattern(&format!("^(?:format!\\()?{TEXT}"));
+    let computed = pattern(&format!("format!\\(\\s*{TEXT}"));
     for reply in created.captures_iter(&source) {
         let all = reply.get(0).expect("the whole match");
         // The text may be computed earlier in the function.

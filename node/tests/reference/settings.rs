@@ -30,7 +30,8 @@ struct Section {
 fn sections(example: &str) -> Vec<Section> {
     let setting = Regex::new(r"^(# )?([a-z_0-9]+) = (.+)$").expect("a valid pattern");
     let heading = Regex::new(r"^(?:# )?(\[\[?[a-z0-9_.]+\]\]?)$").expect("a valid pattern");
-    let (mut sections, mut comment) = (Vec::<Section>::new(), String::new());
+    let mut sections = Vec::<Section>::new();
+    let mut comment = String::new();
     let mut current = 0;
     for line in example.lines() {
         if let Some(found) = heading.captures(line) {
@@ -41,7 +42,8 @@ fn sections(example: &str) -> Vec<Section> {
                 sections.push(Section { heading: found[1].to_owned(), introduction, entries: vec![] });
             }
         } else if let (Some(found), Some(section)) = (setting.captures(line), sections.get_mut(current)) {
-            let (name, value) = (format!("`{}`", &found[2]), format!("`{}`", &found[3]));
+            let name = format!("`{}`", &found[2]);
+            let value = format!("`{}`", &found[3]);
             if section.entries.iter().any(|entry| entry.names.contains(&name)) {
                 comment.clear();
                 continue;

@@ -51,13 +51,15 @@ impl<'a> PublishedChallenges<'a> {
 
     /// Publishes the answer to one challenge.
     pub(super) async fn publish(&mut self, challenge: &ChallengeHandle<'_>) -> Result<(), OrderError> {
-        let (name, proof) = (challenge.identifier(), challenge.key_authorization());
+        let name = challenge.identifier();
+        let proof = challenge.key_authorization();
         let identifier = match name.identifier {
             Identifier::Dns(name) => name.clone(),
             other => other.authorized(false).to_string(),
         };
         if let Some(dns) = &self.dns {
-            let (record, value) = (format!("_acme-challenge.{identifier}"), proof.dns_value());
+            let record = format!("_acme-challenge.{identifier}");
+            let value = proof.dns_value();
             dns.add_txt(&record, &value).await?;
             self.records.push((record, value));
             return Ok(());

@@ -141,7 +141,8 @@ impl Renewal {
         let now = self.store.now().await?;
         let failed = schedule::after_failure(before, pause.get(), now);
         self.store.set_failed_order(id, failed).await?;
-        let (advice, retry_s) = (error.advice(self.settings.challenge), failed.retry_at.since(now).as_secs());
+        let advice = error.advice(self.settings.challenge);
+        let retry_s = failed.retry_at.since(now).as_secs();
         tracing::warn!(?names, %error, advice, retry_s, "cannot get a certificate, retrying");
         Ok(())
     }

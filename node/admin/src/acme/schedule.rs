@@ -40,7 +40,8 @@ impl Validity {
 pub(super) fn validity(chain: &str) -> anyhow::Result<Validity> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes()).context("certificate from the authority")?;
     let (_, leaf) = X509Certificate::from_der(&leaf).context("certificate from the authority")?;
-    let (from, until) = (leaf.validity().not_before, leaf.validity().not_after);
+    let from = leaf.validity().not_before;
+    let until = leaf.validity().not_after;
     let time = |seconds| Timestamp::from_secs(seconds);
     Ok(Validity { from: time(from.timestamp()), until: time(until.timestamp()) })
 }
@@ -90,7 +91,9 @@ mod tests {
 
     #[test]
     fn failures_respect_common_rate_limit() {
-        let (mut now, mut failed, mut within_hour) = (START, None, 1);
+        let mut now = START;
+        let mut failed = None;
+        let mut within_hour = 1;
         for _ in 0..20 {
             let next = after_failure(failed, None, now);
             now = next.retry_at;

@@ -53,7 +53,8 @@ impl Acme {
 
     /// Starts the background tasks, which run until `stop` is cancelled.
     pub fn spawn(&self, tasks: &TaskTracker, stop: &CancellationToken) {
-        let (following, stopped) = (self.stored.clone().follow(), stop.clone());
+        let following = self.stored.clone().follow();
+        let stopped = stop.clone();
         tasks.spawn(async move { stopped.run_until_cancelled(following).await });
         tasks.spawn(self.renewal.clone().run(stop.clone()));
     }

@@ -11,7 +11,8 @@ use super::xml::escape;
 pub(super) fn document(servers: &MailServers, address: &Address) -> String {
     let MailServers { host_name, imaps_port, submissions_port, calendar_host } = servers;
     // A new profile with the same identifiers replaces the old one.
-    let (profile, account) = (uuid("profile", address), uuid("account", address));
+    let profile = uuid("profile", address);
+    let account = uuid("account", address);
     let calendars = calendar_host.as_ref().map_or(String::new(), |calendar_host| {
         let payload = |service| calendar_account(service, host_name, calendar_host, address);
         payload("CalDAV") + &payload("CardDAV")
@@ -27,7 +28,8 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
 "
         )
     };
-    let (incoming, outgoing) = (server("Incoming", imaps_port), server("Outgoing", submissions_port));
+    let incoming = server("Incoming", imaps_port);
+    let outgoing = server("Outgoing", submissions_port);
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
@@ -65,7 +67,8 @@ fn calendar_account(
     calendar_host: &DomainName,
     address: &Address,
 ) -> String {
-    let (kind, id) = (service.to_lowercase(), uuid(service, address));
+    let kind = service.to_lowercase();
+    let id = uuid(service, address);
     let address = escape(&address.to_string());
     format!(
         "    <dict>

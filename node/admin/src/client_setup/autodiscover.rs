@@ -42,7 +42,8 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
             host = servers.host_name
         )
     };
-    let (imap, smtp) = (protocol("IMAP", servers.imaps_port), protocol("SMTP", servers.submissions_port));
+    let imap = protocol("IMAP", servers.imaps_port);
+    let smtp = protocol("SMTP", servers.submissions_port);
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
 <Autodiscover xmlns="http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006">

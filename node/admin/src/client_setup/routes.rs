@@ -39,7 +39,8 @@ pub fn redirect_to_https(servers: MailServers) -> Router {
 }
 
 async fn answer(State(setup): State<Arc<ClientSetup>>, request: Request) -> Response {
-    let (servers, (parts, body)) = (&setup.servers, request.into_parts());
+    let servers = &setup.servers;
+    let (parts, body) = request.into_parts();
     let path = parts.uri.path().to_ascii_lowercase();
     let is_read = matches!(parts.method, Method::GET | Method::HEAD);
     match path.as_str() {

@@ -41,7 +41,8 @@ pub(super) fn sign(key: &CertifiedKey, document: &[u8]) -> Option<Vec<u8>> {
         _ => (&SHA256, 1, [identifier(PKCS, &[1, 1]), NULL.to_vec()].concat()),
     };
     let hash_id = der(SEQUENCE, &[&identifier(HASHES, &[hash_id])]);
-    let (data, version) = (identifier(PKCS, &[7, 1]), der(INTEGER, &[&[1]]));
+    let data = identifier(PKCS, &[7, 1]);
+    let version = der(INTEGER, &[&[1]]);
     // The TLS key signs only these attributes: the content type and the document's digest. It never directly
     // signs text that a client has chosen.
     let attribute =

@@ -42,7 +42,8 @@ fn check_certificate(octets: &[u8], now: Timestamp) -> Option<Finding> {
         Some(GeneralName::DNSName(name)) => format!("certificate for {name}"),
         _ => "certificate".to_owned(),
     };
-    let (from, until) = (leaf.validity().not_before, leaf.validity().not_after);
+    let from = leaf.validity().not_before;
+    let until = leaf.validity().not_after;
     let notice = EXPIRY_NOTICE_SECONDS.min((until.timestamp() - from.timestamp()) / 4);
     let text = match until.timestamp() - now.as_secs() {
         left if left < 0 => format!("expired on {until}: mail programs refuse to connect"),
@@ -112,14 +113,16 @@ async fn clock_offset(server: SocketAddr) -> io::Result<i32> {
         if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).await?;
     socket.connect(server).await?;
-    let (mut packet, nonce) = ([0; 48], rand::random::<[u8; 8]>());
+    let mut packet = [0; 48];
+    let nonce = rand::random::<[u8; 8]>();
     // 0x23 means version 4, client mode. The nonce is sent as the transmit timestamp, which the server echoes
     // as the originate timestamp of its answer.
     packet[0] = 0x23;
     packet[40..].copy_from_slice(&nonce);
     socket.send(&packet).await?;
     let length = socket.recv(&mut packet).await?;
-    let (is_server, is_synchronized) = (packet[0] & 7 == 4, packet[0] >> 6 != 3 && packet[1] != 0);
+    let is_server = packet[0] & 7 == 4;
+    let is_synchronized = packet[0] >> 6 != 3 && packet[1] != 0;
     if length < packet.len() || packet[24..32] != nonce || !is_server || !is_synchronized {
         return Err(io::Error::other("the answer has no valid time"));
     }

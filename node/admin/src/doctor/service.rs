@@ -84,7 +84,8 @@ impl Doctor {
         if counted == revision {
             return Ok(known);
         }
-        let (accepted, mut tally) = (self.accepted_ids().await?, Tally::default());
+        let accepted = self.accepted_ids().await?;
+        let mut tally = Tally::default();
         let count = |subject: SubjectFindings| {
             subject.findings.iter().for_each(|one| tally.add(one, accepted.contains(&one.id)));
         };
@@ -131,7 +132,8 @@ impl Doctor {
         started: Timestamp,
         progress: watch::Sender<u64>,
     ) -> Result<()> {
-        let (checker, started_in_store) = (self.checker()?, self.store.now().await?);
+        let checker = self.checker()?;
+        let started_in_store = self.store.now().await?;
         let accepted = self.store.acceptances().await?;
         // The checks of domains can add findings about hosts. So the hosts' findings are stored last,
         // together with the server's findings.
@@ -179,7 +181,11 @@ impl Doctor {
         let findings = history::merge(&self.store.findings(subject).await?, found);
         for one in findings.iter().filter(|one| one.is_confirmed && accepted.iter().all(|it| it.id != one.id))
         {
-            let (id, check, state, text, cure) = (&one.id, &one.check, &one.state, &one.text, &one.cure);
+            let id = &one.id;
+            let check = &one.check;
+            let state = &one.state;
+            let text = &one.text;
+            let cure = &one.cure;
             tracing::warn!(id, subject, check, state, text, cure, "doctor finding persists");
         }
         self.store.replace(SubjectFindings { subject: subject.to_owned(), findings }, &outdated).await

@@ -77,7 +77,8 @@ async fn accept(doctor: &Doctor, finding: &Finding) {
 #[tokio::test]
 async fn one_node_runs_checks_once_a_day() {
     let database = Database::new(MemoryEngine::new());
-    let (nodes, installation) = ([1, 2, 3].map(|number| node(&database, number)), Scripted::default());
+    let nodes = [1, 2, 3].map(|number| node(&database, number));
+    let installation = Scripted::default();
     let at = |day: i64, minutes: i64| Timestamp::from_secs((20_000 + day) * 86_400 + minutes * 60);
     let schedule = Schedule { hour: 2, since: at(0, 600) };
     let runs_by = async |now: Timestamp| {
@@ -110,8 +111,10 @@ async fn one_node_runs_checks_once_a_day() {
 async fn alert_needs_three_equal_results_and_survives_timeouts() {
     let doctor = node(&Database::new(MemoryEngine::new()), 1);
     let name = |state, text: &str| Finding::new(HOST, "name of 192.0.2.1", state, text);
-    let (none, wrong) = (name(State::Problem, "no name"), name(State::Problem, "a wrong name"));
-    let (good, timeout) = (name(State::Ok, HOST), name(State::Unknown, "timeout"));
+    let none = name(State::Problem, "no name");
+    let wrong = name(State::Problem, "a wrong name");
+    let good = name(State::Ok, HOST);
+    let timeout = name(State::Unknown, "timeout");
     let no_address = Finding::new(HOST, ADDRESS, State::Unknown, "timeout");
     let steps = [
         (&none, 0),

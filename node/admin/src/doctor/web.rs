@@ -159,7 +159,8 @@ mod tests {
     #[tokio::test]
     async fn pages_need_valid_certificate_and_own_content() {
         let made = rcgen::generate_simple_self_signed(["*.a.example".to_owned()]).expect("a certificate");
-        let (chain, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+        let chain = made.cert.pem();
+        let key = made.signing_key.serialize_pem();
         let authority = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(authority.path(), &chain).expect("written");
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -169,12 +170,14 @@ mod tests {
             Resolver::new(&DnsConfig { servers: vec![at], ..DnsConfig::default() }).expect("valid");
         let client = WebClient { resolver: &resolver, authority: Some(authority.path()), port: at.port() };
         let judge = async |page: &Page, domain: &str, policy: &str| {
-            let (name, value) = (format!("_mta-sts.{domain}"), announcement(policy));
+            let name = format!("_mta-sts.{domain}");
+            let value = announcement(policy);
             let wanted = [DnsRecord::new(name, "TXT", value, true)];
             client.judge(page, domain, &wanted, &[at.ip()]).await
         };
         for page in &PAGES {
-            let (good, bad) = (judge(page, "a.example", TEXT).await, judge(page, "b.example", TEXT).await);
+            let good = judge(page, "a.example", TEXT).await;
+            let bad = judge(page, "b.example", TEXT).await;
             assert_eq!((good.state, bad.state), (State::Ok, State::Problem), "{good:?} {bad:?}");
             assert!(bad.text.contains("certificate"), "{bad:?}");
         }

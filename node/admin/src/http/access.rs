@@ -46,7 +46,7 @@ impl Access {
     /// Fails unless the route serves the caller.
     async fn check(
         self,
-        admin: &ApiState,
+        state: &ApiState,
         caller: &Caller,
         path: &RawPathParams,
         is_read: bool,
@@ -63,19 +63,19 @@ impl Access {
             Self::Admins => caller.is_admin(),
             Self::Domain => {
                 let name = parameter::<DomainName>(path, "name")?;
-                return caller.check_domain(admin, &name).await.map(|()| None);
+                return caller.check_domain(state, &name).await.map(|()| None);
             }
             Self::Group => {
                 let address = parameter::<Address>(path, "address")?;
-                let group = admin.directory.group(&address).await?;
+                let group = state.directory.group(&address).await?;
                 if is_person && group.is_some_and(|group| group.is_owner(&signed_in.account.address)) {
                     return Ok(Some(OwnObject));
                 }
-                return caller.check_domain(admin, address.domain()).await.map(|()| None);
+                return caller.check_domain(state, address.domain()).await.map(|()| None);
             }
             Self::Address | Self::Account | Self::Own => {
                 let address = parameter::<Address>(path, "address")?;
-                let account = admin.directory.account_by_address(&address).await?;
+                let account = state.directory.account_by_address(&address).await?;
                 let is_own =
                     is_person && account.as_ref().is_some_and(|account| account.id == signed_in.account.id);
                 own = is_own.then_some(OwnObject);
@@ -85,10 +85,10 @@ impl Access {
                 if self == Self::Own {
                     return Err(ApiError::forbidden("only the account itself may do this"));
                 }
-                caller.check_domain(admin, address.domain()).await?;
+                caller.check_domain(state, address.domain()).await?;
                 match account {
                     Some(account) if !is_read => {
-                        caller.covers(&admin.directory.admin_role(account.id).await?)
+                        caller.covers(&state.directory.admin_role(account.id).await?)
                     }
                     _ => true,
                 }
@@ -120,7 +120,7 @@ fn is_setup_request(path: &str, parameters: &RawPathParams, own: &Address) -> bo
 
 /// Rejects callers that the route does not serve.
 pub(super) async fn check(
-    State((admin, access)): State<(Arc<ApiState>, Access)>,
+    State((state, access)): State<(Arc<ApiState>, Access)>,
     caller: Caller,
     path: RawPathParams,
     mut request: Request,
@@ -133,7 +133,7 @@ pub(super) async fn check(
         return ApiError::forbidden("your domain requires a second factor: set it up first").into_response();
     }
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
-    match access.check(&admin, &caller, &path, is_read).await {
+    match access.check(&state, &caller, &path, is_read).await {
         Ok(own) => {
             if let Some(own) = own {
                 request.extensions_mut().insert(own);

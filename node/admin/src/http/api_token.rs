@@ -26,17 +26,17 @@ fn parse(text: &str) -> Option<(AccountId, [u8; 16])> {
 
 /// Returns the account to which a token belongs, with the token's rights. Returns `None` if the token is not
 /// valid.
-pub(super) async fn find(admin: &ApiState, text: &str) -> ApiResult<Option<SignedIn>> {
+pub(super) async fn find(state: &ApiState, text: &str) -> ApiResult<Option<SignedIn>> {
     let Some((account, id)) = parse(text) else { return Ok(None) };
-    let token = admin.directory.api_token(account, id).await?;
+    let token = state.directory.api_token(account, id).await?;
     let Some(token) = token.filter(|token| token.expires > Timestamp::now()) else { return Ok(None) };
-    let Some(account) = enabled_account(admin, account).await? else { return Ok(None) };
-    match admin.authenticator.check_external_user(&account).await {
+    let Some(account) = enabled_account(state, account).await? else { return Ok(None) };
+    match state.authenticator.check_external_user(&account).await {
         Ok(()) => {}
         Err(error @ LoginError::Unavailable) => return Err(ApiError::unavailable(error.to_string())),
         Err(_) => return Ok(None),
     }
     let proof = Proof::Token { is_read_only: token.is_read_only, expires: token.expires };
-    let signed_in = sign_in(admin, account, proof).await?;
+    let signed_in = sign_in(state, account, proof).await?;
     Ok(Some(SignedIn { role: token.restrict(signed_in.role), ..signed_in }))
 }

@@ -14,11 +14,13 @@ const CLIENT_OCTETS: usize = 100;
 
 /// Logs an authorized request, and its result. Requests that only read are not logged.
 pub(super) async fn log_change(caller: &Caller, request: Request, next: Next) -> Response {
-    let (method, path) = (request.method().clone(), request.uri().path().to_owned());
+    let method = request.method().clone();
+    let path = request.uri().path().to_owned();
     if method == Method::GET {
         return next.run(request).await;
     }
-    let (peer, client) = (peer(&request), client_name(request.headers()));
+    let peer = peer(&request);
+    let client = client_name(request.headers());
     let account =
         caller.signed_in().map(|signed_in| tracing::field::display(signed_in.account.address.clone()));
     let response = next.run(request).await;
@@ -29,7 +31,8 @@ pub(super) async fn log_change(caller: &Caller, request: Request, next: Next) ->
 
 /// Logs a request that was refused because it has neither the admin token nor a login.
 pub(super) fn log_refusal(request: &Request) {
-    let (peer, client) = (peer(request), client_name(request.headers()));
+    let peer = peer(request);
+    let client = client_name(request.headers());
     tracing::info!(peer, client, method = %request.method(), path = request.uri().path(), "admin request refused");
 }
 

@@ -68,16 +68,16 @@ pub(super) async fn authorize(State(token): State<AdminToken>, request: Request,
 
 /// Identifies the caller: a program with a token, or an account that has logged in.
 pub(super) async fn identify(
-    State(admin): State<Arc<ApiState>>,
+    State(state): State<Arc<ApiState>>,
     Extension(entrance): Extension<Entrance>,
     request: Request,
     next: Next,
 ) -> Response {
     if let Some(given) = bearer_token(request.headers()) {
-        if entrance == Entrance::Private && is_admin_token(given, &admin.token) {
+        if entrance == Entrance::Private && is_admin_token(given, &state.token) {
             return admit(Caller::Token, request, next).await;
         }
-        return match api_token::find(&admin, given).await {
+        return match api_token::find(&state, given).await {
             Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
             Ok(None) => refuse(
                 &request,
@@ -87,7 +87,7 @@ pub(super) async fn identify(
             Err(error) => error.into_response(),
         };
     }
-    match session::find(&admin, request.method(), request.headers()).await {
+    match session::find(&state, request.method(), request.headers()).await {
         Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
         Ok(None) => refuse(&request, "log in, or send the admin token"),
         Err(error) => error.into_response(),

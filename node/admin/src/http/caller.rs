@@ -114,11 +114,11 @@ impl Caller {
 
     /// Fails unless the caller may administer the domain `name`, which may be a domain alias. An unknown
     /// domain gives the same error as a domain that the caller may not administer.
-    pub(in crate::http) async fn check_domain(&self, admin: &ApiState, name: &DomainName) -> ApiResult<()> {
+    pub(in crate::http) async fn check_domain(&self, state: &ApiState, name: &DomainName) -> ApiResult<()> {
         if self.is_server_admin() {
             return Ok(());
         }
-        match admin.directory.domain(name).await? {
+        match state.directory.domain(name).await? {
             Some(domain) if self.administers(domain.id) => Ok(()),
             _ => Err(ApiError::forbidden(format!("you do not administer the domain {name}"))),
         }
@@ -128,7 +128,7 @@ impl Caller {
     /// the caller does not administer. Addresses in `before` are exempt, because they were already set.
     pub(in crate::http) async fn check_targets<'a>(
         &self,
-        admin: &ApiState,
+        state: &ApiState,
         targets: impl IntoIterator<Item = &'a Address>,
         before: &[Address],
     ) -> ApiResult<()> {
@@ -136,7 +136,7 @@ impl Caller {
             return Ok(());
         }
         for target in targets.into_iter().filter(|target| !before.contains(target)) {
-            let domain = admin.directory.domain(target.domain()).await?;
+            let domain = state.directory.domain(target.domain()).await?;
             if domain.is_some_and(|domain| !self.administers(domain.id)) {
                 let text = format!("{target} is in a local domain that you do not administer");
                 return Err(ApiError::forbidden(text));

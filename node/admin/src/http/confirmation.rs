@@ -28,20 +28,20 @@ impl Confirmation {
     /// Fails unless the caller may create a credential of the account. The admin token needs no confirmation.
     pub(in crate::http) async fn check(
         self,
-        admin: &ApiState,
+        state: &ApiState,
         caller: &Caller,
         account: &Account,
     ) -> ApiResult<()> {
         if caller.signed_in().is_none() {
             return Ok(());
         }
-        let account = self.check_password(admin, account).await.in_field("password")?;
+        let account = self.check_password(state, account).await.in_field("password")?;
         if !account.second_factor {
             return Ok(());
         }
         let code = self.code.filter(|code| !code.trim().is_empty());
         let code = code.ok_or_else(|| ApiError::forbidden("enter the code of your authenticator app"));
-        match second_factor::check(admin, &account, &code.in_field("code")?).await? {
+        match second_factor::check(state, &account, &code.in_field("code")?).await? {
             CodeResult::Accepted => Ok(()),
             CodeResult::Wrong => {
                 Err(ApiError::forbidden("the code is wrong, or was used before").in_field("code"))
@@ -54,20 +54,20 @@ impl Confirmation {
     /// only in the setup of an account that has no other way to log in.
     pub(in crate::http) async fn check_password(
         &self,
-        admin: &ApiState,
+        state: &ApiState,
         account: &Account,
     ) -> ApiResult<Arc<Account>> {
         let password = self.password.clone().filter(|password| !password.is_empty());
         let password = Secret::new(password.ok_or_else(|| ApiError::forbidden("enter your password again"))?);
-        let confirmed = admin.authenticator.confirm_password(account, &password, self.source).await;
+        let confirmed = state.authenticator.confirm_password(account, &password, self.source).await;
         let (account, credential) = confirmed.map_err(|error| match error {
             LoginError::Unavailable => ApiError::unavailable(error.to_string()),
             LoginError::Locked { .. } => ApiError::locked(error.to_string()),
             _ => ApiError::forbidden("the current password is wrong"),
         })?;
         let is_new = account.password_hash.is_none()
-            && !admin.authenticator.has_external_password(&account)
-            && !admin.authenticator.has_identity_provider(&account);
+            && !state.authenticator.has_external_password(&account)
+            && !state.authenticator.has_identity_provider(&account);
         match credential == Credential::Password || (self.is_setup && is_new) {
             true => Ok(account),
             false => Err(ApiError::forbidden("this needs your own password, not a temporary one")),
@@ -78,9 +78,9 @@ impl Confirmation {
 impl Caller {
     /// Returns whether the caller's session was ended while its request ran. A handler asks this after it has
     /// stored a credential, and then deletes it: the credential may have missed the revocation of all others.
-    pub(in crate::http) async fn was_logged_out(&self, admin: &ApiState) -> ApiResult<bool> {
+    pub(in crate::http) async fn was_logged_out(&self, state: &ApiState) -> ApiResult<bool> {
         let (Some(signed_in), Some(session)) = (self.signed_in(), self.session()) else { return Ok(false) };
-        Ok(admin.directory.web_session(signed_in.account.id, session.id).await?.is_none())
+        Ok(state.directory.web_session(signed_in.account.id, session.id).await?.is_none())
     }
 
     /// Returns whether the caller uses an account's API token.
@@ -92,10 +92,10 @@ impl Caller {
     /// in, the token would gain its role for good.
     pub(in crate::http) async fn check_login_change(
         &self,
-        admin: &ApiState,
+        state: &ApiState,
         account: &Account,
     ) -> ApiResult<()> {
-        match self.is_api_token() && admin.directory.admin_role(account.id).await?.is_any() {
+        match self.is_api_token() && state.directory.admin_role(account.id).await?.is_any() {
             true => Err(ApiError::forbidden("a token cannot change how an administrator logs in")),
             false => Ok(()),
         }
@@ -105,10 +105,10 @@ impl Caller {
     /// may not do that for their own account.
     pub(in crate::http) async fn check_password_reset(
         &self,
-        admin: &ApiState,
+        state: &ApiState,
         account: &Account,
     ) -> ApiResult<()> {
-        self.check_login_change(admin, account).await?;
+        self.check_login_change(state, account).await?;
         match self.signed_in().is_some_and(|signed_in| signed_in.account.id == account.id) {
             true => Err(ApiError::forbidden(
                 "your own account needs the current password: use PUT /accounts/{address}/password",

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use sterna_node_cluster::readiness::Readiness;
 
 /// Returns the routes of the health checks.
-pub(super) fn routes<S>(health: Readiness) -> Router<S> {
-    Router::new().route("/health/live", get(live)).route("/health/ready", get(ready)).with_state(health)
+pub(super) fn routes<S>(readiness: Readiness) -> Router<S> {
+    Router::new().route("/health/live", get(live)).route("/health/ready", get(ready)).with_state(readiness)
 }
 
 /// Returns `200` while the process runs.
@@ -19,8 +19,8 @@ async fn live() -> Json<Value> {
 
 /// Returns `200` if the node accepts clients: ports are bound, commits complete, and the node is not shutting
 /// down. Otherwise returns `503` and the reason.
-async fn ready(State(health): State<Readiness>) -> (StatusCode, Json<Value>) {
-    match health.obstacle() {
+async fn ready(State(readiness): State<Readiness>) -> (StatusCode, Json<Value>) {
+    match readiness.obstacle() {
         None => (StatusCode::OK, Json(json!({ "status": "ready" }))),
         Some(reason) => {
             let body = json!({ "status": "not ready", "reason": reason });

@@ -39,7 +39,7 @@ pub(super) struct UsesMailAccess;
 /// What [`check`] needs for one route.
 #[derive(Clone)]
 pub(super) struct GuardedRoute {
-    pub(super) admin: Arc<ApiState>,
+    pub(super) state: Arc<ApiState>,
     pub(super) needs: MailAccess,
     pub(super) view: ObjectView,
 }
@@ -67,7 +67,7 @@ pub(super) async fn check(
             let path = request.uri().path().to_owned();
             other_change(&body.0, free, route.view.read(&path).await.as_ref())
         }
-        MailAccess::IfInUse => match is_in_use(&route.admin, &caller, &body.0["address"]).await {
+        MailAccess::IfInUse => match is_in_use(&route.state, &caller, &body.0["address"]).await {
             Ok(is_in_use) => is_in_use.then(|| Need::Field("address".into())),
             Err(error) => return error.into_response(),
         },
@@ -99,8 +99,8 @@ fn other_change(body: &Value, free: &[&str], present: Option<&Map<String, Value>
 
 /// Returns whether a new account at this address would get mail that is meant for others. The answer is `false`
 /// for an address that the handler refuses.
-async fn is_in_use(admin: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
-    let (Ok(address), directory) = (TypedAddress::deserialize(address), &admin.directory) else {
+async fn is_in_use(state: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
+    let (Ok(address), directory) = (TypedAddress::deserialize(address), &state.directory) else {
         return Ok(false);
     };
     let domain = directory.domain(address.domain()).await?;

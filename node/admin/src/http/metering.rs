@@ -96,7 +96,8 @@ async fn receive(mut body: Body, memory: &mut Reservation) -> ApiResult<Vec<u8>>
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| ApiError::invalid(format!("the request ended early: {error}")))?;
         let Ok(part) = frame.into_data() else { continue };
-        let (length, most) = (octets.len() + part.len(), ADMIN_REQUEST_OCTETS);
+        let length = octets.len() + part.len();
+        let most = ADMIN_REQUEST_OCTETS;
         if length > most {
             return Err(too_large(format!("a request may have at most {most} octets")));
         }
@@ -113,7 +114,10 @@ fn parsed_octets(text: &[u8]) -> ApiResult<usize> {
     const VALUE_OCTETS: usize = 192;
     /// `serde_json` refuses a text at this depth, and parses no further.
     const DEPTH: usize = 128;
-    let (mut containers, mut values, mut depth, mut is_in_string) = (0, 0, 0usize, false);
+    let mut containers = 0;
+    let mut values = 0;
+    let mut depth = 0usize;
+    let mut is_in_string = false;
     let mut octets = text.iter();
     while let Some(octet) = octets.next().filter(|_| depth <= DEPTH) {
         match octet {

@@ -65,8 +65,8 @@ where
     F: Future<Output = ApiResult<T>> + Send + 'static,
 {
     let (lines, receiver) = mpsc::channel(ADMIN_PROGRESS_LINES);
-    let teller = std::sync::Arc::new(Progress { lines });
-    let mut work = budget::long_work(work(teller.clone()));
+    let progress = std::sync::Arc::new(Progress { lines });
+    let mut work = budget::long_work(work(progress.clone()));
     // The first poll binds the work to the payer of the request.
     let finished = (&mut work).now_or_never();
     tokio::spawn(async move {
@@ -78,7 +78,7 @@ where
             Ok(result) => ProgressLine::Result(result),
             Err(failure) => ProgressLine::Error(failure.into_view()),
         };
-        teller.line(&last).await;
+        progress.line(&last).await;
     });
     let stream = futures::stream::unfold(receiver, |mut receiver| async {
         receiver.recv().await.map(|line| (Ok::<_, Infallible>(line), receiver))

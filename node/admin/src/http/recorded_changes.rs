@@ -51,7 +51,7 @@ const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 /// The data needed to record the requests of one route.
 #[derive(Clone)]
 pub(super) struct RecordedRoute {
-    pub(super) admin: Arc<ApiState>,
+    pub(super) state: Arc<ApiState>,
     pub(super) view: ObjectView,
     pub(super) path: &'static str,
     /// What the route does, in a few words.
@@ -70,7 +70,7 @@ impl RecordedRoute {
         let (_, named) = parameters.iter().find(|(name, _)| ["address", "name"].contains(name))?;
         if self.path.starts_with("/accounts/")
             && let Ok(address) = named.parse()
-            && let Ok(Some(account)) = self.admin.directory.account_by_address(&address).await
+            && let Ok(Some(account)) = self.state.directory.account_by_address(&address).await
         {
             return Some(account.address.to_string());
         }
@@ -87,14 +87,15 @@ pub(super) async fn record(
     request: Request,
     next: Next,
 ) -> Response {
-    let Some(audit) = route.admin.audit.clone() else { return next.run(request).await };
+    let Some(audit) = route.state.audit.clone() else { return next.run(request).await };
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let mail_access = request.extensions().get::<UsesMailAccess>().is_some();
     let reads_mail = is_read && mail_access;
     if !reads_mail && (is_read || !route.is_recorded) {
         return next.run(request).await;
     }
-    let (action, path) = (format!("{} {}", request.method(), route.path), request.uri().path().to_owned());
+    let action = format!("{} {}", request.method(), route.path);
+    let path = request.uri().path().to_owned();
     let client =
         request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
     let client = (client.unwrap_or_default(), client_name(request.headers()));
@@ -145,7 +146,8 @@ fn changed_values(
 ) -> BTreeMap<String, (Option<String>, Option<String>)> {
     let mut values = BTreeMap::new();
     for field in before.keys().chain(after.keys()).filter(|field| !VOLATILE.contains(&field.as_str())) {
-        let (old, new) = (before.get(field), after.get(field));
+        let old = before.get(field);
+        let new = after.get(field);
         if old != new {
             values.insert(field.clone(), (old.and_then(shown), new.and_then(shown)));
         }
@@ -180,7 +182,8 @@ mod tests {
         let before = json!({ "name": "Ann", "quota_octets": null, "messages": 1, "forward": [] });
         let after = json!({ "name": "Ann", "quota_octets": 5, "messages": 2, "forward": ["a@b"] });
         let body = json!({ "password": "geheim", "quota_octets": 5, "add": ["x"] });
-        let (before, after) = (before.as_object().expect("fields"), after.as_object().expect("fields"));
+        let before = before.as_object().expect("fields");
+        let after = after.as_object().expect("fields");
         let changed = changed_values(before, after, &body);
         let text = |text: &str| Some(text.to_owned());
         let expected = [

@@ -29,47 +29,48 @@ use crate::metrics::MetricsExporter;
 const ADMIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the routes of a port that serves the whole API.
-pub(super) fn router(admin: Arc<ApiState>) -> Router {
+pub(super) fn router(state: Arc<ApiState>) -> Router {
     Router::new()
-        .merge(api(&admin, Entrance::Private))
+        .merge(api(&state, Entrance::Private))
         .merge(console::routes())
-        .merge(health::routes(admin.health.clone()))
+        .merge(health::routes(state.readiness.clone()))
         .fallback(async || ApiError::not_found("this path"))
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
-        .merge(jmap(&admin, Entrance::Private))
+        .merge(jmap(&state, Entrance::Private))
 }
 
 /// Returns the routes for the public HTTPS port. That port accepts sessions and API tokens of accounts, but
 /// not the admin token.
-pub fn public_routes(admin: &Arc<ApiState>) -> Router {
-    api(admin, Entrance::Public)
+pub fn public_routes(state: &Arc<ApiState>) -> Router {
+    api(state, Entrance::Public)
         .merge(console::routes())
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
-        .merge(jmap(admin, Entrance::Public))
+        .merge(jmap(state, Entrance::Public))
 }
 
 /// Returns the routes of JMAP, which have time limits of their own.
-fn jmap(admin: &ApiState, entrance: Entrance) -> Router {
-    let context = admin.jmap.clone();
+fn jmap(state: &ApiState, entrance: Entrance) -> Router {
+    let context = state.jmap.clone();
     context.map_or_else(Router::new, |context| jmap::routes(context, entrance == Entrance::Public))
 }
 
 /// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
-fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
+fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
     let views: Vec<_> = routes::table().into_iter().filter(|route| route.shows_object).collect();
     let view_paths: Vec<&str> = views.iter().map(|route| route.path).collect();
     let views =
         views.into_iter().fold(Router::new(), |router, route| router.route(route.path, route.handler));
-    let views = views.with_state(admin.clone());
-    let meter = |body| middleware::from_fn_with_state((admin.budget.clone(), body), metering::meter);
+    let views = views.with_state(state.clone());
+    let meter = |body| middleware::from_fn_with_state((state.budget.clone(), body), metering::meter);
     let mut protected = Router::new();
     for route in routes::table() {
-        let (path, view) = (route.path, ObjectView::new(&views, &view_paths, route.path));
-        let guarded = GuardedRoute { admin: admin.clone(), needs: route.mail_access, view: view.clone() };
+        let path = route.path;
+        let view = ObjectView::new(&views, &view_paths, route.path);
+        let guarded = GuardedRoute { state: state.clone(), needs: route.mail_access, view: view.clone() };
         let recorded = RecordedRoute {
-            admin: admin.clone(),
+            state: state.clone(),
             view,
             path,
             summary: route.summary,
@@ -78,7 +79,7 @@ fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
         };
         // A request passes these layers in this order.
         let layers = (
-            middleware::from_fn_with_state((admin.clone(), route.access), access::check),
+            middleware::from_fn_with_state((state.clone(), route.access), access::check),
             meter(route.body),
             middleware::from_fn_with_state(guarded, mail_access::check),
             middleware::from_fn_with_state(recorded, recorded_changes::record),
@@ -92,7 +93,7 @@ fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
     };
     let api = protected
         .fallback(async || ApiError::not_found("this path"))
-        .layer(middleware::from_fn_with_state(admin.clone(), auth::identify))
+        .layer(middleware::from_fn_with_state(state.clone(), auth::identify))
         .route("/openapi.json", get(document));
     let open = routes::open(entrance).into_iter();
     let api = open.fold(api, |api, route| api.route(route.path, route.handler.layer(meter(route.body))));
@@ -101,11 +102,11 @@ fn api(admin: &Arc<ApiState>, entrance: Entrance) -> Router {
         .nest("/api/v1", api)
         .layer(Extension(entrance))
         .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))
-        .with_state(admin.clone())
+        .with_state(state.clone())
 }
 
 /// Returns the routes that a node in a backup region serves while the primary region does not answer.
-pub(super) fn region_router(state: RegionState, token: Secret<String>, health: Readiness) -> Router {
+pub(super) fn region_router(state: RegionState, token: Secret<String>, readiness: Readiness) -> Router {
     let token = AdminToken(token);
     let unavailable = || async {
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the primary region does not answer")
@@ -120,15 +121,15 @@ pub(super) fn region_router(state: RegionState, token: Secret<String>, health: R
     Router::new()
         .nest("/v1", api.clone())
         .nest("/api/v1", api)
-        .merge(health::routes(health))
+        .merge(health::routes(readiness))
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
         .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))
 }
 
 /// Returns the routes of the monitoring port.
-pub(super) fn monitoring(health: Readiness, metrics: MetricsExporter) -> Router {
-    health::routes(health)
+pub(super) fn monitoring(readiness: Readiness, metrics: MetricsExporter) -> Router {
+    health::routes(readiness)
         .route("/metrics", get(metrics::page).with_state(metrics))
         .fallback(async || ApiError::not_found("this path"))
         .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))

@@ -8,7 +8,7 @@ use super::error::ApiResult;
 use super::state::ApiState;
 
 /// Checks a code of the account's authenticator app, or a recovery code. Each code is accepted only once.
-pub(in crate::http) async fn check(admin: &ApiState, account: &Account, code: &str) -> ApiResult<CodeResult> {
+pub(in crate::http) async fn check(state: &ApiState, account: &Account, code: &str) -> ApiResult<CodeResult> {
     let now = Timestamp::now();
-    Ok(admin.directory.use_second_factor(account.id, |factor| totp::find(factor, code, now)).await?)
+    Ok(state.directory.use_second_factor(account.id, |factor| totp::find(factor, code, now)).await?)
 }

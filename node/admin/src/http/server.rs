@@ -29,10 +29,10 @@ const ADMIN_HEADER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the function that serves the connections of an API listener.
 pub fn handler(
-    admin: Arc<ApiState>,
+    state: Arc<ApiState>,
     drain: Drain,
 ) -> impl Fn(Connection) -> BoxFuture<'static, ()> + Clone + Send + Sync + 'static {
-    serve_routes(router(admin), drain)
+    serve_routes(router(state), drain)
 }
 
 /// An API that starts serving before the stores are open. It has only the region routes until
@@ -44,13 +44,13 @@ pub struct EarlyApi {
 
 impl EarlyApi {
     /// Creates the API with only the routes for regions.
-    pub fn new(state: RegionState, token: Secret<String>, health: Readiness) -> Self {
-        Self { routes: Arc::new(Mutex::new(region_router(state, token, health))) }
+    pub fn new(state: RegionState, token: Secret<String>, readiness: Readiness) -> Self {
+        Self { routes: Arc::new(Mutex::new(region_router(state, token, readiness))) }
     }
 
     /// Serves all routes on connections that are accepted from now on.
-    pub fn complete(&self, admin: Arc<ApiState>) {
-        *self.routes.lock() = router(admin);
+    pub fn complete(&self, state: Arc<ApiState>) {
+        *self.routes.lock() = router(state);
     }
 
     /// Returns the function that serves the connections of this API's listeners.
@@ -65,11 +65,11 @@ impl EarlyApi {
 
 /// Returns the function that serves the connections of a monitoring listener.
 pub fn monitoring_handler(
-    health: Readiness,
+    readiness: Readiness,
     metrics: MetricsExporter,
     drain: Drain,
 ) -> impl Fn(Connection) -> BoxFuture<'static, ()> + Clone + Send + Sync + 'static {
-    serve_routes(monitoring(health, metrics), drain)
+    serve_routes(monitoring(readiness, metrics), drain)
 }
 
 /// Returns the function that answers the connections of a listener with these routes.

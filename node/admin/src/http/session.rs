@@ -73,7 +73,7 @@ fn cookie(value: &str, seconds: u64, is_secure: bool) -> HeaderValue {
 
 /// Creates a session for an account that has proven its password.
 pub(in crate::http) async fn start(
-    admin: &ApiState,
+    state: &ApiState,
     account: Arc<Account>,
     credential: Credential,
     source: IpAddr,
@@ -88,25 +88,25 @@ pub(in crate::http) async fn start(
         password_mark: password_mark(&account),
         source: Some(source.to_canonical()),
         client: client.replace(char::is_control, " "),
-        login: Some(login(admin, &account, credential).await?),
+        login: Some(login(state, &account, credential).await?),
     };
-    admin.directory.put_web_session(account.id, &session).await?;
+    state.directory.put_web_session(account.id, &session).await?;
     let proof = Proof::Password { session, csrf_token: secret.csrf_token() };
-    Ok((secret, sign_in(admin, account, proof).await?))
+    Ok((secret, sign_in(state, account, proof).await?))
 }
 
 /// Returns the account that has sent the request; `None` without a valid session. Fails if a request other
 /// than GET or HEAD lacks the CSRF token.
 pub(super) async fn find(
-    admin: &ApiState,
+    state: &ApiState,
     method: &Method,
     headers: &HeaderMap,
 ) -> ApiResult<Option<SignedIn>> {
     let Some(secret) = SessionSecret::of(headers) else { return Ok(None) };
-    let Some(session) = admin.directory.web_session(secret.account, secret.id()).await? else {
+    let Some(session) = state.directory.web_session(secret.account, secret.id()).await? else {
         return Ok(None);
     };
-    let found = admin.directory.account_with_domain(secret.account).await?.found;
+    let found = state.directory.account_with_domain(secret.account).await?.found;
     let Some((account, _)) = found.filter(|(account, domain)| is_valid(&session, account, domain)) else {
         return Ok(None);
     };
@@ -118,7 +118,7 @@ pub(super) async fn find(
             "the header X-CSRF-Token is missing or wrong: GET /session returns it",
         ));
     }
-    sign_in(admin, account, Proof::Password { session, csrf_token }).await.map(Some)
+    sign_in(state, account, Proof::Password { session, csrf_token }).await.map(Some)
 }
 
 /// Returns whether a stored session is valid: it has not expired, and its login still holds.
@@ -137,33 +137,33 @@ pub(in crate::http) fn is_temporary(session: &WebSession) -> bool {
 
 /// Keeps a session valid after its user has changed the account's password in it.
 pub(in crate::http) async fn renew(
-    admin: &ApiState,
+    state: &ApiState,
     account: &Account,
     session: &WebSession,
 ) -> ApiResult<()> {
-    let login = Some(login(admin, account, Credential::Password).await?);
+    let login = Some(login(state, account, Credential::Password).await?);
     let session = WebSession { password_mark: password_mark(account), login, ..session.clone() };
-    Ok(admin.directory.put_web_session(account.id, &session).await?)
+    Ok(state.directory.put_web_session(account.id, &session).await?)
 }
 
-async fn login(admin: &ApiState, account: &Account, credential: Credential) -> ApiResult<Login> {
-    let domain = admin.directory.domain_by_id(account.domain).await?.ok_or_else(ApiError::unauthorized)?;
+async fn login(state: &ApiState, account: &Account, credential: Credential) -> ApiResult<Login> {
+    let domain = state.directory.domain_by_id(account.domain).await?.ok_or_else(ApiError::unauthorized)?;
     Ok(SessionKind::Browser.login(account, &domain, credential))
 }
 
 /// Returns the account of a token, if the account may log in.
-pub(super) async fn enabled_account(admin: &ApiState, id: AccountId) -> ApiResult<Option<Arc<Account>>> {
-    Ok(admin.directory.account_of_enabled_domain(id).await?.found.filter(|account| account.may_log_in()))
+pub(super) async fn enabled_account(state: &ApiState, id: AccountId) -> ApiResult<Option<Arc<Account>>> {
+    Ok(state.directory.account_of_enabled_domain(id).await?.found.filter(|account| account.may_log_in()))
 }
 
 /// Looks up the rights of an account that has identified itself. A temporary password opens the account, but
 /// not its role: an administrator can create credentials that outlast that password.
-pub(super) async fn sign_in(admin: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
+pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
     let role = match &proof {
         Proof::Password { session, .. } if is_temporary(session) => AdminRole::default(),
-        _ => admin.directory.admin_role(account.id).await?,
+        _ => state.directory.admin_role(account.id).await?,
     };
-    let domain = admin.directory.domain_by_id(account.domain).await?;
+    let domain = state.directory.domain_by_id(account.domain).await?;
     let needs_second_factor =
         !account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor);
     Ok(SignedIn { account, role, needs_second_factor, proof })

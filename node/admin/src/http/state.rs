@@ -68,7 +68,7 @@ pub struct ApiServices {
     /// The node's region.
     pub region: RegionState,
     /// Whether the node is ready.
-    pub health: Readiness,
+    pub readiness: Readiness,
     /// The server's host name.
     pub host_name: DomainName,
     /// Names for MX and SRV records, at least one.
@@ -146,14 +146,14 @@ pub(in crate::http) enum Entrance {
 pub(in crate::http) struct AdminToken(pub(in crate::http) Secret<String>);
 
 impl FromRef<Arc<ApiState>> for AdminToken {
-    fn from_ref(admin: &Arc<ApiState>) -> Self {
-        Self(admin.token.clone())
+    fn from_ref(state: &Arc<ApiState>) -> Self {
+        Self(state.token.clone())
     }
 }
 
 impl FromRef<Arc<ApiState>> for RegionState {
-    fn from_ref(admin: &Arc<ApiState>) -> Self {
-        admin.region.clone()
+    fn from_ref(state: &Arc<ApiState>) -> Self {
+        state.region.clone()
     }
 }
 

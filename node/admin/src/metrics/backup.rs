@@ -55,7 +55,8 @@ pub(super) fn describe() {
 /// Updates the metrics periodically and never returns. Logs a daily warning if mail has been held for a long
 /// time.
 pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>) {
-    let (began, mut warned) = (Instant::now(), None);
+    let began = Instant::now();
+    let mut warned = None;
     loop {
         let is_available = mx.primary().is_available();
         gauge!("sterna_primary_available").set(f64::from(u8::from(is_available)));
@@ -81,7 +82,8 @@ pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>
                     warned.is_none_or(|at: Instant| at.elapsed() >= Duration::from_secs(24 * 60 * 60));
                 if held.oldest >= HELD_ALARM_AGE && is_due {
                     warned = Some(Instant::now());
-                    let (messages, hours) = (held.messages, held.oldest.as_secs() / 3600);
+                    let messages = held.messages;
+                    let hours = held.oldest.as_secs() / 3600;
                     tracing::warn!(messages, hours, "mail is held for the primary region");
                 }
             }

@@ -33,7 +33,8 @@ pub(super) fn describe() {
 
 /// Updates the metrics of a Raft group from its current state.
 pub(super) fn measure(group: &Group) {
-    let (status, name) = (group.status(), group.name().to_owned());
+    let status = group.status();
+    let name = group.name().to_owned();
     for (role, text) in ROLES {
         let is_current = f64::from(u8::from(status.role == role));
         gauge!("sterna_raft_role", "group" => name.clone(), "role" => text).set(is_current);

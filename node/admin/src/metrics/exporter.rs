@@ -19,7 +19,7 @@ const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct MetricsExporter {
     recorder: PrometheusHandle,
-    health: Readiness,
+    readiness: Readiness,
     /// Set once the stores are open.
     node: Arc<OnceLock<MeasuredNode>>,
 }
@@ -27,13 +27,13 @@ pub struct MetricsExporter {
 impl MetricsExporter {
     /// Installs the global recorder of the `metrics` crate. Call this once, before the stores open, because
     /// the stores create their counters when they open.
-    pub fn install(health: Readiness) -> anyhow::Result<Self> {
+    pub fn install(readiness: Readiness) -> anyhow::Result<Self> {
         let builder = PrometheusBuilder::new().set_buckets(&sterna_storage_kv::metrics::DURATION_BUCKETS)?;
         let recorder = builder.build_recorder();
         let handle = recorder.handle();
         metrics::set_global_recorder(recorder).context("installing the recorder of metrics")?;
         describe();
-        Ok(Self { recorder: handle, health, node: Arc::default() })
+        Ok(Self { recorder: handle, readiness, node: Arc::default() })
     }
 
     /// Adds the state of the node's stores to the metrics page.
@@ -43,8 +43,8 @@ impl MetricsExporter {
 
     /// Returns the metrics page.
     pub fn render(&self) -> String {
-        gauge!("sterna_ready").set(f64::from(u8::from(self.health.is_ready())));
-        gauge!("sterna_mx_open").set(f64::from(u8::from(*self.health.is_mx_open().borrow())));
+        gauge!("sterna_ready").set(f64::from(u8::from(self.readiness.is_ready())));
+        gauge!("sterna_mx_open").set(f64::from(u8::from(*self.readiness.is_mx_open().borrow())));
         process::measure();
         if let Some(node) = self.node.get() {
             node.measure();

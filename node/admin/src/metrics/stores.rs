@@ -111,7 +111,8 @@ fn measure_bucket(bodies: &BodyStore) {
 fn first_expiry(tls: &ServerTls) -> Option<(i64, i64)> {
     let expiry = |chain: &[CertificateDer<'_>]| {
         let (_, certificate) = X509Certificate::from_der(chain.first()?).ok()?;
-        let (from, until) = (certificate.validity().not_before, certificate.validity().not_after);
+        let from = certificate.validity().not_before;
+        let until = certificate.validity().not_after;
         Some((until.timestamp(), until.timestamp() - from.timestamp()))
     };
     tls.loaded().iter().filter_map(|certificate| expiry(&certificate.cert)).min()

@@ -21,7 +21,10 @@ pub fn public_rights(
     accounts: &BTreeSet<String>,
     domain: &str,
 ) -> (Entries, Vec<String>) {
-    let (mut users, mut members, mut anyone, mut left_out) = (Vec::new(), Vec::new(), None, Vec::new());
+    let mut users = Vec::new();
+    let mut members = Vec::new();
+    let mut anyone = None;
+    let mut left_out = Vec::new();
     for (holder, rights) in &folder.permissions {
         match holder {
             Holder::Account(address) => users.push((address, *rights)),

@@ -47,8 +47,11 @@ pub struct Folders<'a> {
 
 /// Translates each rule as a whole or not at all, because a partly translated rule might do harm.
 pub fn translate(folders: &Folders<'_>) -> Translation {
-    let (mut rules, mut left_out) = (String::new(), Vec::new());
-    let (mut may_have_stopped, mut has_lost_stop, mut needs_review) = (false, false, false);
+    let mut rules = String::new();
+    let mut left_out = Vec::new();
+    let mut may_have_stopped = false;
+    let mut has_lost_stop = false;
+    let mut needs_review = false;
     for rule in &folders.account.rules {
         let has = |is_meant: fn(&Action) -> bool| rule.actions.iter().any(is_meant);
         let stops = has(|action| matches!(action, Action::Stop));
@@ -181,7 +184,9 @@ fn commands(action: &Action, folders: &Folders<'_>) -> Result<Vec<String>, Strin
             vec![format!("redirect :copy {};", string(&to.to_string()))]
         }
         Action::Reply { from, subject, body } => {
-            let (from, subject, body) = (string(from), string(subject), string(body));
+            let from = string(from);
+            let subject = string(subject);
+            let body = string(body);
             // Only one reply is sent, because a second reply to the same message would make the script fail.
             vec![
                 r#"if string :is "${replied}" "" {"#.to_owned(),
@@ -193,7 +198,8 @@ fn commands(action: &Action, folders: &Folders<'_>) -> Result<Vec<String>, Strin
         Action::Move(path) => folders.select(path)?,
         Action::SetHeader { value, .. } if value.contains("%MACRO_") => return Err("it uses a macro".into()),
         Action::SetHeader { name, value } => {
-            let (name, value) = (string(name), string(value));
+            let name = string(name);
+            let value = string(value);
             vec![format!("deleteheader :index 1 {name};"), format!("addheader {name} {value};")]
         }
         Action::Other(what) => return Err(format!("it {what}")),
@@ -222,7 +228,8 @@ impl Folders<'_> {
         if let Some(known) = known.max_by_key(|known| known.len()) {
             levels[..known.len()].clone_from_slice(known);
         }
-        let (mut name, mut commands) = (string(&(self.mailbox)(levels)), Vec::new());
+        let mut name = string(&(self.mailbox)(levels));
+        let mut commands = Vec::new();
         for part in DATE_PARTS {
             let mark = format!("%{part}%");
             if name.to_ascii_lowercase().contains(&mark) {

@@ -85,7 +85,8 @@ fn criteria_match_as_in_hmailserver() {
         let rules = [rule(&[&criterion, DELETE])];
         assert_eq!([result(&rules, matching), result(&rules, other)], ["discard", "keep"], "{criterion}");
     }
-    let (body, absent) = (field(5, 2, "WORLD"), field(4, 1, "absent"));
+    let body = field(5, 2, "WORLD");
+    let absent = field(4, 1, "absent");
     let both = rule(&[&body, &absent, DELETE]);
     let one = both.replace("UseAND=\"1\"", "UseAND=\"0\"");
     let inactive = one.replace("Active=\"1\"", "Active=\"0\"");
@@ -100,7 +101,8 @@ fn actions_combine_as_in_hmailserver() {
         let rules: Vec<String> = actions.iter().map(|actions| rule(&[&always, &actions.concat()])).collect();
         result(&rules, "Subject: x")
     };
-    let (first, second) = (move_to("A"), move_to(".work.Gr&amp;APw-n.%Year%-%MONTH%"));
+    let first = move_to("A");
+    let second = move_to(".work.Gr&amp;APw-n.%Year%-%MONTH%");
     assert_eq!(result(&[&[&first], &[&second]]), "fileinto \"Work/Gr\u{fc}n/2027-01\"");
     assert_eq!(result(&[&[STOP, &first], &[DELETE]]), "fileinto \"A\"");
     assert_eq!(result(&[&[DELETE], &[&first]]), "discard");
@@ -168,7 +170,8 @@ fn most_specific_permission_of_public_folder_counts() {
 #[tokio::test]
 async fn names_in_backup_do_not_leave_data_folder() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (data, outside) = (folder.path().join("data"), folder.path().join("outside.eml"));
+    let data = folder.path().join("data");
+    let outside = folder.path().join("outside.eml");
     std::fs::create_dir_all(data.join("a.example/ann")).expect("made");
     std::fs::write(&outside, "Subject: private\r\n\r\n").expect("written");
     let names = ["../../../outside.eml", "..\\..\\..\\outside.eml", "..", outside.to_str().expect("UTF-8")];

@@ -24,7 +24,9 @@ pub fn read(mut input: impl BufRead) -> anyhow::Result<Backup> {
     if input.fill_buf()?.starts_with(b"7z\xbc\xaf") {
         bail!("it is a 7-Zip archive: unpack it with `7z x`, and pass the path of hMailServerBackup.xml");
     }
-    let (mut reader, mut buffer, mut parser) = (Reader::from_reader(input), Vec::new(), Parser::default());
+    let mut reader = Reader::from_reader(input);
+    let mut buffer = Vec::new();
+    let mut parser = Parser::default();
     loop {
         buffer.clear();
         let event = reader.read_event_into(&mut buffer);
@@ -141,7 +143,8 @@ impl Parser {
 
 /// Adds an object that belongs to no domain.
 fn add_to_server(backup: &mut Backup, within: Option<Open>, name: &str, attributes: &Attributes) -> Open {
-    let (folders, setting) = (&mut backup.public_folders, attributes.text("StringValue"));
+    let folders = &mut backup.public_folders;
+    let setting = attributes.text("StringValue");
     match (within, name) {
         (None, "Domain") => {
             backup.domains.push(domain(attributes));

@@ -337,7 +337,8 @@ impl Connection {
 
     /// Reads a literal. A literal above the limit is read to its end, and dropped.
     async fn literal(&mut self, octets: u64) -> Result<Vec<u8>, ImapError> {
-        let (mut literal, mut left) = (Vec::new(), octets);
+        let mut literal = Vec::new();
+        let mut left = octets;
         while left > 0 {
             let available = within(IMPORT_RESPONSE_TIMEOUT, self.stream.fill_buf()).await?;
             if available.is_empty() {

@@ -12,7 +12,8 @@ pub(super) fn is_notice(text: &[u8]) -> bool {
         let field = header::fields(&text[..header::length(text)]).find(|field| field.is(name))?;
         Some(String::from_utf8_lossy(&field.text()).to_lowercase())
     };
-    let (subject, from) = (field("Subject").unwrap_or_default(), field("From").unwrap_or_default());
+    let subject = field("Subject").unwrap_or_default();
+    let from = field("From").unwrap_or_default();
     let is_from_exchange = from.trim_start_matches([' ', '"']).starts_with("microsoft exchange server");
     // The subject is translated and may be encoded. The author usually has no address.
     let is_translated = is_from_exchange && (subject.contains("imap4") || !from.contains('@'));

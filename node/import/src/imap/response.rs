@@ -114,7 +114,8 @@ impl Parser<'_> {
     }
 
     fn quoted(&mut self) -> Vec<u8> {
-        let (mut text, mut at) = (Vec::new(), 0);
+        let mut text = Vec::new();
+        let mut at = 0;
         while let Some(octet) = self.rest.get(at) {
             at += 1;
             match octet {

@@ -117,7 +117,8 @@ impl Session {
 async fn examine(connection: &mut Connection, name: &str) -> Result<(u32, Option<u64>), ImapError> {
     let name = quoted(name).map_err(|error| ImapError::Final(error.to_string()))?;
     let responses = connection.command("EXAMINE", &format!("EXAMINE {name}")).await?;
-    let (mut uid_validity, mut messages) = (0, None);
+    let mut uid_validity = 0;
+    let mut messages = None;
     for values in responses {
         if values.get(2).is_some_and(|kind| kind.text().eq_ignore_ascii_case("EXISTS")) {
             messages = values[1].number();

@@ -20,7 +20,8 @@ async fn serve(dialogues: Vec<String>) -> SocketAddr {
     tokio::spawn(async move {
         for dialogue in dialogues {
             let (socket, _) = listener.accept().await.expect("a client");
-            let (mut stream, mut tag) = (BufStream::new(socket), String::new());
+            let mut stream = BufStream::new(socket);
+            let mut tag = String::new();
             for line in dialogue.lines().map(str::trim).filter(|line| !line.is_empty()) {
                 let (side, text) = line.split_once(' ').unwrap_or((line, ""));
                 match side {

@@ -153,7 +153,8 @@ impl MailSource for Maildir {
         self.files = self.list(folder)?;
         let listed = |(position, file): (u64, &MessageFile)| {
             let name = file.name();
-            let (size, modified) = (file.size_octets.to_le_bytes(), file.modified.as_secs().to_le_bytes());
+            let size = file.size_octets.to_le_bytes();
+            let modified = file.modified.as_secs().to_le_bytes();
             let levels = folder.levels.join("\0");
             let parts =
                 [b"maildir", levels.as_bytes(), file_name::split(&name).0.as_bytes(), &size, &modified];
@@ -277,7 +278,8 @@ mod tests {
     async fn control_files_linked_to_foreign_files_are_refused() {
         for name in ["subscriptions", "courierimapsubscribed", "dovecot-keywords", "dovecot-uidlist"] {
             let home = tempfile::tempdir().expect("a folder");
-            let (root, private) = (home.path().join("Maildir"), home.path().join("private"));
+            let root = home.path().join("Maildir");
+            let private = home.path().join("private");
             fs::create_dir_all(root.join("cur")).expect("made");
             fs::write(&private, "0 secret\n").expect("written");
             // The Maildir and the private file must have different owners, and only root can arrange that.

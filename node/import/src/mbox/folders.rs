@@ -171,7 +171,8 @@ mod tests {
     #[test]
     fn link_to_foreign_mbox_is_refused() {
         let home = tempfile::tempdir().expect("a folder");
-        let (root, private) = (home.path().join("mail"), home.path().join("private"));
+        let root = home.path().join("mail");
+        let private = home.path().join("private");
         fs::create_dir(&root).expect("made");
         fs::write(&private, "From bob\n").expect("written");
         // The folder and the private file must have different owners, and only root can arrange that.

@@ -50,7 +50,9 @@ impl<R: Read + Seek> Reader<R> {
         }
         let mut message =
             RawMessage { offset, date: separator::date(&separator), size_octets: 0, text: Vec::new() };
-        let (mut in_header, mut starts_line, mut after_empty) = (true, true, false);
+        let mut in_header = true;
+        let mut starts_line = true;
+        let mut after_empty = false;
         loop {
             let line = self.line()?;
             if line.is_empty() || starts_line && self.is_separator(&line, after_empty)? {

@@ -24,7 +24,8 @@ pub(super) fn date(line: &[u8]) -> Option<Timestamp> {
 /// Parses `HH:MM` or `HH:MM:SS`.
 fn seconds(time: &str) -> Option<i64> {
     let mut numbers = time.split(':').map(|part| part.parse::<u8>().ok().filter(|number| *number <= 60));
-    let (hour, minute) = (numbers.next()??, numbers.next()??);
+    let hour = numbers.next()??;
+    let minute = numbers.next()??;
     let second = numbers.next().unwrap_or(Some(0))?;
     (hour < 24).then_some(i64::from(hour) * 3600 + i64::from(minute) * 60 + i64::from(second))
 }

@@ -86,9 +86,11 @@ impl MailSource for Mbox {
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>> {
         self.opened = self.files.get(folder).context("no such folder")?.path.clone();
         let mut reader = self.reader(0)?;
-        let (mut listed, mut large) = (Vec::new(), HashMap::new());
+        let mut listed = Vec::new();
+        let mut large = HashMap::new();
         while let Some(raw) = reader.next().with_context(|| format!("reading {}", self.opened.display()))? {
-            let (position, size_octets) = (raw.offset, raw.size_octets);
+            let position = raw.offset;
+            let size_octets = raw.size_octets;
             let is_large = size_octets > self.limit_octets;
             let (text, status) = finish(raw);
             if status.is_removed || position == 0 && is_internal(&text) {

@@ -32,7 +32,7 @@ use crate::demo;
 pub struct Cli {
     /// Options that every subcommand accepts.
     #[command(flatten)]
-    pub place: GlobalOptions,
+    pub options: GlobalOptions,
     /// The subcommand.
     #[command(subcommand)]
     pub command: Command,
@@ -172,7 +172,7 @@ mod tests {
         Cli::command().debug_assert();
         let typed = ["sterna", "account", "add", "ann@a.example", "--password-stdin", "--config", "x.toml"];
         let arguments = Cli::try_parse_from(typed).expect("valid");
-        assert_eq!(arguments.place.config.as_deref(), Some(Path::new("x.toml")));
+        assert_eq!(arguments.options.config.as_deref(), Some(Path::new("x.toml")));
         let both = ["sterna", "account", "add", "ann@a.example", "--password-stdin", "--generate"];
         assert!(Cli::try_parse_from(both).is_err());
         assert!(Cli::try_parse_from(["sterna", "account", "add", "no address"]).is_err());

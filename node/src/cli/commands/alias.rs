@@ -43,7 +43,9 @@ impl ApiCommands {
 
     /// Creates the aliases that a file lists, and skips existing aliases. Reports invalid lines.
     async fn import_aliases(&self, file: &Path) -> anyhow::Result<()> {
-        let (mut made, mut existed, mut rejected) = (0, 0, RejectedLines::default());
+        let mut made = 0;
+        let mut existed = 0;
+        let mut rejected = RejectedLines::default();
         for AliasLine { number, alias } in aliases::read(open(file)?)? {
             let created = match alias {
                 Ok(alias) => self.import_alias(alias).await,

@@ -13,7 +13,7 @@ use crate::cli::output::Output;
 /// Prints warnings about the configuration and about the files that it names. The configuration itself has
 /// already been validated. Fails if the server would be unable to use one of the files.
 pub(in crate::cli) fn run(
-    place: &GlobalOptions,
+    options: &GlobalOptions,
     config: &Config,
     arguments: &CheckArgs,
     output: &Output,
@@ -29,7 +29,7 @@ pub(in crate::cli) fn run(
     if !files.errors.is_empty() {
         anyhow::bail!("{}", files.errors.join("\n"));
     }
-    match place.file()? {
+    match options.file()? {
         Some(file) => output.say(format!("{} is valid.", file.display()))?,
         None => output.say(format!("{DEFAULT_CONFIG} does not exist: using the defaults."))?,
     }

@@ -63,8 +63,10 @@ impl ApiCommands {
 
     pub(super) async fn undelete(&self, arguments: UndeleteArgs) -> anyhow::Result<()> {
         let UndeleteArgs { address, mailbox, since, uid, into } = arguments;
-        let (uids, since) = ((!uid.is_empty()).then_some(uid), since.map(|moment| moment.0));
-        let (mut request, mut restored) = (UndeleteRequest { uids, since, into, after: None }, 0);
+        let uids = (!uid.is_empty()).then_some(uid);
+        let since = since.map(|moment| moment.0);
+        let mut request = UndeleteRequest { uids, since, into, after: None };
+        let mut restored = 0;
         for mailbox in self.with_deleted_mail(&address, mailbox.as_ref()).await? {
             loop {
                 let done =

@@ -183,7 +183,8 @@ impl ApiCommands {
             }
         }
         let count = |state| findings.iter().filter(|one| one.state == state && !one.accepted).count();
-        let (problems, unknown) = (count(State::Problem), count(State::Unknown));
+        let problems = count(State::Problem);
+        let unknown = count(State::Unknown);
         self.output.say("")?;
         match problems {
             0 => Ok(self.output.say(format!("No problems; {unknown} checks without a result."))?),

@@ -76,7 +76,8 @@ impl ApiCommands {
         let mut part = ImportBatch::default();
         let mut sum =
             ImportTotals { made: 0, existed: 0, rejected: RejectedLines::default(), remarks, in_force: None };
-        let (read, ignored) = (file.columns.read(), file.columns.ignored());
+        let read = file.columns.read();
+        let ignored = file.columns.ignored();
         if let Some((name, _)) = read.iter().find(|(_, role)| file.columns.has_choice && *role == "address") {
             self.output.warn(format!("addresses are read from the column {name}"))?;
         }

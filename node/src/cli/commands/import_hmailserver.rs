@@ -37,20 +37,21 @@ impl ApiCommands {
         let applied = self.add_hmailserver(&backup, dry_run).await?;
         let mut results = Results { commands: self, dry_run, accounts: Vec::new(), failed: applied.failed };
         for account in backup.domains.iter().flat_map(|domain| &domain.accounts) {
-            let (address, folders) = (&account.address, &account.folders);
+            let address = &account.address;
+            let folders = &account.folders;
             let warnings =
                 self.import_rules(account, &backup.naming, dry_run).await.unwrap_or_else(|error| {
                     results.failed += 1;
                     vec![format!("not imported: all rules: {error:#}")]
                 });
             let copied = results.copy(address, || data.account(address, folders)).await;
-            results.add((address, folders), warnings, copied)?;
+            results.add(address, folders, warnings, copied)?;
         }
         let first = domains.first().filter(|first| only.is_empty() || only.contains(*first));
         let default = first.and_then(|first| Address::new("public", first.clone()).ok());
         match public_folders.or(default) {
             _ if backup.public_folders.is_empty() => {}
-            Some(address) => results.public_folders((&backup, &domains), &address, &data).await?,
+            Some(address) => results.public_folders(&backup, &domains, &address, &data).await?,
             None => {
                 self.output.warn("not imported: public folders: name their mailbox with --public-folders")?
             }
@@ -84,11 +85,13 @@ impl Results<'_> {
 
     async fn public_folders(
         &mut self,
-        (backup, domains): (&Backup, &[DomainName]),
+        backup: &Backup,
+        domains: &[DomainName],
         address: &Address,
         data: &DataFolder,
     ) -> anyhow::Result<()> {
-        let (name, folders) = (address.to_string(), &backup.public_folders);
+        let name = address.to_string();
+        let folders = &backup.public_folders;
         let shared = match self.dry_run {
             true => Ok(Vec::new()),
             false => self.commands.share_public_folders(backup, domains, address).await,
@@ -97,13 +100,14 @@ impl Results<'_> {
             Ok(warnings) => (warnings, self.copy(&name, || data.public(folders)).await),
             Err(error) => (Vec::new(), Err(error.context("public folders"))),
         };
-        self.add((&name, folders), warnings, copied)
+        self.add(&name, folders, warnings, copied)
     }
 
     /// Prints the result for an account, and keeps it for `--json`.
     fn add(
         &mut self,
-        (address, folders): (&str, &[Folder]),
+        address: &str,
+        folders: &[Folder],
         warnings: Vec<String>,
         copied: anyhow::Result<Option<Totals>>,
     ) -> anyhow::Result<()> {

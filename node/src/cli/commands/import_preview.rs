@@ -35,7 +35,9 @@ impl ApiCommands {
         file: AccountFile<'_>,
         mut remarks: Remarks,
     ) -> anyhow::Result<()> {
-        let (mut valid, mut shown, mut rejected) = (0_u64, Vec::new(), RejectedLines::default());
+        let mut valid = 0_u64;
+        let mut shown = Vec::new();
+        let mut rejected = RejectedLines::default();
         let mut domains = BTreeMap::new();
         for line in file.lines {
             let AccountLine { number, account } = line?;
@@ -54,7 +56,8 @@ impl ApiCommands {
                 Err(error) => rejected.add(&self.output, number, &error)?,
             }
         }
-        let (read, ignored) = (file.columns.read(), file.columns.ignored());
+        let read = file.columns.read();
+        let ignored = file.columns.ignored();
         let mut result = rejected.totals(0, 0);
         remarks.report(&self.output, &mut result)?;
         if self.output.json {

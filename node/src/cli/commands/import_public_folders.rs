@@ -36,7 +36,8 @@ impl ApiCommands {
             }
         }
         let names = mailbox_names(&source_folders(&backup.public_folders), &[]);
-        let (mut lists, mut warnings) = (HashMap::<&[String], Entries>::new(), Vec::new());
+        let mut lists = HashMap::<&[String], Entries>::new();
+        let mut warnings = Vec::new();
         // Parent folders come before their children.
         for (folder, name) in
             backup.public_folders.iter().zip(names).filter(|(one, _)| !one.permissions.is_empty())

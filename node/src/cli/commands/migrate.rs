@@ -26,10 +26,10 @@ const SUM_COLUMNS: &[Column] = &[
 /// `sterna migrate`
 pub(in crate::cli) async fn run(
     old: &Config,
-    migrating: &MigrateArgs,
+    arguments: &MigrateArgs,
     output: &Output,
 ) -> anyhow::Result<()> {
-    let Some(to) = &migrating.to else {
+    let Some(to) = &arguments.to else {
         undo(old).await?;
         return print_result(output, "undone", "This installation may serve again.");
     };
@@ -37,11 +37,12 @@ pub(in crate::cli) async fn run(
     let begun = Instant::now();
     let view = Mutex::new(View { bar: Bar::new(), stage: None });
     // An error while drawing the progress bar is ignored, because there is nowhere to report it.
-    let watcher = |sight| drop(view.lock().show(sight));
-    let journey = Migration { old, new: &new, new_file: to.display().to_string(), precopy: migrating.ahead };
-    let arrival = journey.run(&watcher).await;
+    let on_progress = |progress| drop(view.lock().show(progress));
+    let migration =
+        Migration { old, new: &new, new_file: to.display().to_string(), precopy: arguments.ahead };
+    let result = migration.run(&on_progress).await;
     view.lock().bar.finish()?;
-    match arrival? {
+    match result? {
         MigrationResult::Ahead => print_result(
             output,
             "ahead",
@@ -51,17 +52,18 @@ pub(in crate::cli) async fn run(
         MigrationResult::Now { sums, objects } => {
             let sums = sums.map(|(old, new)| rows(&old, &new)).unwrap_or_default();
             if output.json {
-                let objects = objects.map(|stock| json!({ "count": stock.objects, "octets": stock.octets }));
+                let objects =
+                    objects.map(|totals| json!({ "count": totals.objects, "octets": totals.octets }));
                 return Ok(output.value(&json!({ "outcome": "moved", "keys": sums, "objects": objects }))?);
             }
             if !sums.is_empty() {
                 output.table(&sums, SUM_COLUMNS)?;
             }
-            if let Some(stock) = objects {
+            if let Some(totals) = objects {
                 output.say(format!(
                     "Bodies: {} objects, {}, present in both stores.",
-                    stock.objects,
-                    Octets(stock.octets)
+                    totals.objects,
+                    Octets(totals.octets)
                 ))?;
             }
             output.say(format!(
@@ -103,10 +105,10 @@ struct View {
 }
 
 impl View {
-    fn show(&mut self, sight: MigrationProgress) -> std::io::Result<()> {
-        let stage = match sight {
+    fn show(&mut self, progress: MigrationProgress) -> std::io::Result<()> {
+        let stage = match progress {
             MigrationProgress::Objects(..) => "bodies".to_owned(),
-            MigrationProgress::Keys(stand, _) => format!("metadata, pass {}", stand.pass),
+            MigrationProgress::Keys(keys, _) => format!("metadata, pass {}", keys.pass),
             MigrationProgress::Bodies(_) => "checking that each body exists".to_owned(),
             MigrationProgress::Listening => "checking that no old server runs".to_owned(),
         };
@@ -115,16 +117,16 @@ impl View {
             self.stage = Some((stage.clone(), Instant::now()));
         }
         let begun = self.stage.as_ref().map_or_else(Instant::now, |(_, begun)| *begun);
-        let (part, words) = words(sight, begun.elapsed().as_secs_f64().max(0.001));
+        let (part, words) = words(progress, begun.elapsed().as_secs_f64().max(0.001));
         self.bar.draw(&stage, part, &words)
     }
 }
 
 /// Returns the values for the progress bar (completed amount and total), and the text to show beside it.
 /// `seconds` is the time since the stage began.
-fn words(sight: MigrationProgress, seconds: f64) -> (Option<(u64, u64)>, String) {
+fn words(progress: MigrationProgress, seconds: f64) -> (Option<(u64, u64)>, String) {
     let rate = |count: u64| Octets((count as f64 / seconds) as u64);
-    match sight {
+    match progress {
         MigrationProgress::Objects(done, all) => {
             let text = format!(
                 "{} of {} objects, {} of {}, {}/s copied",
@@ -136,16 +138,16 @@ fn words(sight: MigrationProgress, seconds: f64) -> (Option<(u64, u64)>, String)
             );
             (Some((done.seen.octets, all.octets)), text)
         }
-        MigrationProgress::Keys(stand, all) => {
+        MigrationProgress::Keys(keys, all) => {
             let text = format!(
                 "{} pairs, {}, {} written, {} cleared, {} pairs/s",
-                stand.pairs,
-                Octets(stand.octets),
-                stand.set,
-                stand.cleared,
-                (stand.pairs as f64 / seconds) as u64
+                keys.pairs,
+                Octets(keys.octets),
+                keys.set,
+                keys.cleared,
+                (keys.pairs as f64 / seconds) as u64
             );
-            (all.map(|all| (stand.pairs, all)), text)
+            (all.map(|all| (keys.pairs, all)), text)
         }
         MigrationProgress::Bodies(count) => (None, format!("{count} bodies")),
         MigrationProgress::Listening => (None, format!("{} s", seconds as u64)),

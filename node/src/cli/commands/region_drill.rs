@@ -113,7 +113,8 @@ fn check_link(is_reached: bool) -> Finding {
 }
 
 fn check_sample(drill: &DrillView) -> Finding {
-    let (read, damaged) = (drill.read_bodies, &drill.damaged_bodies);
+    let read = drill.read_bodies;
+    let damaged = &drill.damaged_bodies;
     match damaged.first() {
         None if read == 0 && drill.has_bodies => {
             Finding::new(STANDBY, "sample of bodies", State::Problem, "0 read, although mail is stored")

@@ -76,7 +76,9 @@ impl ApiCommands {
     ) -> anyhow::Result<()> {
         let adding = add.chunks(RELAY_RECIPIENTS_BATCH).map(requests::RecipientsBatch::Add);
         let removing = remove.chunks(RELAY_RECIPIENTS_BATCH).map(requests::RecipientsBatch::Remove);
-        let (mut added, mut removed, mut result) = (0, 0, json!({}));
+        let mut added = 0;
+        let mut removed = 0;
+        let mut result = json!({});
         for change in adding.chain(removing) {
             let reply = self.client.send(&requests::change_recipients(domain, &change)).await?;
             added += field!(reply, what.added).or_default();

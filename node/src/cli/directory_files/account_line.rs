@@ -50,7 +50,8 @@ impl Fields<'_> {
             Password::Hash(hash) => (Some(hash), None),
             Password::Plain(password) => (None, Some(password)),
         };
-        let (name, enabled) = (value(name).to_owned(), enabled && !is_locked);
+        let name = value(name).to_owned();
+        let enabled = enabled && !is_locked;
         let view = ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled };
         Ok(FileAccount { view, password, has_placeholder })
     }

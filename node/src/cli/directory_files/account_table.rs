@@ -122,7 +122,8 @@ impl Columns {
 
     fn account(&self, row: &Row, domain: Option<&DomainName>) -> Result<FileAccount, String> {
         row.check_length(&self.header)?;
-        let (mut quota_octets, mut states) = (None, Vec::new());
+        let mut quota_octets = None;
+        let mut states = Vec::new();
         for (at, role) in self.roles.iter().enumerate() {
             match role {
                 Some(Role::Quota(unit)) => quota_octets = quota::parse_in(row.get(at), *unit)?,

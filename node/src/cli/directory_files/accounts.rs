@@ -86,7 +86,8 @@ mod tests {
         let fact = |line: AccountLine| match line.account {
             Ok(FileAccount { view: account, password, .. }) => {
                 let secret = account.password_hash.or(password.map(|password| password.expose().clone()));
-                let (quota, forward) = (account.quota_octets.unwrap_or(0), account.forward.len());
+                let quota = account.quota_octets.unwrap_or(0);
+                let forward = account.forward.len();
                 format!(
                     "{} {} {} {quota} {forward}",
                     account.address,

@@ -50,7 +50,8 @@ pub(super) fn choose(
             !text.is_empty() && text.to_lowercase() != row.get(chosen).to_lowercase()
         };
         if let Some(row) = sample.iter().find(differs) {
-            let (one, other) = (&header[chosen], &header[other]);
+            let one = &header[chosen];
+            let other = &header[other];
             bail!(
                 "nothing is imported: the columns {one} and {other} could both be the address, and differ in line \
                  {}: {remedy}",

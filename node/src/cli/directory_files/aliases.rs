@@ -68,7 +68,8 @@ fn table(text: &str) -> anyhow::Result<Vec<AliasLine>> {
     let targets = columns(Heading::Known);
     let states: Vec<_> =
         (0..header.len()).filter_map(|at| Some((at, StateField::named(&header[at])?))).collect();
-    let (mut entries, mut invalid) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut invalid = Vec::new();
     for row in table {
         let row = row?;
         let states = states.iter().map(|(at, field)| (*field, header[*at].as_str(), row.get(*at)));

@@ -21,7 +21,10 @@ pub(super) fn of_value(value: Value) -> Result<FileAccount, String> {
         Value::String(text) => text,
         value => value.to_string(),
     };
-    let (mut others, mut states, mut hash, mut quota_octets) = (Map::new(), Vec::new(), String::new(), None);
+    let mut others = Map::new();
+    let mut states = Vec::new();
+    let mut hash = String::new();
+    let mut quota_octets = None;
     for (name, value) in all {
         match (name.as_str(), StateField::named(&name)) {
             ("password_hash", _) => hash = text(value),

@@ -42,7 +42,9 @@ impl<R: BufRead> LdifAccounts<R> {
 
     /// Returns the next entry, with the number of its first line. `None` at the end of the file.
     fn next_entry(&mut self) -> anyhow::Result<Option<(u64, Entry)>> {
-        let (mut begin, mut entry, mut attribute) = (None, Entry::new(), None::<String>);
+        let mut begin = None;
+        let mut entry = Entry::new();
+        let mut attribute = None::<String>;
         loop {
             let line = self.next_line().with_context(|| format!("reading line {}", self.number))?;
             match line.as_deref() {
@@ -71,7 +73,8 @@ impl<R: BufRead> LdifAccounts<R> {
     /// photo, is truncated.
     fn next_line(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.number += 1;
-        let (mut line, most) = (Vec::new(), IMPORT_LINE_OCTETS as u64);
+        let mut line = Vec::new();
+        let most = IMPORT_LINE_OCTETS as u64;
         if (&mut self.input).take(most).read_until(b'\n', &mut line)? == 0 {
             return Ok(None);
         }

@@ -20,7 +20,9 @@ impl<R: BufRead> Lines<R> {
     fn next_line(&mut self) -> anyhow::Result<Option<(u64, Vec<u8>)>> {
         loop {
             self.number += 1;
-            let (number, most, mut line) = (self.number, IMPORT_LINE_OCTETS, Vec::new());
+            let number = self.number;
+            let most = IMPORT_LINE_OCTETS;
+            let mut line = Vec::new();
             let read = (&mut self.input).take(most as u64 + 1).read_until(b'\n', &mut line);
             read.with_context(|| format!("reading line {number}"))?;
             if line.len() > most {

@@ -96,7 +96,8 @@ impl StateField {
 
     /// Returns whether this value lets the user log in, or `None` if it is not understood.
     fn allows(self, text: &str, now: Timestamp) -> Option<bool> {
-        let (lower, word) = (text.to_lowercase(), fold(text));
+        let lower = text.to_lowercase();
+        let word = fold(text);
         let answer = (has(YES, &lower) || has(NO, &lower)).then(|| has(YES, &lower));
         let status = (has(ACTIVE, &word) || has(INACTIVE, &word)).then(|| has(ACTIVE, &word));
         match self {
@@ -125,7 +126,8 @@ impl StateField {
 pub(super) fn is_enabled<'a>(
     fields: impl IntoIterator<Item = (StateField, &'a str, &'a str)>,
 ) -> Result<bool, String> {
-    let (mut unknown, now) = (None, Timestamp::now());
+    let mut unknown = None;
+    let now = Timestamp::now();
     for (field, name, text) in fields {
         match field.allows(value(text), now) {
             Some(false) => return Ok(false),

@@ -164,7 +164,8 @@ mod tests {
         let table = open(text).expect("a header");
         let place =
             |names: &[&str]| table.header.iter().position(|name| names.contains(&fold(name).as_str()));
-        let (address, name) = (place(&["address", "email"]), place(&["name"]));
+        let address = place(&["address", "email"]);
+        let name = place(&["name"]);
         let facts = |row: Row| (row.line, format!("{}|{}", row.get(address), row.get(name)));
         table.map(|row| facts(row.expect("a row"))).collect()
     }

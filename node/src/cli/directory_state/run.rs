@@ -223,7 +223,8 @@ fn list_difference<'v>(old: &'v Value, new: &'v Value) -> (Vec<&'v str>, Vec<&'v
     let only = |one: &BTreeMap<String, &'v str>, other: &BTreeMap<String, &'v str>| {
         one.iter().filter(|(key, _)| !other.contains_key(*key)).map(|(_, text)| *text).collect()
     };
-    let (old, new) = (texts(old), texts(new));
+    let old = texts(old);
+    let new = texts(new);
     (only(&new, &old), only(&old, &new))
 }
 

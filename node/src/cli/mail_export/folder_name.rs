@@ -16,7 +16,8 @@ pub(super) fn choose(levels: &[&str]) -> Option<String> {
     if whole.len() <= FILE_NAME_OCTETS {
         return Some(whole);
     }
-    let (name, hash) = (levels.join("/"), blake3::hash(whole.as_bytes()).to_hex());
+    let name = levels.join("/");
+    let hash = blake3::hash(whole.as_bytes()).to_hex();
     // The name is cut before it is encoded, because a part of an encoded name cannot be decoded.
     let cut = |end: usize| maildir_name(format!("{}~{}", &name[..end], &hash[..HASH_DIGITS]).split('/'));
     let ends = (0..=name.len().min(FILE_NAME_OCTETS)).rev().filter(|end| name.is_char_boundary(*end));

@@ -102,7 +102,8 @@ impl MaildirFolder {
     /// Writes `dovecot-uidlist`, which defines the order of the messages. Leaves the file alone if Dovecot
     /// has written it.
     fn write_uid_list(&self) -> anyhow::Result<()> {
-        let (path, head) = (self.path.join("dovecot-uidlist"), format!("3 V{} N", self.uid_validity));
+        let path = self.path.join("dovecot-uidlist");
+        let head = format!("3 V{} N", self.uid_validity);
         // Once Dovecot has opened the folder, the first line of the file has more than three fields.
         let is_own = |text: &str| {
             text.starts_with(&head) && text.lines().next().is_some_and(|line| line.split(' ').count() == 3)

@@ -34,7 +34,8 @@ impl Folder {
 
     /// Returns the id under which the account records that it has imported this folder.
     pub(super) fn import_id(&self) -> ImportId {
-        let (source, name_only) = (self.name(), [u8::from(self.source.name_only)]);
+        let source = self.name();
+        let name_only = [u8::from(self.source.name_only)];
         text::hash(&[b"folder", self.mailbox.as_str().as_bytes(), source.as_bytes(), &name_only])
     }
 
@@ -75,8 +76,10 @@ pub(super) fn choose(
         Some(archive) => archive.name.clone(),
         None => "Archive".parse().expect("the name is valid"),
     };
-    let (names, has_all) = (folder_names::choose(&found, mailboxes), found.iter().any(is_all));
-    let (mut folders, mut warnings) = (Vec::new(), Vec::new());
+    let names = folder_names::choose(&found, mailboxes);
+    let has_all = found.iter().any(is_all);
+    let mut folders = Vec::new();
+    let mut warnings = Vec::new();
     for (index, (source, mailbox)) in found.into_iter().zip(names).enumerate() {
         let mut folder = Folder { index, source, mailbox };
         if exclude.iter().any(|name| is_within(&folder.source, name)) {

@@ -62,7 +62,9 @@ impl Pending {
             })
             .collect();
         drop(in_list);
-        let (mut occurrences, mut messages, mut known) = (Occurrences::default(), Vec::new(), Vec::new());
+        let mut occurrences = Occurrences::default();
+        let mut messages = Vec::new();
+        let mut known = Vec::new();
         for (message, content) in listed.into_iter().zip(target.imported(&ids).await?) {
             match content {
                 Some(content) => {

@@ -111,7 +111,8 @@ pub(in crate::cli) async fn copy(
 ) -> anyhow::Result<Totals> {
     let target = Target::new(client, &options.account);
     let room = target.limits().await?;
-    let (found, mailboxes) = (source.folders().await?, target.mailboxes().await?);
+    let found = source.folders().await?;
+    let mailboxes = target.mailboxes().await?;
     let Choice { folders, warnings } =
         folders::choose(found, &mailboxes, &options.exclude, options.into.as_ref())?;
     source.warnings().iter().chain(&warnings).try_for_each(|warning| output.warn(warning))?;
@@ -133,7 +134,8 @@ pub(in crate::cli) async fn copy(
         return import.print_plan(&folders, &amounts).map(|()| Totals::default());
     }
     if let Some(free) = room.free_octets.filter(|free| *free < import.all_octets) {
-        let (new, free) = (Octets(import.all_octets), Octets(free));
+        let new = Octets(import.all_octets);
+        let free = Octets(free);
         bail!(
             "nothing is copied: the new messages need {new}, but only {free} are free in the quota of {} or \
              its domain. Raise the quota with `sterna account set` or `sterna domain set`, or \

@@ -32,23 +32,23 @@ pub(super) const ADMIN_PAGE_ITEMS: usize = 100;
 const TEMPORARY_PASSWORD_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AccountView>>> {
     let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = admin.directory.accounts(&name.0, query.0.after.as_deref(), limit).await?;
+    let page = state.directory.accounts(&name.0, query.0.after.as_deref(), limit).await?;
     Ok(Json(Page { items: page.items.iter().map(Into::into).collect(), next: page.next }))
 }
 
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     caller: Caller,
     given: ApiJson<NewAccountView>,
 ) -> ApiResult<Naming<Created<WithPropagation<WithReferences<AccountView>>>>> {
     let NewAccountView { address, name, password, password_hash, quota_octets, shared } = given.0;
     let address = address.into_inner();
-    caller.check_domain(&admin, address.domain()).await.in_field("address")?;
+    caller.check_domain(&state, address.domain()).await.in_field("address")?;
     check_display_name(&name).in_field("name")?;
     let (password_hash, scram) = match (password, password_hash) {
         (Some(_), Some(_)) => {
@@ -56,19 +56,19 @@ pub(in crate::http) async fn create(
                 .in_field("password_hash"));
         }
         (Some(password), None) => {
-            let stored = store(&admin, &address, Secret::new(password)).await.in_field("password")?;
+            let stored = store(&state, &address, Secret::new(password)).await.in_field("password")?;
             (Some(stored.hash), stored.scram.into_iter().collect())
         }
         (None, hash) => (check_password_hash(hash)?, Vec::new()),
     };
     let new = NewAccount { name, password_hash, quota_octets, shared, scram, ..NewAccount::at(address) };
-    let mailboxes = |id, domain| admin.mail.init_account(id, domain);
+    let mailboxes = |id, domain| state.mail.init_account(id, domain);
     let field = if shared && new.password_hash.is_some() { "shared" } else { "address" };
-    let account = admin.directory.create_account(new, mailboxes).await.in_field(field)?;
+    let account = state.directory.create_account(new, mailboxes).await.in_field(field)?;
     tracing::info!(account = %account.address, "account created");
-    let found = admin.directory.references_to(account.domain, &account.address).await;
+    let found = state.directory.references_to(account.domain, &account.address).await;
     let created = references::with(AccountView::from(&account), &caller, found);
-    Ok(Naming::one(&account.address, Created(admin.changed(created).await)))
+    Ok(Naming::one(&account.address, Created(state.changed(created).await)))
 }
 
 /// Checks a password hash that was computed elsewhere.
@@ -85,44 +85,44 @@ pub(in crate::http) fn check_password_hash(hash: Option<String>) -> ApiResult<Op
 
 /// Checks that a new password is long enough, and returns the form in which it is stored.
 pub(super) async fn store(
-    admin: &ApiState,
+    state: &ApiState,
     address: &Address,
     password: Secret<String>,
 ) -> ApiResult<StoredPassword> {
-    let least = admin.password_characters;
+    let least = state.password_characters;
     if password.expose().chars().count() < least {
         return Err(ApiError::invalid(format!(
             "the password is too short: it needs at least {least} characters"
         )));
     }
-    Ok(admin.authenticator.store(address, password.expose()).await?)
+    Ok(state.authenticator.store(address, password.expose()).await?)
 }
 
 pub(in crate::http) async fn show(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AccountDetails>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let Usage { octets: used_octets, messages } = admin.mail.usage(account.id).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let Usage { octets: used_octets, messages } = state.mail.usage(account.id).await?;
     Ok(Tagged::new(
         &*account,
         Json(AccountDetails { account: AccountView::from(&account), used_octets, messages }),
     ))
 }
 
-pub(in crate::http) async fn load_or_404(admin: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {
-    let account = admin.directory.account_by_address(address).await?;
+pub(in crate::http) async fn load_or_404(state: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {
+    let account = state.directory.account_by_address(address).await?;
     account.ok_or_else(|| ApiError::not_found(format!("account {address}")))
 }
 
 pub(in crate::http) async fn update(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
     if_match: IfMatch,
     change: ApiJson<AccountChange>,
 ) -> ApiResult<Tagged<Json<WithPropagation<AccountView>>>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let change = change.0;
     let fields = changed_fields(&change);
     if !caller.is_server_admin() && change.recipients_per_day.is_some() {
@@ -131,22 +131,22 @@ pub(in crate::http) async fn update(
     }
     if change.password.is_some() || matches!(change.temporary_password, Some(Some(_))) {
         let field = if change.password.is_some() { "password" } else { "temporary_password" };
-        caller.check_password_reset(&admin, &account).await.in_field(field)?;
+        caller.check_password_reset(&state, &account).await.in_field(field)?;
     }
     // A shared mailbox loses its password. Made personal again, it would take the one in LDAP or SQL.
     if change.shared.is_some_and(|shared| shared != account.shared) {
-        caller.check_login_change(&admin, &account).await.in_field("shared")?;
+        caller.check_login_change(&state, &account).await.in_field("shared")?;
     }
     change.name.as_deref().map(check_display_name).transpose().in_field("name")?;
     let forward = change.forward.map(into_addresses);
     check_targets(&account.address, forward.as_deref().unwrap_or_default()).in_field("forward")?;
-    caller.check_targets(&admin, forward.iter().flatten(), &account.forward).await.in_field("forward")?;
+    caller.check_targets(&state, forward.iter().flatten(), &account.forward).await.in_field("forward")?;
     let mut scram = Vec::new();
     let password_hash = match change.password {
         None => None,
         Some(None) => Some(None),
         Some(Some(password)) => {
-            let stored = store(&admin, &account.address, Secret::new(password)).await.in_field("password")?;
+            let stored = store(&state, &account.address, Secret::new(password)).await.in_field("password")?;
             scram.extend(stored.scram);
             Some(Some(stored.hash))
         }
@@ -155,7 +155,7 @@ pub(in crate::http) async fn update(
         None => None,
         Some(None) => Some(None),
         Some(Some(password)) => {
-            let stored = store(&admin, &account.address, Secret::new(password))
+            let stored = store(&state, &account.address, Secret::new(password))
                 .await
                 .in_field("temporary_password")?;
             scram.extend(stored.scram);
@@ -187,59 +187,59 @@ pub(in crate::http) async fn update(
         account.recipients_per_day = change.recipients_per_day.unwrap_or(account.recipients_per_day);
         Ok(())
     };
-    let account = admin.directory.only_if(if_match.0).update_account(account.id, apply).await?;
+    let account = state.directory.only_if(if_match.0).update_account(account.id, apply).await?;
     tracing::info!(account = %account.address, fields, "account changed");
     let is_own = caller.signed_in().is_some_and(|own| own.account.id == account.id);
     if (password_hash.is_some() || temporary_password.is_some())
         && !is_own
-        && let Err(error) = outgoing_filter::lift_block(&admin.queue, account.id).await
+        && let Err(error) = outgoing_filter::lift_block(&state.queue, account.id).await
     {
         tracing::warn!(account = %account.address, %error, "cannot reset the account's spam counter");
     }
     if matches!(temporary_password, Some(Some(_))) {
         tracing::info!(account = %account.address, "temporary password created");
     }
-    Ok(Tagged::new(&*account, admin.changed(AccountView::from(&account)).await))
+    Ok(Tagged::new(&*account, state.changed(AccountView::from(&account)).await))
 }
 
 pub(in crate::http) async fn rename(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
     if_match: IfMatch,
     given: ApiJson<AccountRename>,
 ) -> ApiResult<Naming<Tagged<Json<WithPropagation<AccountView>>>>> {
     // In LDAP or SQL, the address decides whose password applies.
-    if let Some(account) = admin.directory.account_by_address(&address.0).await? {
-        caller.check_login_change(&admin, &account).await?;
+    if let Some(account) = state.directory.account_by_address(&address.0).await? {
+        caller.check_login_change(&state, &account).await?;
     }
-    let directory = admin.directory.only_if(if_match.0);
+    let directory = state.directory.only_if(if_match.0);
     let account = directory.rename_account(&address.0, &given.0.address).await.in_field("address")?;
     tracing::info!(account = %account.address, old = %address.0, "account renamed");
     Ok(Naming::one(
         &account.address,
-        Tagged::new(&*account, admin.changed(AccountView::from(&account)).await),
+        Tagged::new(&*account, state.changed(AccountView::from(&account)).await),
     ))
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
     if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<WithReferences<Empty>>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    check_not_held(&admin, &account).await?;
-    admin.directory.only_if(if_match.0).delete_account(account.id).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    check_not_held(&state, &account).await?;
+    state.directory.only_if(if_match.0).delete_account(account.id).await?;
     tracing::info!(account = %account.address, "account deleted");
-    let found = admin.directory.end_references(&account).await;
-    Ok(admin.changed(references::with(Empty {}, &caller, found)).await)
+    let found = state.directory.end_references(&account).await;
+    Ok(state.changed(references::with(Empty {}, &caller, found)).await)
 }
 
 /// Fails if the account is under a legal hold. The directory also marks held accounts and refuses to delete
 /// them. This function is still needed, because older releases set holds without marking the account.
-pub(super) async fn check_not_held(admin: &ApiState, account: &Account) -> ApiResult<()> {
-    match admin.mail.hold(account.id).await? {
+pub(super) async fn check_not_held(state: &ApiState, account: &Account) -> ApiResult<()> {
+    match state.mail.hold(account.id).await? {
         Some(_) => Err(held_error(&account.address).into()),
         None => Ok(()),
     }

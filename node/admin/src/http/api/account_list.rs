@@ -24,7 +24,7 @@ const ADMIN_USAGE_PARALLEL: usize = 32;
 /// are sorted by name. Otherwise they are sorted by age. A search returns a short page if it has read many
 /// accounts that do not match.
 pub(in crate::http) async fn search(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<AccountQuery>,
 ) -> ApiResult<Json<Page<AccountDetails>>> {
@@ -33,14 +33,14 @@ pub(in crate::http) async fn search(
     let search = SearchText::new(search.as_deref());
     let domain = match domain {
         Some(name) => {
-            caller.check_domain(&admin, &name).await?;
-            Some(load_or_404(&admin, &name).await?)
+            caller.check_domain(&state, &name).await?;
+            Some(load_or_404(&state, &name).await?)
         }
         None => None,
     };
     if let (Some(domain), true) = (&domain, search.is_empty()) {
-        let page = admin.directory.accounts(&domain.name, after.as_deref(), limit).await?;
-        return Ok(Json(Page { items: with_usage(&admin, page.items).await?, next: page.next }));
+        let page = state.directory.accounts(&domain.name, after.as_deref(), limit).await?;
+        return Ok(Json(Page { items: with_usage(&state, page.items).await?, next: page.next }));
     }
     let after = after.map(|after| after.parse().map(AccountId)).transpose();
     let after = after
@@ -50,20 +50,22 @@ pub(in crate::http) async fn search(
         None => caller.domains().map(|domains| domains.iter().copied().collect()),
     };
     let is_selected = |account: &Account| search.is_in(&account.address) || search.is_in(&account.name);
-    let (found, next) = scan(&admin, domains.as_deref(), after, limit, is_selected).await?;
-    Ok(Json(Page { items: with_usage(&admin, found).await?, next }))
+    let (found, next) = scan(&state, domains.as_deref(), after, limit, is_selected).await?;
+    Ok(Json(Page { items: with_usage(&state, found).await?, next }))
 }
 
 /// Reads accounts in the order of their ids until the page is full or the scan limit is reached. With `domains`,
 /// reads no account of another domain.
 async fn scan(
-    admin: &ApiState,
+    state: &ApiState,
     domains: Option<&[DomainId]>,
     mut after: Option<AccountId>,
     limit: usize,
     is_selected: impl Fn(&Account) -> bool,
 ) -> Result<(Vec<Arc<Account>>, Option<String>)> {
-    let (directory, mut found, mut addresses) = (&admin.directory, Vec::new(), 0);
+    let directory = &state.directory;
+    let mut found = Vec::new();
+    let mut addresses = 0;
     for _ in 0..ADMIN_SEARCHED_RECORDS / DIRECTORY_PAGE_ITEMS {
         let batch: Vec<(AccountId, Option<Account>)> = match domains {
             Some(domains) => {
@@ -97,9 +99,9 @@ async fn scan(
     Ok((found, after.map(|after| after.0.to_string())))
 }
 
-async fn with_usage(admin: &ApiState, accounts: Vec<Arc<Account>>) -> Result<Vec<AccountDetails>> {
+async fn with_usage(state: &ApiState, accounts: Vec<Arc<Account>>) -> Result<Vec<AccountDetails>> {
     let read = |account: Arc<Account>| async move {
-        let usage = admin.mail.usage(account.id).await?;
+        let usage = state.mail.usage(account.id).await?;
         Ok(AccountDetails {
             account: AccountView::from(&account),
             used_octets: usage.octets,

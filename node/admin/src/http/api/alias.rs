@@ -18,7 +18,7 @@ use crate::http::reply::{Created, Naming};
 use crate::http::state::{ApiState, Context};
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<SearchQuery>,
 ) -> ApiResult<Json<Page<AliasDetails>>> {
@@ -26,97 +26,97 @@ pub(in crate::http) async fn list(
     let search = SearchText::new(search.as_deref());
     let is_found =
         |alias: &Alias| search.is_in(&alias.address) || alias.targets.iter().any(|to| search.is_in(to));
-    let page = selected(&admin, &name.0, (after, limit), is_found).await?;
-    let domain = super::domain::load_or_404(&admin, &name.0).await?;
-    let personal = admin.directory.as_personal(domain.id, &page.items).await?;
+    let page = selected(&state, &name.0, (after, limit), is_found).await?;
+    let domain = super::domain::load_or_404(&state, &name.0).await?;
+    let personal = state.directory.as_personal(domain.id, &page.items).await?;
     Ok(Json(Page { items: page.items.into_iter().zip(personal).map(Into::into).collect(), next: page.next }))
 }
 
 /// Returns a page of the domain's aliases that `is_selected` accepts. `page` contains the parameters `after`
 /// and `limit`.
 async fn selected(
-    admin: &ApiState,
+    state: &ApiState,
     domain: &DomainName,
     page: (Option<String>, Option<usize>),
     is_selected: impl Fn(&Alias) -> bool,
 ) -> ApiResult<directory::Page<Alias>> {
     let read = |after: Option<String>, limit| async move {
-        admin.directory.aliases(domain, after.as_deref(), limit).await
+        state.directory.aliases(domain, after.as_deref(), limit).await
     };
     Ok(select(page, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected).await?)
 }
 
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     caller: Caller,
     given: ApiJson<AliasView>,
 ) -> ApiResult<Naming<Created<WithPropagation<AliasView>>>> {
     let alias = Alias::from(given.0);
-    caller.check_domain(&admin, alias.address.domain()).await.in_field("address")?;
-    caller.check_targets(&admin, &alias.targets, &[]).await.in_field("targets")?;
+    caller.check_domain(&state, alias.address.domain()).await.in_field("address")?;
+    caller.check_targets(&state, &alias.targets, &[]).await.in_field("targets")?;
     check_targets(&alias.address, &alias.targets).in_field("targets")?;
     let field = if alias.targets.is_empty() { "targets" } else { "address" };
-    admin.directory.create_alias(&alias).await.in_field(field)?;
+    state.directory.create_alias(&alias).await.in_field(field)?;
     tracing::info!(alias = %alias.address, "alias created");
-    Ok(Naming::one(&alias.address.clone(), Created(admin.changed(AliasView::from(alias)).await)))
+    Ok(Naming::one(&alias.address.clone(), Created(state.changed(AliasView::from(alias)).await)))
 }
 
 pub(in crate::http) async fn show(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AliasView>>> {
-    let alias = admin.directory.alias(&address.0).await?;
+    let alias = state.directory.alias(&address.0).await?;
     let alias = alias.ok_or_else(|| ApiError::not_found(format!("alias {}", address.0)))?;
     Ok(Tagged::new(&alias, Json(alias.clone().into())))
 }
 
 pub(in crate::http) async fn update(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
     if_match: IfMatch,
     targets: ApiJson<Vec<TypedAddress>>,
 ) -> ApiResult<Tagged<Json<WithPropagation<AliasView>>>> {
     let alias = Alias { address: address.0, targets: into_addresses(targets.0) };
-    let before = admin.directory.alias(&alias.address).await?.map_or(Vec::new(), |alias| alias.targets);
-    caller.check_targets(&admin, &alias.targets, &before).await?;
-    admin.directory.only_if(if_match.0).update_alias(&alias).await?;
+    let before = state.directory.alias(&alias.address).await?.map_or(Vec::new(), |alias| alias.targets);
+    caller.check_targets(&state, &alias.targets, &before).await?;
+    state.directory.only_if(if_match.0).update_alias(&alias).await?;
     tracing::info!(alias = %alias.address, "alias changed");
-    Ok(Tagged::new(&alias, admin.changed(AliasView::from(alias.clone())).await))
+    Ok(Tagged::new(&alias, state.changed(AliasView::from(alias.clone())).await))
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    admin.directory.only_if(if_match.0).delete_alias(&address.0).await?;
+    state.directory.only_if(if_match.0).delete_alias(&address.0).await?;
     tracing::info!(alias = %address.0, "alias deleted");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 /// Lists the aliases of the account's domain that deliver to the account. Pages may be short or empty; the
 /// last one has no `next`.
 pub(in crate::http) async fn of_account(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AliasView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let leads_here = |alias: &Alias| alias.targets.contains(&account.address);
-    let page = selected(&admin, account.address.domain(), (query.0.after, query.0.limit), leads_here).await?;
+    let page = selected(&state, account.address.domain(), (query.0.after, query.0.limit), leads_here).await?;
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
 /// Shows where mail goes. An administrator of domains does not see what other local domains do with it.
 pub(in crate::http) async fn resolve(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ResolutionView>> {
     let (resolution, other_domains) = match caller.domains() {
-        Some(domains) => admin.directory.resolve_within(&address.0, domains).await?,
-        None => (admin.directory.resolve(&address.0).await?, false),
+        Some(domains) => state.directory.resolve_within(&address.0, domains).await?,
+        None => (state.directory.resolve(&address.0).await?, false),
     };
     let (local, accounts, forwards) = match resolution {
         Resolution::NotLocal { .. } => (false, Vec::new(), Vec::new()),

@@ -23,35 +23,36 @@ use crate::http::reply::Created;
 use crate::http::state::Context;
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<AppPasswordView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let passwords = admin.directory.app_passwords(account.id).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let passwords = state.directory.app_passwords(account.id).await?;
     Ok(Json(Page { items: passwords.into_iter().map(Into::into).collect(), next: None }))
 }
 
 /// Creates a random password. This response is the only place where the password is ever shown.
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
     address: ApiPath<Address>,
     given: ApiJson<NewAppPasswordView>,
 ) -> ApiResult<Created<NewAppPasswordReply>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let (password, created) = (generate(), Timestamp::now());
+    let account = load_or_404(&state, &address.0).await?;
+    let password = generate();
+    let created = Timestamp::now();
     let restrictions = restrictions(&given.0, created)?;
     let NewAppPasswordView { name, password: own, code, .. } = given.0;
     let confirmation = Confirmation { password: own, code, source: client.peer.ip(), is_setup: false };
-    confirmation.check(&admin, &caller, &account).await?;
+    confirmation.check(&state, &caller, &account).await?;
     let id = app_password::id(&password, &restrictions)
         .ok_or_else(|| ApiError::internal("a generated app password is not valid"))?;
-    let scram = admin.authenticator.app_password_keys(&account.address, &password, id).await;
+    let scram = state.authenticator.app_password_keys(&account.address, &password, id).await;
     let new = AppPassword { id, name, created, last_used: None, scram, restrictions };
-    admin.directory.put_app_password(account.id, &new).await?;
-    if caller.was_logged_out(&admin).await? {
-        admin.directory.delete_app_password(account.id, id).await?;
+    state.directory.put_app_password(account.id, &new).await?;
+    if caller.was_logged_out(&state).await? {
+        state.directory.delete_app_password(account.id, id).await?;
         return Err(ApiError::unauthorized());
     }
     tracing::info!(account = %account.address, name = new.name, "app password created");
@@ -76,13 +77,13 @@ fn restrictions(new: &NewAppPasswordView, created: Timestamp) -> ApiResult<Restr
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (address, id) = path.0;
-    let account = load_or_404(&admin, &address).await?;
+    let account = load_or_404(&state, &address).await?;
     let id = shown_id::parse(&id).ok_or_else(|| ApiError::not_found("this app password"))?;
-    admin.directory.delete_app_password(account.id, id).await?;
+    state.directory.delete_app_password(account.id, id).await?;
     tracing::info!(account = %account.address, "app password deleted");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }

@@ -16,15 +16,15 @@ use crate::http::state::Context;
 /// Other accounts see the changes that affect themselves. Pages may be short or empty; the last one has no
 /// `next`.
 pub(in crate::http) async fn search(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<AuditQuery>,
 ) -> ApiResult<Json<Page<AuditView>>> {
-    let Some(audit) = &admin.audit else {
+    let Some(audit) = &state.audit else {
         return Err(ApiError::invalid("the audit log is off: audit.days is 0"));
     };
     let AuditQuery { actor, object, since, until, after, limit } = query.0;
-    let mut scope = CallerScope::of(&admin.directory, &caller);
+    let mut scope = CallerScope::of(&state.directory, &caller);
     let mut start = None;
     if let Some(scope) = &mut scope {
         let names = match &object {

@@ -40,14 +40,14 @@ pub(in crate::http) struct VerifyQuery {
     quick: bool,
 }
 
-fn service(admin: &ApiState) -> ApiResult<BackupService> {
-    let configured = admin.backups.clone().filter(BackupService::is_configured);
+fn service(state: &ApiState) -> ApiResult<BackupService> {
+    let configured = state.backups.clone().filter(BackupService::is_configured);
     configured.ok_or_else(|| ApiError::invalid("no place for backups is configured: set backup.store"))
 }
 
 /// Lists all backups.
-pub(in crate::http) async fn list(admin: Context) -> ApiResult<Json<BackupsView>> {
-    let backups = service(&admin)?;
+pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<BackupsView>> {
+    let backups = service(&state)?;
     let failure = backups.state().await?.failure;
     let failure =
         failure.map(|failure| FailedBackupView { at: failure.at.as_millis(), reason: failure.reason });
@@ -61,54 +61,56 @@ pub(in crate::http) async fn list(admin: Context) -> ApiResult<Json<BackupsView>
 
 /// Makes a backup.
 pub(in crate::http) async fn run(
-    admin: Context,
+    state: Context,
     query: ApiQuery<RunQuery>,
 ) -> ApiResult<Lines<StoredBackupView>> {
-    let (backups, is_new_target) = (service(&admin)?, query.0.new_target);
-    Ok(progress_response(async move |teller| {
+    let backups = service(&state)?;
+    let is_new_target = query.0.new_target;
+    Ok(progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
-        let progress = move |progress| {
-            let (BackupProgress::Keys(done) | BackupProgress::Objects(done)) = progress;
+        let on_progress = move |on_progress| {
+            let (BackupProgress::Keys(done) | BackupProgress::Objects(done)) = on_progress;
             reached.send_replace(done);
         };
-        let work = async move { backups.run(is_new_target, None, &progress).await };
-        let summary = teller.follow(seen, Box::pin(work)).await?;
+        let work = async move { backups.run(is_new_target, None, &on_progress).await };
+        let summary = progress.follow(seen, Box::pin(work)).await?;
         summary.map(|summary| view(&summary)).ok_or_else(|| ApiError::internal("no backup was made"))
     }))
 }
 
 /// Verifies all backups.
 pub(in crate::http) async fn verify(
-    admin: Context,
+    state: Context,
     query: ApiQuery<VerifyQuery>,
 ) -> ApiResult<Lines<BackupVerificationView>> {
-    let (backups, is_quick) = (service(&admin)?, query.0.quick);
-    Ok(progress_response(async move |teller| {
+    let backups = service(&state)?;
+    let is_quick = query.0.quick;
+    Ok(progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
-        let progress = move |done| {
+        let on_progress = move |done| {
             reached.send_replace(done);
         };
-        let work = async move { backups.verify(is_quick, &progress).await };
-        Ok(verification(teller.follow(seen, Box::pin(work)).await?))
+        let work = async move { backups.verify(is_quick, &on_progress).await };
+        Ok(verification(progress.follow(seen, Box::pin(work)).await?))
     }))
 }
 
 /// Restores an account, a mailbox or a message.
 pub(in crate::http) async fn restore(
-    admin: Context,
+    state: Context,
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Naming<Lines<RestoredView>>> {
-    let backups = service(&admin)?;
+    let backups = service(&state)?;
     let RestoreQuery { account, folder, message_id, at, into } = query.0;
     let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();
     let filter = message_id.map(|wanted| -> HeaderFilter { Arc::new(move |text| has_id(text, &wanted)) });
     let wish = RestoreWish { address: account.clone(), folder: name(folder)?, filter, into: name(into)? };
     let at = at.map(Timestamp::from_millis);
-    let response = progress_response(async move |teller| {
+    let response = progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
-        let progress = move |more| reached.send_modify(|done| *done += more);
-        let work = async move { backups.restore(at, wish, &progress).await };
-        let (at, totals) = teller.follow(seen, Box::pin(work)).await?;
+        let on_progress = move |more| reached.send_modify(|done| *done += more);
+        let work = async move { backups.restore(at, wish, &on_progress).await };
+        let (at, totals) = progress.follow(seen, Box::pin(work)).await?;
         Ok(restored(at, totals))
     });
     Ok(Naming::one(&account, response))

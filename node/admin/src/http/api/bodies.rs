@@ -23,9 +23,9 @@ pub(in crate::http) struct VerifyQuery {
 
 /// Returns where bodies are stored, how many bodies are waiting to be packed, and statistics of this node's
 /// requests to the object store.
-pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<BodiesView>> {
-    let waiting = admin.bodies.pack_backlog().await?;
-    let meter = admin.bodies.bucket().meter();
+pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<BodiesView>> {
+    let waiting = state.bodies.pack_backlog().await?;
+    let meter = state.bodies.bucket().meter();
     let requests = RequestKind::ALL.into_iter().map(|kind| {
         let traffic = meter.traffic(kind);
         RequestsView {
@@ -37,8 +37,8 @@ pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<BodiesView
         }
     });
     Ok(Json(BodiesView {
-        store: admin.bodies.bucket().name().to_owned(),
-        away: admin.bodies.is_unavailable(),
+        store: state.bodies.bucket().name().to_owned(),
+        away: state.bodies.is_unavailable(),
         staged: waiting.bodies,
         staged_octets: waiting.octets,
         requests: requests.collect(),
@@ -49,11 +49,12 @@ pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<BodiesView
 /// Checks that each reference has a stored body, and that each stored body has a reference. Reports the
 /// number of bodies checked so far.
 pub(in crate::http) async fn verify(
-    admin: Context,
+    state: Context,
     query: ApiQuery<VerifyQuery>,
 ) -> ApiResult<Lines<VerifyView>> {
-    let (bodies, options) = (admin.bodies.clone(), VerifyOptions { read_bodies: query.0.read });
-    Ok(progress_response(async move |teller| {
+    let bodies = state.bodies.clone();
+    let options = VerifyOptions { read_bodies: query.0.read };
+    Ok(progress_response(async move |progress| {
         let (reached, mut looked_at) = watch::channel(0);
         let work = async move {
             bodies
@@ -69,7 +70,7 @@ pub(in crate::http) async fn verify(
                 report = &mut work => return Ok(view(&report?)),
                 Ok(()) = looked_at.changed() => {
                     let bodies = *looked_at.borrow_and_update();
-                    teller.done(bodies).await;
+                    progress.done(bodies).await;
                 }
             }
         }

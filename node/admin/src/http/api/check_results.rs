@@ -21,8 +21,8 @@ use crate::http::state::Context;
 /// fields are the subject (such as a domain or host), the name of the check, and the note.
 pub(crate) const DOCTOR_TEXT_OCTETS: usize = 400;
 
-pub(in crate::http) async fn last(admin: Context) -> ApiResult<Json<LastRunView>> {
-    Ok(Json(last_run(&admin.doctor).await?))
+pub(in crate::http) async fn last(state: Context) -> ApiResult<Json<LastRunView>> {
+    Ok(Json(last_run(&state.doctor).await?))
 }
 
 async fn last_run(doctor: &Doctor) -> ApiResult<LastRunView> {
@@ -34,19 +34,20 @@ async fn last_run(doctor: &Doctor) -> ApiResult<LastRunView> {
 }
 
 /// Runs all checks and stores the result. Reports the number of domains checked so far.
-pub(in crate::http) async fn run(admin: Context) -> ApiResult<Lines<LastRunView>> {
-    let (previous, admin) = (admin.doctor.store().last_run().await?, admin.0);
+pub(in crate::http) async fn run(state: Context) -> ApiResult<Lines<LastRunView>> {
+    let previous = state.doctor.store().last_run().await?;
+    let state = state.0;
     Ok(progress_response(async move |progress| {
         let (done, seen) = watch::channel(0);
-        progress.follow(seen, Box::pin(admin.doctor.run(&admin, previous, Timestamp::now(), done))).await?;
-        last_run(&admin.doctor).await
+        progress.follow(seen, Box::pin(state.doctor.run(&state, previous, Timestamp::now(), done))).await?;
+        last_run(&state.doctor).await
     }))
 }
 
 /// Lists the stored findings by subject. If the filter `attention` is set, a page may be empty although more
 /// pages follow.
 pub(in crate::http) async fn findings(
-    admin: Context,
+    state: Context,
     query: ApiQuery<FindingsQuery>,
 ) -> ApiResult<Json<Page<SubjectView>>> {
     let FindingsQuery { after, limit, attention } = query.0;
@@ -54,12 +55,14 @@ pub(in crate::http) async fn findings(
         return Err(ApiError::invalid("`after` must be the `next` value of a page").in_field("after"));
     }
     let limit = limit.unwrap_or(DOCTOR_PAGE_SUBJECTS).clamp(1, DOCTOR_PAGE_SUBJECTS);
-    let stored = admin.doctor.store().subjects(after.as_deref(), limit).await?;
+    let stored = state.doctor.store().subjects(after.as_deref(), limit).await?;
     let next = stored.get(limit - 1).map(|last| last.subject.clone());
-    let accepted = admin.doctor.accepted_ids().await?;
+    let accepted = state.doctor.accepted_ids().await?;
     let view = |SubjectFindings { subject, findings }: SubjectFindings| {
         let view = |StoredFinding { id, check, state, text, cure, runs, is_confirmed }: StoredFinding| {
-            let (accepted, state, subject) = (accepted.contains(&id), State::named(&state), subject.clone());
+            let accepted = accepted.contains(&id);
+            let state = State::named(&state);
+            let subject = subject.clone();
             let finding = Finding { id, subject, check, state, text, cure, accepted };
             StoredFindingView { finding, runs, alert: is_confirmed && !accepted }
         };
@@ -71,12 +74,12 @@ pub(in crate::http) async fn findings(
 }
 
 pub(in crate::http) async fn accepted(
-    admin: Context,
+    state: Context,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AcceptanceView>>> {
     let PageQuery { after, limit } = query.0;
     let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS).max(1);
-    let mut all = admin.doctor.store().acceptances().await?;
+    let mut all = state.doctor.store().acceptances().await?;
     all.retain(|one| Some(&one.id) > after.as_ref());
     let next = (all.len() > limit).then(|| all[limit - 1].id.clone());
     let view = |Acceptance { id, subject, check, note }| AcceptanceView { id, subject, check, note };
@@ -86,7 +89,7 @@ pub(in crate::http) async fn accepted(
 /// Accepts a finding. The finding does not have to be a stored one, because it may come from a check that
 /// the command line ran itself.
 pub(in crate::http) async fn accept(
-    admin: Context,
+    state: Context,
     given: ApiJson<AcceptanceView>,
 ) -> ApiResult<Json<AcceptanceView>> {
     let AcceptanceView { id, subject, check, note } = given.0.clone();
@@ -98,13 +101,13 @@ pub(in crate::http) async fn accept(
             )));
         }
     }
-    admin.doctor.store().accept(&Acceptance { id, subject, check, note }).await?;
+    state.doctor.store().accept(&Acceptance { id, subject, check, note }).await?;
     Ok(Json(given.0))
 }
 
-pub(in crate::http) async fn reopen(admin: Context, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
+pub(in crate::http) async fn reopen(state: Context, id: ApiPath<String>) -> ApiResult<Json<Empty>> {
     check_id(&id.0)?;
-    admin.doctor.store().reopen(&id.0).await?;
+    state.doctor.store().reopen(&id.0).await?;
     Ok(Json(Empty {}))
 }
 

@@ -19,44 +19,44 @@ use crate::http::state::{ApiState, Context};
 
 /// Checks the state of the server, and checks its mail hosts from the point of view of other mail servers.
 pub(in crate::http) async fn server(
-    admin: Context,
+    state: Context,
     query: ApiQuery<ChecksQuery>,
 ) -> ApiResult<Json<Vec<Finding>>> {
-    let checker = admin.doctor.checker()?;
-    let findings = server_findings(&admin, &checker, query.0.hosts.unwrap_or(true)).await?;
-    marked(&admin, findings).await
+    let checker = state.doctor.checker()?;
+    let findings = server_findings(&state, &checker, query.0.hosts.unwrap_or(true)).await?;
+    marked(&state, findings).await
 }
 
 /// Compares the DNS records of a domain with the required records. If the domain relays its mail, also checks
 /// the target server.
 pub(in crate::http) async fn domain(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Vec<Finding>>> {
-    let checker = admin.doctor.checker()?;
-    let findings = domain_findings(&admin, &checker, &name.0).await?;
-    marked(&admin, findings).await
+    let checker = state.doctor.checker()?;
+    let findings = domain_findings(&state, &checker, &name.0).await?;
+    marked(&state, findings).await
 }
 
-async fn marked(admin: &ApiState, mut findings: Vec<Finding>) -> ApiResult<Json<Vec<Finding>>> {
-    let accepted = admin.doctor.accepted_ids().await?;
+async fn marked(state: &ApiState, mut findings: Vec<Finding>) -> ApiResult<Json<Vec<Finding>>> {
+    let accepted = state.doctor.accepted_ids().await?;
     findings.iter_mut().for_each(|finding| finding.accepted = accepted.contains(&finding.id));
     Ok(Json(findings))
 }
 
 async fn server_findings(
-    admin: &Arc<ApiState>,
+    state: &Arc<ApiState>,
     checker: &Checker,
     with_hosts: bool,
 ) -> ApiResult<Vec<Finding>> {
-    let counts = queue::counts_of(&admin.queue).await?;
-    let Json(bodies) = bodies::status(Shared(admin.clone())).await?;
-    let cluster = match admin.cluster {
-        Some(_) => Some(cluster::status(Shared(admin.clone())).await?.0),
+    let counts = queue::counts_of(&state.queue).await?;
+    let Json(bodies) = bodies::status(Shared(state.clone())).await?;
+    let cluster = match state.cluster {
+        Some(_) => Some(cluster::status(Shared(state.clone())).await?.0),
         None => None,
     };
     let mut findings = check_server(&counts, &bodies, cluster.as_ref());
-    if let Some(cluster) = &admin.cluster
+    if let Some(cluster) = &state.cluster
         && let Ok(Ok(nodes)) =
             tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
     {
@@ -64,7 +64,7 @@ async fn server_findings(
     }
     let mut hosts = Vec::new();
     if with_hosts {
-        let all = admin.mail_hosts().await?;
+        let all = state.mail_hosts().await?;
         hosts.extend(all.primary.iter().chain(&all.backup).map(ToString::to_string));
     }
     let (machine, hosts) = tokio::join!(Box::pin(checker.machine()), checker.hosts(&hosts));
@@ -72,12 +72,12 @@ async fn server_findings(
 }
 
 async fn domain_findings(
-    admin: &Arc<ApiState>,
+    state: &Arc<ApiState>,
     checker: &Checker,
     name: &DomainName,
 ) -> ApiResult<Vec<Finding>> {
-    let relay_to = load_or_404(admin, name).await?.relay.as_ref().map(RelayTarget::from);
-    let Json(records) = dns_records::needed(Shared(admin.clone()), ApiPath(name.clone())).await?;
+    let relay_to = load_or_404(state, name).await?.relay.as_ref().map(RelayTarget::from);
+    let Json(records) = dns_records::needed(Shared(state.clone()), ApiPath(name.clone())).await?;
     Ok(checker.domain(name.as_str(), &records, relay_to.as_ref()).await)
 }
 

@@ -21,17 +21,18 @@ pub(crate) const TOKEN_USES: u32 = 100;
 /// Maximum validity of a join token.
 pub(crate) const TOKEN_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-fn membership(admin: &ApiState) -> ApiResult<&Arc<ClusterNode>> {
-    admin.cluster.as_ref().ok_or_else(|| ApiError::invalid("this server is not part of a cluster"))
+fn membership(state: &ApiState) -> ApiResult<&Arc<ClusterNode>> {
+    state.cluster.as_ref().ok_or_else(|| ApiError::invalid("this server is not part of a cluster"))
 }
 
 pub(in crate::http) async fn create_token(
-    admin: Context,
+    state: Context,
     given: ApiJson<NewTokenView>,
 ) -> ApiResult<Json<TokenView>> {
-    let membership = membership(&admin)?;
+    let membership = membership(&state)?;
     let NewTokenView { uses, lifetime_seconds } = given.0;
-    let (most, longest) = (TOKEN_USES, TOKEN_LIFETIME.as_secs());
+    let most = TOKEN_USES;
+    let longest = TOKEN_LIFETIME.as_secs();
     if !(1..=most).contains(&uses) || !(1..=longest).contains(&lifetime_seconds) {
         let text = format!("a token admits 1 to {most} nodes and is valid for 1 to {longest} seconds");
         return Err(ApiError::invalid(text));
@@ -48,15 +49,15 @@ pub(in crate::http) async fn create_token(
 }
 
 /// Revokes all valid join tokens.
-pub(in crate::http) async fn revoke_tokens(admin: Context) -> ApiResult<Json<RevokedTokensView>> {
-    let roster = membership(&admin)?.registrar().roster();
+pub(in crate::http) async fn revoke_tokens(state: Context) -> ApiResult<Json<RevokedTokensView>> {
+    let roster = membership(&state)?.registrar().roster();
     let tokens = roster.revoke_tokens(Timestamp::now()).await?;
     tracing::info!(tokens, "join tokens revoked");
     Ok(Json(RevokedTokensView { tokens }))
 }
 
-pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<ClusterView>> {
-    let membership = membership(&admin)?;
+pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<ClusterView>> {
+    let membership = membership(&state)?;
     let identity = membership.identity();
     let authority = &membership.credentials().current().authority;
     let authority = public_key_fingerprint(authority).map_err(ApiError::internal)?;
@@ -140,8 +141,9 @@ fn group(group: &Arc<Group>) -> GroupView {
 
 /// Makes the node a voter of both Raft groups, `config` and `mail`. Returns `503` while the node is still
 /// copying the groups' data; the caller retries.
-pub(in crate::http) async fn add_voter(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
-    let (membership, node) = (membership(&admin)?, NodeId(id.0));
+pub(in crate::http) async fn add_voter(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+    let membership = membership(&state)?;
+    let node = NodeId(id.0);
     storing_member(membership, node).await?;
     let groups = membership.groups();
     // Continues even if the client disconnects.
@@ -156,8 +158,9 @@ pub(in crate::http) async fn add_voter(admin: Context, id: ApiPath<u64>) -> ApiR
 
 /// Makes the node a learner of the Raft group `config`: the node keeps a current replica of the directory,
 /// but has no vote. Does nothing if the node already has a replica in that group.
-pub(in crate::http) async fn add_learner(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
-    let (membership, node) = (membership(&admin)?, NodeId(id.0));
+pub(in crate::http) async fn add_learner(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+    let membership = membership(&state)?;
+    let node = NodeId(id.0);
     storing_member(membership, node).await?;
     membership.config_group().add_learner(node).await?;
     tracing::info!(%node, "node is a learner of the directory now");
@@ -165,8 +168,9 @@ pub(in crate::http) async fn add_learner(admin: Context, id: ApiPath<u64>) -> Ap
 }
 
 /// Removes the node from both groups, then from the cluster.
-pub(in crate::http) async fn remove(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
-    let (membership, node) = (membership(&admin)?, NodeId(id.0));
+pub(in crate::http) async fn remove(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+    let membership = membership(&state)?;
+    let node = NodeId(id.0);
     let roster = membership.registrar().roster();
     if !roster.nodes().await?.iter().any(|known| known.id == node) {
         return Err(ApiError::not_found(format!("node {node}")));
@@ -194,8 +198,9 @@ fn is_last(group: &Group, node: NodeId) -> bool {
 }
 
 /// Transfers the leadership of both groups to the node.
-pub(in crate::http) async fn transfer_leadership(admin: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
-    let (membership, node) = (membership(&admin)?, NodeId(id.0));
+pub(in crate::http) async fn transfer_leadership(state: Context, id: ApiPath<u64>) -> ApiResult<Json<Empty>> {
+    let membership = membership(&state)?;
+    let node = NodeId(id.0);
     member(membership, node).await?;
     for group in membership.groups() {
         group.transfer(node).await?;

@@ -13,38 +13,38 @@ use crate::http::state::Context;
 
 /// Deletes the app passwords, API tokens and temporary password, and ends all sessions except the caller's.
 pub(in crate::http) async fn revoke_all(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    admin.directory.revoke_credentials(account.id, caller.session().map(|session| session.id)).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    state.directory.revoke_credentials(account.id, caller.session().map(|session| session.id)).await?;
     tracing::info!(account = %account.address, "all credentials revoked");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 pub(in crate::http) async fn show_identity(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<IdentityView>> {
-    let identity = load_or_404(&admin, &address.0).await?.identity.clone();
+    let identity = load_or_404(&state, &address.0).await?.identity.clone();
     let (issuer, subject) = identity.map(|identity| (identity.issuer, identity.subject)).unzip();
     Ok(Json(IdentityView { issuer, subject }))
 }
 
 /// Removes the binding, and so ends all sessions. The next login with a token binds the account again.
 pub(in crate::http) async fn reset_identity(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    caller.check_login_change(&admin, &account).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    caller.check_login_change(&state, &account).await?;
     let reset = |account: &mut Account| {
         account.identity = None;
         Ok(())
     };
-    admin.directory.update_account(account.id, reset).await?;
+    state.directory.update_account(account.id, reset).await?;
     tracing::info!(account = %account.address, "binding to a user of an identity provider removed");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }

@@ -25,35 +25,37 @@ const DELETED_PAGE_MESSAGES: usize = 100;
 const UNDELETED_MESSAGES: usize = 5_000;
 
 pub(in crate::http) async fn mailboxes(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<DeletedMailView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let items = admin.mail.deleted_mail(account.id).await?.into_iter().map(Into::into).collect();
+    let account = load_or_404(&state, &address.0).await?;
+    let items = state.mail.deleted_mail(account.id).await?.into_iter().map(Into::into).collect();
     Ok(Json(Page { items, next: None }))
 }
 
 /// Lists messages, highest UID first.
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, u64)>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<DeletedMessageView>>> {
-    let mailbox = mailbox_key(&admin, path.0).await?;
+    let (address, mailbox) = path.0;
+    let mailbox = mailbox_key(&state, &address, mailbox).await?;
     let limit = query.0.limit.unwrap_or(DELETED_PAGE_MESSAGES).clamp(1, ADMIN_PAGE_ITEMS);
     let uid = |text: String| {
         text.parse().ok().and_then(Uid::new).ok_or(ApiError::invalid("after: not a UID").in_field("after"))
     };
-    let found = admin.mail.deleted_messages(mailbox, query.0.after.map(uid).transpose()?, true).take(limit);
-    let items: Vec<_> = found.and_then(|message| view(&admin, message)).try_collect().await?;
+    let found = state.mail.deleted_messages(mailbox, query.0.after.map(uid).transpose()?, true).take(limit);
+    let items: Vec<_> = found.and_then(|message| view(&state, message)).try_collect().await?;
     let next = items.last().filter(|_| items.len() == limit).map(|last| last.uid.to_string());
     Ok(Json(Page { items, next }))
 }
 
-async fn view(admin: &ApiState, message: DeletedMessage) -> sterna_storage_types::Result<DeletedMessageView> {
+async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types::Result<DeletedMessageView> {
     let DeletedMessage { at, record } = message;
-    let stored = admin.mail.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
-    let (mut from, mut subject) = (String::new(), String::new());
+    let stored = state.mail.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
+    let mut from = String::new();
+    let mut subject = String::new();
     if let Some(stored) = stored {
         let envelope = Summary::decode(&stored)?.envelope;
         subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default());
@@ -61,43 +63,46 @@ async fn view(admin: &ApiState, message: DeletedMessage) -> sterna_storage_types
             from = header_forms::email(author).replace(char::is_control, "");
         }
     }
-    let (uid, internal_date, size_octets) = (record.uid.get(), record.internal_date, record.size_octets);
+    let uid = record.uid.get();
+    let internal_date = record.internal_date;
+    let size_octets = record.size_octets;
     Ok(DeletedMessageView { uid, at, internal_date, from, subject, size_octets })
 }
 
 /// Streams the messages like [`mail_export::messages`].
-pub(in crate::http) async fn export(admin: Context, path: ApiPath<(Address, u64)>) -> ApiResult<Messages> {
-    let address = path.0.0.clone();
-    let mailbox = mailbox_key(&admin, path.0).await?;
+pub(in crate::http) async fn export(state: Context, path: ApiPath<(Address, u64)>) -> ApiResult<Messages> {
+    let (address, mailbox) = path.0;
+    let mailbox = mailbox_key(&state, &address, mailbox).await?;
     tracing::info!(account = %address, mailbox = %mailbox.mailbox, "deleted messages exported");
-    let records = admin.mail.deleted_messages(mailbox, None, false).map_ok(|message| message.record);
-    Ok(mail_export::response(admin.0, records))
+    let records = state.mail.deleted_messages(mailbox, None, false).map_ok(|message| message.record);
+    Ok(mail_export::response(state.0, records))
 }
 
 /// Restores up to `UNDELETED_MESSAGES` messages. The request can be repeated, because no message is
 /// restored twice.
 pub(in crate::http) async fn restore(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, u64)>,
     given: ApiJson<UndeleteRequest>,
 ) -> ApiResult<Json<UndeletedView>> {
-    let ((address, mailbox), UndeleteRequest { uids, since, into, after }) = (path.0, given.0);
-    let account = load_or_404(&admin, &address).await?;
+    let (address, mailbox) = path.0;
+    let UndeleteRequest { uids, since, into, after } = given.0;
+    let account = load_or_404(&state, &address).await?;
     let from = MailboxKey { account: account.id, mailbox: MailboxId(mailbox) };
-    let mailbox = into.unwrap_or(admin.mail.begin_restore(from).await?);
+    let mailbox = into.unwrap_or(state.mail.begin_restore(from).await?);
     let uids: Option<HashSet<u32>> = uids.map(HashSet::from_iter);
     let is_wanted = |DeletedMessage { at, record }: &DeletedMessage| {
         since.is_none_or(|since| *at >= since)
             && uids.as_ref().is_none_or(|uids| uids.contains(&record.uid.get()))
     };
-    let found = admin.mail.deleted_messages(from, after.and_then(Uid::new), false);
+    let found = state.mail.deleted_messages(from, after.and_then(Uid::new), false);
     let found = found.try_filter(|message| ready(is_wanted(message))).map_ok(|message| message.record.uid);
     let found: Vec<Uid> = found.take(UNDELETED_MESSAGES).try_collect().await?;
     let mut restored = 0;
     if !found.is_empty() {
-        let to = find_or_create(&admin, account.id, &mailbox).await?;
-        let quota = Quota::of(&admin.directory, &account).await?;
-        restored = admin.mail.restore(from, &found, to, quota).await?;
+        let to = find_or_create(&state, account.id, &mailbox).await?;
+        let quota = Quota::of(&state.directory, &account).await?;
+        restored = state.mail.restore(from, &found, to, quota).await?;
         tracing::info!(account = %account.address, messages = restored, "deleted messages restored");
     }
     let next = found.last().filter(|_| found.len() == UNDELETED_MESSAGES).map(|uid| uid.get());
@@ -106,22 +111,22 @@ pub(in crate::http) async fn restore(
 
 /// Returns the mailbox with this name, and creates it if necessary. A new mailbox is subscribed, because many
 /// mail programs show only subscribed mailboxes.
-async fn find_or_create(admin: &ApiState, account: AccountId, name: &MailboxName) -> ApiResult<MailboxId> {
-    match admin.mail.mailbox(account, name).await {
+async fn find_or_create(state: &ApiState, account: AccountId, name: &MailboxName) -> ApiResult<MailboxId> {
+    match state.mail.mailbox(account, name).await {
         Err(Error::NotFound(_)) => {}
         found => return Ok(found?.id),
     }
-    match admin.mail.create_mailbox(account, name, None).await {
+    match state.mail.create_mailbox(account, name, None).await {
         Ok(created) => {
-            admin.mail.set_subscribed(account, name, true).await?;
+            state.mail.set_subscribed(account, name, true).await?;
             Ok(created.id)
         }
         // Another request has created the mailbox in the meantime.
-        Err(Error::Exists(_)) => Ok(admin.mail.mailbox(account, name).await?.id),
+        Err(Error::Exists(_)) => Ok(state.mail.mailbox(account, name).await?.id),
         Err(error) => Err(error.into()),
     }
 }
 
-async fn mailbox_key(admin: &ApiState, (address, mailbox): (Address, u64)) -> ApiResult<MailboxKey> {
-    Ok(MailboxKey { account: load_or_404(admin, &address).await?.id, mailbox: MailboxId(mailbox) })
+async fn mailbox_key(state: &ApiState, address: &Address, mailbox: u64) -> ApiResult<MailboxKey> {
+    Ok(MailboxKey { account: load_or_404(state, address).await?.id, mailbox: MailboxId(mailbox) })
 }

@@ -17,11 +17,11 @@ use crate::http::state::Context;
 
 /// Lists the valid browser sessions, newest first.
 pub(in crate::http) async fn sessions(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<BrowserSessionView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let own = caller.session().map(|session| session.id);
     let view = |WebSession { id, created, expires, source, client, .. }| BrowserSessionView {
         id: shown_id::format(id),
@@ -31,8 +31,8 @@ pub(in crate::http) async fn sessions(
         client,
         current: own == Some(id),
     };
-    let sessions = admin.directory.web_sessions(account.id).await?;
-    let domain = admin.directory.domain_by_id(account.domain).await?;
+    let sessions = state.directory.web_sessions(account.id).await?;
+    let domain = state.directory.domain_by_id(account.domain).await?;
     let is_open =
         |session: &WebSession| domain.as_ref().is_some_and(|domain| is_valid(session, &account, domain));
     let items = sessions.into_iter().filter(is_open).map(view).collect();
@@ -41,38 +41,38 @@ pub(in crate::http) async fn sessions(
 
 /// Ends one browser session.
 pub(in crate::http) async fn end_one(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<Empty>> {
     let (address, id) = path.0;
-    let account = load_or_404(&admin, &address).await?;
+    let account = load_or_404(&state, &address).await?;
     let missing = || ApiError::not_found("this session");
     let id = shown_id::parse(&id).ok_or_else(missing)?;
-    admin.directory.web_session(account.id, id).await?.ok_or_else(missing)?;
-    admin.directory.delete_web_session(account.id, id).await?;
+    state.directory.web_session(account.id, id).await?.ok_or_else(missing)?;
+    state.directory.delete_web_session(account.id, id).await?;
     tracing::info!(account = %account.address, "browser session ended");
     Ok(Json(Empty {}))
 }
 
 /// Ends all browser sessions except the caller's, and disconnects all mail programs.
 pub(in crate::http) async fn end_all(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    admin.directory.end_sessions(account.id, caller.session().map(|session| session.id)).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    state.directory.end_sessions(account.id, caller.session().map(|session| session.id)).await?;
     tracing::info!(account = %account.address, "all sessions ended");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 /// Lists the recent logins of mail programs, newest first.
 pub(in crate::http) async fn logins(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<RecentLoginView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let passwords = admin.directory.app_passwords(account.id).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let passwords = state.directory.app_passwords(account.id).await?;
     let view = |RecentLogin { protocol, source, credential, at }| {
         let (credential, id) = match credential {
             Credential::Password => (CredentialView::Password, None),
@@ -90,6 +90,6 @@ pub(in crate::http) async fn logins(
             app_password_name: password.map(|password| password.name.clone()),
         }
     };
-    let logins = admin.authenticator.recent_logins().list(&admin.mail, account.id).await?;
+    let logins = state.authenticator.recent_logins().list(&state.mail, account.id).await?;
     Ok(Json(Page { items: logins.into_iter().map(view).collect(), next: None }))
 }

@@ -17,14 +17,14 @@ use crate::tls_policy;
 
 /// Returns the DNS records that the zone of a domain or domain alias needs.
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<DnsQuery>,
 ) -> ApiResult<Json<Vec<DnsRecord>>> {
-    let Json(mut records) = needed(admin.clone(), name).await?;
+    let Json(mut records) = needed(state.clone(), name).await?;
     if query.0.all == Some(true) {
-        let certificates = admin.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
-        records.extend(admin.host_records.with_certificates(&certificates).into_iter().map(|one| {
+        let certificates = state.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
+        records.extend(state.host_records.with_certificates(&certificates).into_iter().map(|one| {
             let required = !["CAA", "TLSA"].contains(&one.kind);
             DnsRecord {
                 note: Some(one.note.to_owned()),
@@ -37,25 +37,25 @@ pub(in crate::http) async fn list(
 
 /// Returns the records for a domain or domain alias, without the extra host records that [`list`] adds on
 /// request. Each returned record can be published as it is.
-pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResult<Json<Vec<DnsRecord>>> {
-    let domain = load_or_404(&admin, &name.0).await?;
-    if !admin.host_name.as_str().contains('.') {
+pub(super) async fn needed(state: Context, name: ApiPath<DomainName>) -> ApiResult<Json<Vec<DnsRecord>>> {
+    let domain = load_or_404(&state, &name.0).await?;
+    if !state.host_name.as_str().contains('.') {
         let text = format!(
             "{} cannot be used in an MX record: set server.host_name to the fully qualified name",
-            admin.host_name
+            state.host_name
         );
         return Err(ApiError::invalid(text));
     }
-    let hosts = admin.mail_hosts().await?;
+    let hosts = state.mail_hosts().await?;
     if domain.relay.is_some() {
         return Ok(Json(relay_records(&name.0, &hosts)));
     }
-    let mut records = records(&domain, &name.0, &hosts, &admin.public_addresses);
-    records.extend(services(&name.0, &hosts.primary[0], &admin.mail_services));
-    if admin.has_client_setup {
+    let mut records = records(&domain, &name.0, &hosts, &state.public_addresses);
+    records.extend(services(&name.0, &hosts.primary[0], &state.mail_services));
+    if state.has_client_setup {
         records.extend(client_setup(&name.0, &hosts.primary[0]));
     }
-    if let Some(host) = &admin.calendar_host {
+    if let Some(host) = &state.calendar_host {
         records.extend(services(&name.0, host, &[("caldavs", 443), ("carddavs", 443)]));
     }
     if let Some(mode) = domain.mta_sts {
@@ -66,8 +66,8 @@ pub(super) async fn needed(admin: Context, name: ApiPath<DomainName>) -> ApiResu
     // Delivery reports have no envelope sender, so the receiver checks SPF for this server's host name
     // (RFC 7208 §2.4). The host name therefore needs an SPF record. If the host name is itself a domain of
     // this installation, that domain's records already include SPF.
-    if admin.directory.domain(&admin.host_name).await?.is_none() {
-        records.push(record(admin.host_name.to_string(), "TXT", spf("a", &admin.public_addresses)));
+    if state.directory.domain(&state.host_name).await?.is_none() {
+        records.push(record(state.host_name.to_string(), "TXT", spf("a", &state.public_addresses)));
     }
     Ok(Json(records))
 }

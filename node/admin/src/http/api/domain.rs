@@ -39,17 +39,18 @@ pub(in crate::http) struct DeleteQuery {
 }
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<SearchQuery>,
 ) -> ApiResult<Json<Page<DomainView>>> {
     let SearchQuery { search, after, limit } = query.0;
-    let (search, first) = (SearchText::new(search.as_deref()), parse_after(after.as_deref())?);
+    let search = SearchText::new(search.as_deref());
+    let first = parse_after(after.as_deref())?;
     if let Some(signed_in) = caller.signed_in().filter(|_| !caller.is_server_admin()) {
         let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS);
-        return Ok(Json(administered(&admin, &signed_in.role, &search, first, limit).await?));
+        return Ok(Json(administered(&state, &signed_in.role, &search, first, limit).await?));
     }
-    let directory = &admin.directory;
+    let directory = &state.directory;
     let read = |after: Option<String>, limit| async move {
         let after: Option<DomainName> = after.and_then(|name| name.parse().ok());
         directory.domains(after.as_ref(), limit).await
@@ -61,7 +62,7 @@ pub(in crate::http) async fn list(
 
 /// Returns a page of the domains that an administrator's role covers.
 async fn administered(
-    admin: &ApiState,
+    state: &ApiState,
     role: &AdminRole,
     search: &SearchText,
     after: Option<DomainName>,
@@ -69,7 +70,7 @@ async fn administered(
 ) -> ApiResult<Page<DomainView>> {
     let mut domains = Vec::with_capacity(role.domains.len());
     for id in &role.domains {
-        domains.extend(admin.directory.domain_by_id(*id).await?);
+        domains.extend(state.directory.domain_by_id(*id).await?);
     }
     domains.retain(|domain| {
         search.is_in(&domain.name) && after.as_ref().is_none_or(|after| domain.name > *after)
@@ -88,7 +89,7 @@ pub(super) fn parse_after(text: Option<&str>) -> ApiResult<Option<DomainName>> {
 }
 
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     given: ApiJson<NewDomainView>,
 ) -> ApiResult<Naming<Created<WithPropagation<DomainView>>>> {
     let NewDomainView { name, catch_all, contact, quota_octets, relay_to, any_recipient } = given.0;
@@ -96,17 +97,17 @@ pub(in crate::http) async fn create(
         return Err(ApiError::invalid(NOT_RELAYED).in_field("any_recipient"));
     }
     let relay = match relay_to {
-        Some(target) => Some(relay::relay(&admin, target, any_recipient).await.in_field("relay_to")?),
+        Some(target) => Some(relay::relay(&state, target, any_recipient).await.in_field("relay_to")?),
         None => None,
     };
-    let (catch_all, contact) =
-        (catch_all.map(TypedAddress::into_inner), contact.map(TypedAddress::into_inner));
+    let catch_all = catch_all.map(TypedAddress::into_inner);
+    let contact = contact.map(TypedAddress::into_inner);
     let rsa = generate("rsa1".into(), DkimAlgorithm::RsaSha256).await?;
     let ed25519 = generate("ed1".into(), DkimAlgorithm::Ed25519Sha256).await?;
     let new = NewDomain { name, catch_all, contact, quota_octets, dkim: vec![rsa, ed25519], relay };
-    let domain = admin.directory.create_domain(new).await.in_field("name")?;
+    let domain = state.directory.create_domain(new).await.in_field("name")?;
     tracing::info!(domain = %domain.name, "domain created");
-    Ok(Naming::one(&domain.name, Created(admin.changed(DomainView::from(&domain)).await)))
+    Ok(Naming::one(&domain.name, Created(state.changed(DomainView::from(&domain)).await)))
 }
 
 /// Generates a DKIM key beside the async workers, because this takes up to a second.
@@ -116,40 +117,40 @@ async fn generate(selector: String, algorithm: DkimAlgorithm) -> ApiResult<DkimK
 }
 
 pub(in crate::http) async fn show(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Tagged<Json<DomainView>>> {
-    let domain = load_or_404(&admin, &name.0).await?;
+    let domain = load_or_404(&state, &name.0).await?;
     Ok(Tagged::new(&*domain, Json(DomainView::from(&domain))))
 }
 
-pub(super) async fn load_or_404(admin: &ApiState, name: &DomainName) -> ApiResult<Arc<Domain>> {
-    let domain = admin.directory.domain(name).await?;
+pub(super) async fn load_or_404(state: &ApiState, name: &DomainName) -> ApiResult<Arc<Domain>> {
+    let domain = state.directory.domain(name).await?;
     domain.ok_or_else(|| ApiError::not_found(format!("domain {name}")))
 }
 
 pub(in crate::http) async fn update(
-    admin: Context,
+    state: Context,
     caller: Caller,
     name: ApiPath<DomainName>,
     if_match: IfMatch,
     change: ApiJson<DomainChange>,
 ) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
     let change = change.0;
-    check_change(&admin, &caller, &change)?;
+    check_change(&state, &caller, &change)?;
     let fields = changed_fields(&change);
     let relay_to = match change.relay_to {
-        Some(Some(target)) => Some(Some(relay::relay(&admin, target, false).await.in_field("relay_to")?)),
+        Some(Some(target)) => Some(Some(relay::relay(&state, target, false).await.in_field("relay_to")?)),
         Some(None) => Some(None),
         None => None,
     };
     let catch_all = change.catch_all.map(|typed| typed.map(TypedAddress::into_inner));
     let contact = change.contact.map(|typed| typed.map(TypedAddress::into_inner));
     let journal = change.journal.map(|typed| typed.map(TypedAddress::into_inner));
-    let domain = load_or_404(&admin, &name.0).await?;
+    let domain = load_or_404(&state, &name.0).await?;
     let before: Vec<Address> = domain.catch_all.iter().chain(&domain.contact).cloned().collect();
     for (field, target) in [("catch_all", &catch_all), ("contact", &contact)] {
-        caller.check_targets(&admin, target.iter().flatten(), &before).await.in_field(field)?;
+        caller.check_targets(&state, target.iter().flatten(), &before).await.in_field(field)?;
     }
     let apply = |domain: &mut Domain| -> Result<()> {
         domain.enabled = change.enabled.unwrap_or(domain.enabled);
@@ -189,13 +190,13 @@ pub(in crate::http) async fn update(
         }
         Ok(())
     };
-    let domain = admin.directory.only_if(if_match.0).update_domain(&name.0, apply).await?;
+    let domain = state.directory.only_if(if_match.0).update_domain(&name.0, apply).await?;
     tracing::info!(domain = %domain.name, fields, "domain changed");
-    Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
+    Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }
 
 /// Validates a change as far as is possible without loading the domain.
-fn check_change(admin: &ApiState, caller: &Caller, change: &DomainChange) -> ApiResult<()> {
+fn check_change(state: &ApiState, caller: &Caller, change: &DomainChange) -> ApiResult<()> {
     let for_server = [
         ("quota_octets", change.quota_octets.is_some()),
         ("enabled", change.enabled.is_some()),
@@ -209,7 +210,7 @@ fn check_change(admin: &ApiState, caller: &Caller, change: &DomainChange) -> Api
             ApiError::forbidden(format!("only server administrators may change {field}")).in_field(field)
         );
     }
-    if matches!(change.mta_sts, Some(Some(_))) && !admin.has_client_setup {
+    if matches!(change.mta_sts, Some(Some(_))) && !state.has_client_setup {
         let text = "MTA-STS policies are served by HTTPS: set public.https first";
         return Err(ApiError::invalid(text).in_field("mta_sts"));
     }
@@ -227,51 +228,52 @@ fn junk_score_tenths(score: f64) -> Result<u32> {
 
 /// Deletes a domain. Reports progress, because the domain may have many accounts.
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<DeleteQuery>,
     if_match: IfMatch,
 ) -> ApiResult<Lines<WithPropagation<DeletedView>>> {
-    let (admin, name) = (admin.0, name.0);
-    let domain = load_or_404(&admin, &name).await?.name.clone();
+    let state = state.0;
+    let name = name.0;
+    let domain = load_or_404(&state, &name).await?.name.clone();
     if domain != name {
         return Err(ApiError::invalid(format!("{name} is an alias of the domain {domain}")));
     }
-    let guarded = admin.directory.only_if(if_match.0);
+    let guarded = state.directory.only_if(if_match.0);
     // If no accounts are to be deleted, the deletion is quick. It then runs before the response starts, so
     // that an error can still set the HTTP status.
     if !query.0.accounts {
-        let deleted = delete_empty(&admin, &guarded, &name, 0).await?;
+        let deleted = delete_empty(&state, &guarded, &name, 0).await?;
         return Ok(progress_response(async move |_| Ok(deleted)));
     }
     guarded.check_domain_precondition(&name).await?;
-    Ok(progress_response(async move |teller| {
-        check_none_held(&admin, &name).await?;
-        let accounts = delete_accounts(&admin, &name, &teller).await?;
-        delete_empty(&admin, &admin.directory, &name, accounts).await
+    Ok(progress_response(async move |progress| {
+        check_none_held(&state, &name).await?;
+        let accounts = delete_accounts(&state, &name, &progress).await?;
+        delete_empty(&state, &state.directory, &name, accounts).await
     }))
 }
 
 /// Deletes a domain that has no accounts left. `accounts` is the number deleted, for the reply and the log.
 async fn delete_empty(
-    admin: &ApiState,
+    state: &ApiState,
     directory: &Directory,
     name: &DomainName,
     accounts: u64,
 ) -> ApiResult<WithPropagation<DeletedView>> {
     directory.delete_domain(name).await?;
-    admin.doctor.forget(name).await;
+    state.doctor.forget(name).await;
     tracing::info!(domain = %name, accounts, "domain deleted");
-    Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: admin.in_force().await })
+    Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: state.in_force().await })
 }
 
 /// Fails if an account of the domain is under a legal hold.
-async fn check_none_held(admin: &ApiState, name: &DomainName) -> ApiResult<()> {
+async fn check_none_held(state: &ApiState, name: &DomainName) -> ApiResult<()> {
     let mut after = None;
     loop {
-        let page = admin.directory.accounts(name, after.as_deref(), ADMIN_PAGE_ITEMS).await?;
+        let page = state.directory.accounts(name, after.as_deref(), ADMIN_PAGE_ITEMS).await?;
         for account in &page.items {
-            check_not_held(admin, account).await?;
+            check_not_held(state, account).await?;
         }
         after = page.next;
         if after.is_none() {
@@ -281,24 +283,24 @@ async fn check_none_held(admin: &ApiState, name: &DomainName) -> ApiResult<()> {
 }
 
 /// Deletes all accounts of the domain and reports progress. Returns the number of deleted accounts.
-async fn delete_accounts(admin: &ApiState, name: &DomainName, teller: &Progress) -> ApiResult<u64> {
+async fn delete_accounts(state: &ApiState, name: &DomainName, progress: &Progress) -> ApiResult<u64> {
     let mut deleted = 0;
     loop {
-        let page = admin.directory.accounts(name, None, ADMIN_PAGE_ITEMS).await?;
+        let page = state.directory.accounts(name, None, ADMIN_PAGE_ITEMS).await?;
         if page.items.is_empty() {
             return Ok(deleted);
         }
         for account in page.items {
-            check_not_held(admin, &account).await?;
-            admin.directory.delete_account(account.id).await?;
+            check_not_held(state, &account).await?;
+            state.directory.delete_account(account.id).await?;
             deleted += 1;
         }
-        teller.done(deleted).await;
+        progress.done(deleted).await;
     }
 }
 
 pub(in crate::http) async fn create_dkim(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     if_match: IfMatch,
     given: ApiJson<NewDkimView>,
@@ -308,13 +310,13 @@ pub(in crate::http) async fn create_dkim(
         domain.dkim.push(key.clone());
         Ok(())
     };
-    let domain = admin.directory.only_if(if_match.0).update_domain(&name.0, add).await?;
+    let domain = state.directory.only_if(if_match.0).update_domain(&name.0, add).await?;
     tracing::info!(domain = %domain.name, selector = key.selector, "DKIM key created");
-    Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
+    Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }
 
 pub(in crate::http) async fn delete_dkim(
-    admin: Context,
+    state: Context,
     path: ApiPath<(DomainName, String)>,
     if_match: IfMatch,
 ) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
@@ -327,7 +329,7 @@ pub(in crate::http) async fn delete_dkim(
             false => Ok(()),
         }
     };
-    let domain = admin.directory.only_if(if_match.0).update_domain(&name, remove).await?;
+    let domain = state.directory.only_if(if_match.0).update_domain(&name, remove).await?;
     tracing::info!(domain = %name, selector, "DKIM key deleted");
-    Ok(Tagged::new(&*domain, admin.changed(DomainView::from(&domain)).await))
+    Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }

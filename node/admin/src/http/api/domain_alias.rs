@@ -14,17 +14,19 @@ use crate::http::reply::{Created, Naming};
 use crate::http::state::Context;
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AliasDomainView>>> {
-    let (after, limit) = (parse_after(query.0.after.as_deref())?, query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS));
+    let after = parse_after(query.0.after.as_deref())?;
+    let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
     let page = match caller.domains() {
-        None => admin.directory.alias_domains(after.as_ref(), limit).await?,
+        None => state.directory.alias_domains(after.as_ref(), limit).await?,
         Some(domains) => {
-            let (mut items, limit) = (Vec::new(), limit.clamp(1, DIRECTORY_PAGE_ITEMS));
+            let mut items = Vec::new();
+            let limit = limit.clamp(1, DIRECTORY_PAGE_ITEMS);
             for &target in domains {
-                let names = admin.directory.alias_domains_of(target).await?.into_iter();
+                let names = state.directory.alias_domains_of(target).await?.into_iter();
                 let names = names.filter(|name| after.as_ref().is_none_or(|after| name > after));
                 items.extend(names.map(|name| AliasDomain { name, target }));
                 items.sort_by(|one, other| one.name.cmp(&other.name));
@@ -37,7 +39,7 @@ pub(in crate::http) async fn list(
     };
     let mut items = Vec::with_capacity(page.items.len());
     for further in page.items {
-        if let Some(target) = admin.directory.domain_by_id(further.target).await? {
+        if let Some(target) = state.directory.domain_by_id(further.target).await? {
             items.push(AliasDomainView { name: further.name, target: target.name.clone() });
         }
     }
@@ -45,20 +47,20 @@ pub(in crate::http) async fn list(
 }
 
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     given: ApiJson<AliasDomainView>,
 ) -> ApiResult<Naming<Created<WithPropagation<AliasDomainView>>>> {
-    admin.directory.create_alias_domain(&given.0.name, &given.0.target).await?;
+    state.directory.create_alias_domain(&given.0.name, &given.0.target).await?;
     tracing::info!(name = %given.0.name, domain = %given.0.target, "domain alias created");
-    Ok(Naming::one(&given.0.name.clone(), Created(admin.changed(given.0).await)))
+    Ok(Naming::one(&given.0.name.clone(), Created(state.changed(given.0).await)))
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    admin.directory.delete_alias_domain(&name.0).await?;
-    admin.doctor.forget(&name.0).await;
+    state.directory.delete_alias_domain(&name.0).await?;
+    state.doctor.forget(&name.0).await;
     tracing::info!(name = %name.0, "domain alias deleted");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }

@@ -9,29 +9,29 @@ use crate::http::error::ApiResult;
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 
-pub(in crate::http) async fn show(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    Ok(Json(admin.mail.hold(account.id).await?.into()))
+pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    Ok(Json(state.mail.hold(account.id).await?.into()))
 }
 
 pub(in crate::http) async fn begin(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewHoldView>,
 ) -> ApiResult<Json<HoldView>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let hold = admin.mail.begin_hold(account.id, &given.0.reason).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let hold = state.mail.begin_hold(account.id, &given.0.reason).await?;
     // Marks the account as held in the directory. This conflicts with a concurrent deletion of the account:
     // if the deletion commits first, this call fails; otherwise the deletion fails.
-    admin.directory.mark_held(account.id, true).await?;
+    state.directory.mark_held(account.id, true).await?;
     tracing::info!(account = %account.address, "legal hold set");
     Ok(Json(Some(hold).into()))
 }
 
-pub(in crate::http) async fn end(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    admin.directory.mark_held(account.id, false).await?;
-    admin.mail.end_hold(account.id).await?;
+pub(in crate::http) async fn end(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    state.directory.mark_held(account.id, false).await?;
+    state.mail.end_hold(account.id).await?;
     tracing::info!(account = %account.address, "legal hold released");
     Ok(Json(HoldView::default()))
 }

@@ -13,17 +13,19 @@ use crate::http::state::Context;
 /// Creates the accounts that do not exist yet. An invalid account does not affect the other accounts, and the
 /// same request can be repeated.
 pub(in crate::http) async fn accounts(
-    admin: Context,
+    state: Context,
     given: ApiJson<Vec<ImportedAccountView>>,
 ) -> ApiResult<Naming<Json<WithPropagation<ImportView>>>> {
     let mut view = ImportView::default();
-    let (mut places, mut new) = (Vec::new(), Vec::new());
+    let mut places = Vec::new();
+    let mut new = Vec::new();
     for (place, one) in given.0.into_iter().enumerate() {
         let ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled } = one;
         match check_password_hash(password_hash) {
             Ok(password_hash) => {
                 places.push(place);
-                let (address, forward) = (address.into_inner(), into_addresses(forward));
+                let address = address.into_inner();
+                let forward = into_addresses(forward);
                 new.push(NewAccount {
                     name,
                     password_hash,
@@ -36,10 +38,10 @@ pub(in crate::http) async fn accounts(
             Err(failure) => view.refused.push(refused(place, failure)),
         }
     }
-    let mail = &admin.mail;
+    let mail = &state.mail;
     let mailboxes = |accounts: Vec<_>| async move { mail.add_accounts(&accounts).await };
     let addresses: Vec<String> = new.iter().map(|new| new.address.to_string()).collect();
-    let outcomes = admin.directory.create_accounts(new, mailboxes).await?;
+    let outcomes = state.directory.create_accounts(new, mailboxes).await?;
     let made = addresses
         .into_iter()
         .zip(&outcomes)
@@ -59,7 +61,7 @@ pub(in crate::http) async fn accounts(
         refused = view.refused.len(),
         "accounts imported"
     );
-    Ok(Naming(made, admin.changed(view).await))
+    Ok(Naming(made, state.changed(view).await))
 }
 
 fn refused(place: usize, failure: ApiError) -> RefusedView {

@@ -40,7 +40,8 @@ where
 {
     let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
     // The first batch has the size of a page, so one read suffices if all items are selected.
-    let (mut items, mut batch) = (Vec::new(), limit);
+    let mut items = Vec::new();
+    let mut batch = limit;
     for _ in 0..ADMIN_SEARCHED_RECORDS / DIRECTORY_PAGE_ITEMS {
         let page = read(after, batch).await?;
         // A page is short if its items are large.

@@ -33,28 +33,29 @@ pub(in crate::http) struct ExportQuery {
 
 /// Streams the messages, lowest UID first. Each message is a line of JSON, followed by the message's text.
 pub(in crate::http) async fn messages(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, u64)>,
     query: ApiQuery<ExportQuery>,
 ) -> ApiResult<Messages> {
-    let ((address, mailbox), after) = (path.0, query.0.after);
-    let account = load_or_404(&admin, &address).await?;
+    let (address, mailbox) = path.0;
+    let after = query.0.after;
+    let account = load_or_404(&state, &address).await?;
     let mailbox = MailboxId(mailbox);
-    admin.mail.status(account.id, mailbox).await?;
+    state.mail.status(account.id, mailbox).await?;
     tracing::info!(account = %account.address, %mailbox, after, "messages exported");
     let first = Uid::new(after.saturating_add(1)).unwrap_or(Uid::MAX);
-    let records = admin.mail.records(account.id, mailbox, first..=Uid::MAX);
-    Ok(response(admin.0, records.map_ok(|(_, record)| record)))
+    let records = state.mail.records(account.id, mailbox, first..=Uid::MAX);
+    Ok(response(state.0, records.map_ok(|(_, record)| record)))
 }
 
 /// Returns the response with these messages.
 pub(super) fn response(
-    admin: Arc<ApiState>,
+    state: Arc<ApiState>,
     records: impl Stream<Item = Result<MessageMetadata>> + Send + 'static,
 ) -> Messages {
     let messages = records.and_then(move |record| {
-        let admin = admin.clone();
-        async move { Ok(message(&admin, &record).await) }
+        let state = state.clone();
+        async move { Ok(message(&state, &record).await) }
     });
     // If an error occurs while streaming, the response is cut off, and the client notices that.
     let octets = messages.try_flatten();
@@ -64,14 +65,14 @@ pub(super) fn response(
 
 /// Starts to read a message's text. The part that is loaded at once is reserved until the stream is dropped.
 async fn open(
-    admin: &ApiState,
+    state: &ApiState,
     record: &MessageMetadata,
 ) -> std::result::Result<BoxStream<'static, Result<Bytes>>, String> {
     let loaded = record.size_octets.min(BODY_LOADED_OCTETS) as usize;
-    let held = admin.budget.reserve(loaded, IMPORT_MEMORY_TIMEOUT).await;
+    let held = state.budget.reserve(loaded, IMPORT_MEMORY_TIMEOUT).await;
     let held = held.map_err(|error| error.to_string())?;
-    let reader = admin.mail.read(record).await.map_err(|error| error.to_string())?;
-    let text = body_stream::begin(&reader, 0..reader.len(), &admin.budget).await;
+    let reader = state.mail.read(record).await.map_err(|error| error.to_string())?;
+    let text = body_stream::begin(&reader, 0..reader.len(), &state.budget).await;
     let hold = move |_: &Result<Bytes>| {
         let _until_the_end = &held;
     };
@@ -79,8 +80,8 @@ async fn open(
 }
 
 /// Returns one message. If it cannot be read, its line of JSON gives the reason.
-async fn message(admin: &ApiState, record: &MessageMetadata) -> impl Stream<Item = Result<Bytes>> + use<> {
-    let opened = open(admin, record).await;
+async fn message(state: &ApiState, record: &MessageMetadata) -> impl Stream<Item = Result<Bytes>> + use<> {
+    let opened = open(state, record).await;
     let mut head = ExportedMessageView {
         uid: record.uid.get(),
         flags: flag_names(&record.flags),

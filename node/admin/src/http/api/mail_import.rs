@@ -49,70 +49,70 @@ struct ReceivedMessage {
 
 /// Returns the limits on what can be imported into the account.
 pub(in crate::http) async fn target(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ImportTargetView>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let quota = quota(&admin, &account).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let quota = quota(&state, &account).await?;
     let mut free = Vec::new();
     if let Some(octets) = quota.account_octets {
-        free.push(octets.saturating_sub(admin.mail.usage(account.id).await?.octets));
+        free.push(octets.saturating_sub(state.mail.usage(account.id).await?.octets));
     }
     if let Some(octets) = quota.domain_octets {
-        free.push(octets.saturating_sub(admin.mail.domain_usage(account.domain).await?));
+        free.push(octets.saturating_sub(state.mail.domain_usage(account.domain).await?));
     }
-    Ok(Json(ImportTargetView { message_octets: admin.message_octets, free_octets: free.into_iter().min() }))
+    Ok(Json(ImportTargetView { message_octets: state.message_octets, free_octets: free.into_iter().min() }))
 }
 
-async fn quota(admin: &ApiState, account: &Account) -> ApiResult<Quota> {
-    let domain = admin.directory.domain(account.address.domain()).await?;
+async fn quota(state: &ApiState, account: &Account) -> ApiResult<Quota> {
+    let domain = state.directory.domain(account.address.domain()).await?;
     let domain_octets = domain.and_then(|domain| domain.quota_octets);
     Ok(Quota { account_octets: account.quota_octets, domain_octets })
 }
 
 /// Returns which of the given messages have already been imported into the account.
 pub(in crate::http) async fn lookup(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     given: ApiJson<ImportLookup>,
 ) -> ApiResult<Json<ImportedView>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let ids: Vec<_> = given.0.ids.into_iter().map(|id| id.0).collect();
-    let contents = admin.mail.imported(account.id, &ids).await?;
+    let contents = state.mail.imported(account.id, &ids).await?;
     Ok(Json(ImportedView {
         contents: contents.into_iter().map(|content| content.map(ImportIdView)).collect(),
     }))
 }
 
 /// Deletes the record of which messages have been imported into the account.
-pub(in crate::http) async fn forget(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    admin.mail.forget_imports(account.id).await?;
+pub(in crate::http) async fn forget(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+    let account = load_or_404(&state, &address.0).await?;
+    state.mail.forget_imports(account.id).await?;
     tracing::info!(account = %account.address, "import records deleted");
     Ok(Json(Empty {}))
 }
 
 /// Stores the messages of the request. Skips messages that were imported into the account before.
 pub(in crate::http) async fn messages(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, u64)>,
     headers: HeaderMap,
     body: Body,
 ) -> ApiResult<Json<ImportOutcomesView>> {
     let (address, mailbox) = path.0;
-    let account = load_or_404(&admin, &address).await?;
-    let quota = quota(&admin, &account).await?;
-    let length = content_length(&headers, admin.message_octets)?;
-    let mut held = admin.budget.empty_reservation();
+    let account = load_or_404(&state, &address).await?;
+    let quota = quota(&state, &account).await?;
+    let length = content_length(&headers, state.message_octets)?;
+    let mut held = state.budget.empty_reservation();
     let octets = receive(body, length, &mut held).await?;
     let received = budget::compute(|| split(octets, &mut held)).await?;
-    let prepared = received.into_iter().map(|message| prepare(&admin, account.domain, message));
+    let prepared = received.into_iter().map(|message| prepare(&state, account.domain, message));
     let prepared = stream::iter(prepared).buffered(IMPORT_CONCURRENT_BODIES).try_collect();
     let prepared: Vec<_> = budget::long_work(prepared).await?;
     let (messages, refused): (Vec<_>, Vec<_>) = prepared.into_iter().unzip();
     let messages: Vec<_> = messages.into_iter().flatten().collect();
     // From here on the server is responsible for the messages that it reports as stored.
-    let outcomes = admin.mail.import(account.id, MailboxId(mailbox), &messages, quota).await?;
+    let outcomes = state.mail.import(account.id, MailboxId(mailbox), &messages, quota).await?;
     let stored = outcomes.iter().filter(|one| matches!(one, Ok(ImportOutcome::Stored))).count();
     tracing::info!(account = %account.address, mailbox, stored, "messages imported");
     let mut outcomes = outcomes.into_iter().map(|outcome| match outcome {
@@ -196,21 +196,21 @@ fn split(mut octets: Bytes, held: &mut Reservation) -> ApiResult<Vec<ReceivedMes
 
 /// Writes a message's text to the body store. Returns the message, or why it cannot be stored.
 async fn prepare(
-    admin: &ApiState,
+    state: &ApiState,
     domain: DomainId,
     received: ReceivedMessage,
 ) -> ApiResult<(Option<ImportedMessage>, Option<ApiError>)> {
     // Ends the poll after some messages, so that the payer's other work gets a turn.
     tokio::task::consume_budget().await;
     let ReceivedMessage { head, text } = received;
-    if let Err(error) = check_text(&text, admin.message_octets) {
+    if let Err(error) = check_text(&text, state.message_octets) {
         return Ok((None, Some(error)));
     }
     let mut imported =
         ImportedMessage { copy: head.copy.0, source: head.source.0, content: head.content.0, message: None };
     if !text.is_empty() {
         let summary = offload::summarize(text.clone()).await.map_err(ApiError::internal)?;
-        let body = admin.bodies.write(domain, &text).await?.into();
+        let body = state.bodies.write(domain, &text).await?.into();
         let (flags, _) = parse_flags(head.flags.iter().map(String::as_str));
         let internal_date = head.internal_date;
         imported.message =

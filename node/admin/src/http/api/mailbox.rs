@@ -10,35 +10,35 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::Context;
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<MailboxView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let items = admin.mail.mailboxes(account.id).await?.into_iter().map(Into::into).collect();
+    let account = load_or_404(&state, &address.0).await?;
+    let items = state.mail.mailboxes(account.id).await?.into_iter().map(Into::into).collect();
     Ok(Json(Page { items, next: None }))
 }
 
 /// Creates a mailbox, subscribes to it, or does both, as the request specifies. The request can safely be
 /// repeated.
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewMailboxView>,
 ) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let NewMailboxView { name, subscribe, create, import_id } = given.0;
     if create {
-        match admin.mail.create_mailbox(account.id, &name, None).await {
+        match state.mail.create_mailbox(account.id, &name, None).await {
             Ok(_) | Err(Error::Exists(_)) => {}
             Err(error) => return Err(error.into()),
         }
     }
     if subscribe {
-        admin.mail.set_subscribed(account.id, &name, true).await?;
+        state.mail.set_subscribed(account.id, &name, true).await?;
     }
     // Recorded last, so that the next import repeats an interrupted request.
     if let Some(id) = import_id {
-        admin.mail.record_imported_folder(account.id, id.0).await?;
+        state.mail.record_imported_folder(account.id, id.0).await?;
     }
     Ok(Json(Empty {}))
 }

@@ -23,25 +23,25 @@ const EXTERNAL_PASSWORD: &str = "this server does not store the password of this
 /// override the external password, and would keep working after the user is disabled in the external
 /// directory.
 pub(in crate::http) async fn change(
-    admin: Context,
+    state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
     address: ApiPath<Address>,
     given: ApiJson<PasswordChange>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let PasswordChange { current, new } = given.0;
-    let account = load_or_404(&admin, &address.0).await?;
-    if admin.authenticator.has_external_password(&account) {
+    let account = load_or_404(&state, &address.0).await?;
+    if state.authenticator.has_external_password(&account) {
         return Err(ApiError::forbidden(EXTERNAL_PASSWORD));
     }
     let confirmation =
         Confirmation { password: Some(current), code: None, source: client.peer.ip(), is_setup: true };
-    let confirmed = confirmation.check_password(&admin, &account).await.in_field("current")?;
-    let stored = store(&admin, &account.address, Secret::new(new)).await.in_field("new")?;
+    let confirmed = confirmation.check_password(&state, &account).await.in_field("current")?;
+    let stored = store(&state, &account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
         // Check again for an external password: an administrator may have removed the local password in the
         // meantime, so that the LDAP or SQL password now applies.
-        if admin.authenticator.has_external_password(account) {
+        if state.authenticator.has_external_password(account) {
             return Err(Error::Invalid(EXTERNAL_PASSWORD.into()));
         }
         // A request that is under way must not undo an administrator's reset.
@@ -54,10 +54,10 @@ pub(in crate::http) async fn change(
         account.scram.extend(stored.scram.clone());
         Ok(())
     };
-    let account = admin.directory.update_account(account.id, change).await?;
+    let account = state.directory.update_account(account.id, change).await?;
     tracing::info!(account = %account.address, "password changed by its owner");
     if let Some(session) = caller.session() {
-        session::renew(&admin, &account, session).await?;
+        session::renew(&state, &account, session).await?;
     }
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }

@@ -25,22 +25,22 @@ const SYMBOLS: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";
 const RANDOM_SYMBOLS: usize = 8;
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<PersonalAliasesView>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let allowed =
-        admin.directory.domain_by_id(account.domain).await?.map_or(0, |domain| domain.personal_aliases);
-    let items = admin.directory.personal_aliases(account.id).await?.into_iter().map(Into::into).collect();
+        state.directory.domain_by_id(account.domain).await?.map_or(0, |domain| domain.personal_aliases);
+    let items = state.directory.personal_aliases(account.id).await?.into_iter().map(Into::into).collect();
     Ok(Json(PersonalAliasesView { items, allowed }))
 }
 
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     given: ApiJson<NewPersonalAliasView>,
 ) -> ApiResult<Created<WithPropagation<PersonalAliasView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let NewPersonalAliasView { name, days } = given.0;
     let most = PERSONAL_ALIAS_DAYS;
     if days.is_some_and(|days| !(1..=most).contains(&days)) {
@@ -49,9 +49,9 @@ pub(in crate::http) async fn create(
     let expires = days.map(|days| Timestamp::now().plus(Duration::from_secs(24 * 60 * 60) * days));
     let address = Address::new(&local_part(&name.unwrap_or_default())?, account.address.domain().clone());
     let alias = PersonalAlias { address: address.map_err(ApiError::internal)?, expires };
-    admin.directory.create_personal_alias(account.id, &alias).await?;
+    state.directory.create_personal_alias(account.id, &alias).await?;
     tracing::info!(account = %account.address, alias = %alias.address, days, "personal alias created");
-    Ok(Created(admin.changed(PersonalAliasView::from(alias)).await))
+    Ok(Created(state.changed(PersonalAliasView::from(alias)).await))
 }
 
 /// Returns `name` with a random suffix. Without the suffix, an account could take over mail that is meant for
@@ -69,12 +69,12 @@ fn local_part(name: &str) -> ApiResult<String> {
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, Address)>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (address, alias) = path.0;
-    let account = load_or_404(&admin, &address).await?;
-    admin.directory.delete_personal_alias(&account, &alias).await?;
+    let account = load_or_404(&state, &address).await?;
+    state.directory.delete_personal_alias(&account, &alias).await?;
     tracing::info!(account = %account.address, %alias, "personal alias deleted");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }

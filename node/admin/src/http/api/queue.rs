@@ -29,84 +29,86 @@ pub(super) async fn page_of(queue: &Queue, query: PageQuery) -> ApiResult<Json<P
 }
 
 pub(in crate::http) async fn show(
-    admin: Context,
+    state: Context,
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<QueueView>> {
-    Ok(Json(view(&visible_entry(&admin, &caller, id.0.parse()?).await?, DisplayClock::of(&admin.queue))))
+    Ok(Json(view(&visible_entry(&state, &caller, id.0.parse()?).await?, DisplayClock::of(&state.queue))))
 }
 
 /// Parses a queue id, and checks that the caller may see that message.
-async fn parsed(admin: &ApiState, caller: &Caller, id: &str) -> ApiResult<QueueId> {
+async fn parsed(state: &ApiState, caller: &Caller, id: &str) -> ApiResult<QueueId> {
     let id: QueueId = id.parse()?;
     if !caller.is_server_admin() {
-        visible_entry(admin, caller, id).await?;
+        visible_entry(state, caller, id).await?;
     }
     Ok(id)
 }
 
 /// Returns what the caller may see of a message. A hidden message gives the same error as a missing one.
-async fn visible_entry(admin: &ApiState, caller: &Caller, id: QueueId) -> ApiResult<ListedEntry> {
-    let entry = match admin.queue.entry(id).await {
+async fn visible_entry(state: &ApiState, caller: &Caller, id: QueueId) -> ApiResult<ListedEntry> {
+    let entry = match state.queue.entry(id).await {
         Err(Error::NotFound(_)) if !caller.is_server_admin() => None,
-        entry => queue_scope::visible(&admin.directory, caller, entry?).await?,
+        entry => queue_scope::visible(&state.directory, caller, entry?).await?,
     };
     entry.ok_or_else(|| ApiError::not_found(format!("message {id}")))
 }
 
-pub(in crate::http) async fn counts(admin: Context) -> ApiResult<Json<CountsView>> {
-    Ok(Json(counts_of(&admin.queue).await?))
+pub(in crate::http) async fn counts(state: Context) -> ApiResult<Json<CountsView>> {
+    Ok(Json(counts_of(&state.queue).await?))
 }
 
 /// Counts the messages of a queue.
 pub(super) async fn counts_of(queue: &Queue) -> ApiResult<CountsView> {
     let counts = queue.counts().await?;
-    let (entries, claimed, held) = (counts.entries, counts.claimed, counts.held);
+    let entries = counts.entries;
+    let claimed = counts.claimed;
+    let held = counts.held;
     let people = DisplayClock::of(queue);
     let oldest = counts.oldest.map(|oldest| people.to_wall_clock(oldest));
     Ok(CountsView { entries, claimed, held, oldest })
 }
 
 pub(in crate::http) async fn hold(
-    admin: Context,
+    state: Context,
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<Empty>> {
-    let id = parsed(&admin, &caller, &id.0).await?;
-    carry_out(&admin, Action::Hold, id).await?;
+    let id = parsed(&state, &caller, &id.0).await?;
+    carry_out(&state, Action::Hold, id).await?;
     tracing::info!(%id, "message held");
     Ok(Json(Empty {}))
 }
 
 pub(in crate::http) async fn release(
-    admin: Context,
+    state: Context,
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<Empty>> {
-    let id = parsed(&admin, &caller, &id.0).await?;
-    carry_out(&admin, Action::Release, id).await?;
+    let id = parsed(&state, &caller, &id.0).await?;
+    carry_out(&state, Action::Release, id).await?;
     tracing::info!(%id, "held message released");
     Ok(Json(Empty {}))
 }
 
 pub(in crate::http) async fn retry(
-    admin: Context,
+    state: Context,
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<Empty>> {
-    let id = parsed(&admin, &caller, &id.0).await?;
-    carry_out(&admin, Action::Retry, id).await?;
+    let id = parsed(&state, &caller, &id.0).await?;
+    carry_out(&state, Action::Retry, id).await?;
     tracing::info!(%id, "message scheduled for immediate delivery");
     Ok(Json(Empty {}))
 }
 
 pub(in crate::http) async fn cancel(
-    admin: Context,
+    state: Context,
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<Empty>> {
-    let id = parsed(&admin, &caller, &id.0).await?;
-    carry_out(&admin, Action::Cancel, id).await?;
+    let id = parsed(&state, &caller, &id.0).await?;
+    carry_out(&state, Action::Cancel, id).await?;
     tracing::info!(%id, "message removed from the queue");
     Ok(Json(Empty {}))
 }
@@ -122,15 +124,15 @@ pub(in crate::http) enum Action {
 }
 
 /// Applies the action to a message, and records the action in the message trace.
-pub(super) async fn carry_out(admin: &ApiState, action: Action, id: QueueId) -> Result<()> {
-    let queue = &admin.queue;
+pub(super) async fn carry_out(state: &ApiState, action: Action, id: QueueId) -> Result<()> {
+    let queue = &state.queue;
     let step = match action {
         Action::Hold => queue.hold(id).await.map(|()| "held"),
         Action::Release => queue.release(id).await.map(|()| "released"),
         Action::Retry => queue.retry_now(id, queue.now()).await.map(|()| "retried"),
         Action::Cancel => queue.cancel(id).await.map(|()| "cancelled"),
     };
-    admin.recorder.record(steps::step(step?).with("reason", "administrator").of(id));
+    state.recorder.record(steps::step(step?).with("reason", "administrator").of(id));
     Ok(())
 }
 

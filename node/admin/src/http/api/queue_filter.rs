@@ -44,27 +44,29 @@ const PROGRESS_MESSAGES: u64 = 1000;
 /// Lists the selected messages. The search reads a limited number of queued messages for each page, so a page
 /// may be short or empty although more pages follow.
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<QueueQuery>,
 ) -> ApiResult<Json<Page<QueueView>>> {
     let query = query.0;
     let mut after = query.after.as_deref().map(str::parse::<QueueId>).transpose()?;
     let limit = query.limit.unwrap_or(ADMIN_PAGE_ITEMS).max(1);
-    let (people, mut items, mut examined) = (DisplayClock::of(&admin.queue), Vec::new(), 0);
+    let people = DisplayClock::of(&state.queue);
+    let mut items = Vec::new();
+    let mut examined = 0;
     let mut octets = 0;
     loop {
         let wanted = if query.selects_all() && caller.is_server_admin() { limit } else { ADMIN_QUEUE_BATCH };
-        let listed = candidates(&admin, &query, after, wanted).await?;
+        let listed = candidates(&state, &query, after, wanted).await?;
         if listed.is_empty() {
             return Ok(Json(Page { items, next: None }));
         }
         for entry in listed {
             after = Some(entry.entry.id);
             // A hidden entry neither counts nor ends the page, which would make it the cursor.
-            let Some(entry) = queue_scope::visible(&admin.directory, &caller, entry).await? else { continue };
+            let Some(entry) = queue_scope::visible(&state.directory, &caller, entry).await? else { continue };
             examined += 1;
-            if selects(&query, &entry, admin.queue.now()) {
+            if selects(&query, &entry, state.queue.now()) {
                 octets += entry.entry.payload.len();
                 items.push(queue::view(&entry, people));
             }
@@ -78,23 +80,23 @@ pub(in crate::http) async fn list(
 
 /// Acts on all selected messages, and reports progress.
 pub(in crate::http) async fn act(
-    admin: Context,
+    state: Context,
     caller: Caller,
     action: ApiPath<Action>,
     query: ApiQuery<QueueQuery>,
 ) -> ApiResult<Lines<QueueActionResult>> {
-    change_selected(admin, caller, query.0, Change::Action(action.0)).await
+    change_selected(state, caller, query.0, Change::Action(action.0)).await
 }
 
 /// Sends the selected messages to another address or domain, and reports progress.
 pub(in crate::http) async fn redirect(
-    admin: Context,
+    state: Context,
     caller: Caller,
     to: ApiPath<String>,
     query: ApiQuery<QueueQuery>,
 ) -> ApiResult<Lines<QueueActionResult>> {
     let target = to.0.parse().map_err(ApiError::invalid)?;
-    change_selected(admin, caller, query.0, Change::Redirect(target)).await
+    change_selected(state, caller, query.0, Change::Redirect(target)).await
 }
 
 /// What happens to each selected message.
@@ -105,36 +107,38 @@ enum Change {
 }
 
 async fn change_selected(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: QueueQuery,
     change: Change,
 ) -> ApiResult<Lines<QueueActionResult>> {
-    let admin = admin.0;
+    let state = state.0;
     query.id.as_deref().map(str::parse::<QueueId>).transpose()?;
     if query.selects_all() && query.all != Some(true) {
         return Err(ApiError::invalid("select messages, or set all=true"));
     }
     // The work goes on if the client disconnects, so it holds the memory that limits how many run at once.
     let memory = match caller.signed_in() {
-        Some(_) => Some(metering::reserve_page(&admin.budget).await?),
+        Some(_) => Some(metering::reserve_page(&state.budget).await?),
         None => None,
     };
     Ok(progress_response(async move |progress| {
         let _memory = memory;
-        let (mut after, mut changed, mut reported) = (None, 0, 0);
+        let mut after = None;
+        let mut changed = 0;
+        let mut reported = 0;
         loop {
-            let listed = candidates(&admin, &query, after, ADMIN_QUEUE_BATCH).await?;
+            let listed = candidates(&state, &query, after, ADMIN_QUEUE_BATCH).await?;
             let Some(last) = listed.last() else { break };
             after = Some(last.entry.id);
-            let now = admin.queue.now();
+            let now = state.queue.now();
             let mut selected: Vec<QueueId> = Vec::new();
             for entry in listed {
-                let entry = queue_scope::visible(&admin.directory, &caller, entry).await?;
+                let entry = queue_scope::visible(&state.directory, &caller, entry).await?;
                 selected
                     .extend(entry.filter(|entry| selects(&query, entry, now)).map(|entry| entry.entry.id));
             }
-            let results = stream::iter(selected).map(|id| carry_out(&admin, &query, &change, id));
+            let results = stream::iter(selected).map(|id| carry_out(&state, &query, &change, id));
             let results: Vec<Result<bool>> = results.buffer_unordered(ADMIN_QUEUE_PARALLEL).collect().await;
             for result in results {
                 changed += u64::from(result?);
@@ -154,15 +158,15 @@ async fn change_selected(
 
 /// Returns the next batch of messages that may match. The batch is empty at the end of the queue.
 async fn candidates(
-    admin: &ApiState,
+    state: &ApiState,
     query: &QueueQuery,
     after: Option<QueueId>,
     limit: usize,
 ) -> Result<Vec<ListedEntry>> {
     match query.id.as_deref().map(str::parse::<QueueId>).transpose()? {
-        None => admin.queue.list(after, limit).await,
+        None => state.queue.list(after, limit).await,
         Some(_) if after.is_some() => Ok(Vec::new()),
-        Some(id) => match admin.queue.entry(id).await {
+        Some(id) => match state.queue.entry(id).await {
             Err(Error::NotFound(_)) => Ok(Vec::new()),
             entry => Ok(vec![entry?]),
         },
@@ -172,13 +176,14 @@ async fn candidates(
 /// Redirects one message: replaces the recipients that the query selects, and records the change in the
 /// message trace.
 async fn redirect_one(
-    admin: &ApiState,
+    state: &ApiState,
     query: &QueueQuery,
     target: &RedirectTarget,
     id: QueueId,
 ) -> Result<()> {
-    let (now, redirected) = (admin.queue.now(), Mutex::new(Vec::new()));
-    let rewritten = admin.queue.rewrite(id, now, |payload| {
+    let now = state.queue.now();
+    let redirected = Mutex::new(Vec::new());
+    let rewritten = state.queue.rewrite(id, now, |payload| {
         let mut envelope = Envelope::decode(payload)?;
         let replaced = target.apply(&mut envelope, now, |recipient| has_recipient(query, recipient));
         if replaced.is_empty() {
@@ -192,7 +197,7 @@ async fn redirect_one(
         let step = steps::step("redirected").with("recipient", from.to_string()).with("to", to.to_string());
         let mut traced = step.with("reason", "administrator").of(id);
         traced.terms.extend(steps::address_terms(&to, Term::Recipient));
-        admin.recorder.record(traced);
+        state.recorder.record(traced);
     }
     Ok(())
 }
@@ -200,10 +205,10 @@ async fn redirect_one(
 /// Applies the change to one message, and returns whether the message was changed. A message that has been
 /// delivered in the meantime is not changed. A retry also skips a message that is on hold, and a redirect
 /// skips a message that is being delivered.
-async fn carry_out(admin: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
+async fn carry_out(state: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
     let changed = match change {
-        Change::Action(action) => queue::carry_out(admin, *action, id).await,
-        Change::Redirect(target) => redirect_one(admin, query, target, id).await,
+        Change::Action(action) => queue::carry_out(state, *action, id).await,
+        Change::Redirect(target) => redirect_one(state, query, target, id).await,
     };
     match changed {
         Ok(()) => Ok(true),
@@ -235,7 +240,8 @@ fn selects(query: &QueueQuery, listed: &ListedEntry, now: Timestamp) -> bool {
 }
 
 fn has_recipient(query: &QueueQuery, recipient: &Recipient) -> bool {
-    let (address, failure) = (recipient.address.to_string(), recipient.last_failure.as_ref());
+    let address = recipient.address.to_string();
+    let failure = recipient.last_failure.as_ref();
     let is_destination = |wanted: &str| {
         let wanted = &wanted.to_lowercase();
         // The host is written as `mx.example.org [192.0.2.1]`.
@@ -256,7 +262,8 @@ fn has_recipient(query: &QueueQuery, recipient: &Recipient) -> bool {
 
 /// Returns whether `address` equals `wanted`, or is in the domain `wanted`. `<>` is the null sender.
 fn is_address(address: &str, wanted: &str) -> bool {
-    let (address, wanted) = (address.to_lowercase(), wanted.to_lowercase());
+    let address = address.to_lowercase();
+    let wanted = wanted.to_lowercase();
     match wanted.trim_start_matches('@') {
         "" | "<>" => address.is_empty(),
         whole if whole.contains('@') => address == whole,

@@ -30,18 +30,18 @@ pub(in crate::http) struct MergeQuery {
 }
 
 /// Adds the mail that only the former primary region has accepted.
-pub(in crate::http) async fn run(admin: Context, query: ApiQuery<MergeQuery>) -> ApiResult<Lines<MergeView>> {
-    let merge = admin.merge.clone();
+pub(in crate::http) async fn run(state: Context, query: ApiQuery<MergeQuery>) -> ApiResult<Lines<MergeView>> {
+    let merge = state.merge.clone();
     let merge = merge.ok_or_else(|| ApiError::invalid("this node is not in a cluster's primary region"))?;
     let MergeQuery { data, dry_run } = query.0;
     if !data.is_absolute() {
         return Err(ApiError::invalid("the data folder must be an absolute path"));
     }
-    Ok(progress_response(async move |teller| {
+    Ok(progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
-        let progress = move |more| reached.send_modify(|done| *done += more);
-        let work = async move { merge.run(&data, dry_run, &progress).await };
-        Ok(view(teller.follow(seen, Box::pin(work)).await?))
+        let on_progress = move |more| reached.send_modify(|done| *done += more);
+        let work = async move { merge.run(&data, dry_run, &on_progress).await };
+        Ok(view(progress.follow(seen, Box::pin(work)).await?))
     }))
 }
 

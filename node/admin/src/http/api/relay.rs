@@ -11,18 +11,18 @@ use crate::http::state::ApiState;
 /// Returns where a domain relays its mail. Rejects this installation itself as the target, because that would
 /// be a mail loop.
 pub(super) async fn relay(
-    admin: &ApiState,
+    state: &ApiState,
     target: RelayTarget,
     any_recipient: bool,
 ) -> ApiResult<DomainRelay> {
-    let hosts = admin.mail_hosts().await?;
+    let hosts = state.mail_hosts().await?;
     let RelayTarget { host, port } = target;
-    let mut names = hosts.primary.iter().chain(&hosts.backup).chain([&admin.host_name]);
+    let mut names = hosts.primary.iter().chain(&hosts.backup).chain([&state.host_name]);
     let is_here = match host.parse::<IpAddr>() {
         Ok(address) => is_address_of_this_machine(address),
         Err(_) => names.any(|name| *name.as_str() == *host),
     };
-    if is_here && admin.mx_ports.contains(&port) {
+    if is_here && state.mx_ports.contains(&port) {
         let text = format!("{host} port {port} is this server: name the server that has the mailboxes");
         return Err(ApiError::invalid(text));
     }

@@ -13,30 +13,31 @@ use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::state::Context;
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<String>>> {
     let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = admin.directory.relay_recipients(&name.0, query.0.after.as_deref(), limit).await?;
+    let page = state.directory.relay_recipients(&name.0, query.0.after.as_deref(), limit).await?;
     Ok(Json(Page { items: page.items.iter().map(Address::to_string).collect(), next: page.next }))
 }
 
 pub(in crate::http) async fn change(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     change: ApiJson<RecipientsChange>,
 ) -> ApiResult<Json<WithPropagation<RecipientsChanged>>> {
-    let domain = load_or_404(&admin, &name.0).await?;
+    let domain = load_or_404(&state, &name.0).await?;
     if domain.relay.is_none() {
         return Err(ApiError::invalid(format!(
             "{} does not relay its mail: set relay_to first",
             domain.name
         )));
     }
-    let (add, remove) = (into_addresses(change.0.add), into_addresses(change.0.remove));
-    let added = admin.directory.add_relay_recipients(&name.0, &add).await?;
-    let removed = admin.directory.delete_relay_recipients(&name.0, &remove).await?;
+    let add = into_addresses(change.0.add);
+    let remove = into_addresses(change.0.remove);
+    let added = state.directory.add_relay_recipients(&name.0, &add).await?;
+    let removed = state.directory.delete_relay_recipients(&name.0, &remove).await?;
     tracing::info!(domain = %domain.name, added, removed, "recipients of relay domain changed");
-    Ok(admin.changed(RecipientsChanged { added, removed }).await)
+    Ok(state.changed(RecipientsChanged { added, removed }).await)
 }

@@ -17,32 +17,32 @@ const DEFAULT_DAYS: u32 = 7;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(in crate::http) async fn dmarc(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<ReportQuery>,
 ) -> ApiResult<Json<Page<DmarcSourceView>>> {
-    let domain = selected(&admin, &caller, &query.0).await?;
+    let domain = selected(&state, &caller, &query.0).await?;
     let selects = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
-    let sources = reports::dmarc_sources(&admin.reports, selects, age(&query.0)).await?;
+    let sources = reports::dmarc_sources(&state.reports, selects, age(&query.0)).await?;
     Ok(Json(Page { items: sources.into_iter().map(Into::into).collect(), next: None }))
 }
 
 pub(in crate::http) async fn tls(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<ReportQuery>,
 ) -> ApiResult<Json<Page<TlsResultView>>> {
-    let domain = selected(&admin, &caller, &query.0).await?;
+    let domain = selected(&state, &caller, &query.0).await?;
     let selects = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
-    let results = reports::tls_results(&admin.reports, selects, age(&query.0)).await?;
+    let results = reports::tls_results(&state.reports, selects, age(&query.0)).await?;
     Ok(Json(Page { items: results.into_iter().map(Into::into).collect(), next: None }))
 }
 
 /// Returns the domain in the query, if the caller administers it.
-async fn selected(admin: &ApiState, caller: &Caller, query: &ReportQuery) -> ApiResult<Option<DomainId>> {
+async fn selected(state: &ApiState, caller: &Caller, query: &ReportQuery) -> ApiResult<Option<DomainId>> {
     let Some(name) = &query.domain else { return Ok(None) };
-    caller.check_domain(admin, name).await?;
-    Ok(Some(load_or_404(admin, name).await?.id))
+    caller.check_domain(state, name).await?;
+    Ok(Some(load_or_404(state, name).await?.id))
 }
 
 fn age(query: &ReportQuery) -> Duration {

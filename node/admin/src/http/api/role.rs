@@ -14,66 +14,66 @@ use crate::http::state::{ApiState, Context};
 
 /// Lists all accounts with a role.
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<AdministratorView>>> {
     let after = query.0.after.as_deref().map(str::parse).transpose();
     let after = after.map_err(|_| ApiError::invalid("after: not a number").in_field("after"))?.map(AccountId);
     let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS).clamp(1, DIRECTORY_PAGE_ITEMS);
-    let roles = admin.directory.admin_roles(after, limit).await?;
+    let roles = state.directory.admin_roles(after, limit).await?;
     let next = roles.last().filter(|_| roles.len() == limit).map(|(account, _)| account.0.to_string());
     let mut items = Vec::with_capacity(roles.len());
     for (account, role) in roles {
-        let role = RoleView::new(&admin.directory, &role).await?;
-        if let Some(account) = admin.directory.account(account).await? {
+        let role = RoleView::new(&state.directory, &role).await?;
+        if let Some(account) = state.directory.account(account).await? {
             items.push(AdministratorView { address: account.address.clone(), role });
         }
     }
     Ok(Json(Page { items, next }))
 }
 
-pub(in crate::http) async fn show(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<RoleView>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let role = admin.directory.admin_role(account.id).await?;
-    Ok(Json(RoleView::new(&admin.directory, &role).await?))
+pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<RoleView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let role = state.directory.admin_role(account.id).await?;
+    Ok(Json(RoleView::new(&state.directory, &role).await?))
 }
 
 /// Replaces the role of an account. Callers cannot grant more rights than they have themselves. A token can
 /// only keep or reduce a role, because a role outlasts the token.
 pub(in crate::http) async fn update(
-    admin: Context,
+    state: Context,
     caller: Caller,
     address: ApiPath<Address>,
     given: ApiJson<RoleView>,
 ) -> ApiResult<Json<RoleView>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let before = admin.directory.admin_role(account.id).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let before = state.directory.admin_role(account.id).await?;
     let usual = if before.is_any() { before.mail_access } else { caller.has_mail_access() };
     let mail_access = given.0.mail_access.unwrap_or(usual);
     let mut role = AdminRole { server: given.0.server, mail_access, ..AdminRole::default() };
     for name in &given.0.domains {
-        caller.check_domain(&admin, name).await.in_field("domains")?;
-        role.domains.insert(super::domain::load_or_404(&admin, name).await.in_field("domains")?.id);
+        caller.check_domain(&state, name).await.in_field("domains")?;
+        role.domains.insert(super::domain::load_or_404(&state, name).await.in_field("domains")?.id);
     }
     if !caller.covers(&role) {
         return Err(ApiError::forbidden("you cannot grant more rights than you have"));
     }
     if !before.covers(&role) {
-        check_may_grant(&admin, &caller).await?;
+        check_may_grant(&state, &caller).await?;
     }
-    admin.directory.set_admin_role(account.id, &role).await?;
-    let view = RoleView::new(&admin.directory, &role).await?;
+    state.directory.set_admin_role(account.id, &role).await?;
+    let view = RoleView::new(&state.directory, &role).await?;
     tracing::info!(account = %account.address, server = role.server, domains = ?view.domains, mail_access, "role changed");
     Ok(Json(view))
 }
 
 /// Fails if the caller's own access is about to end: it uses a token, or its user is gone from LDAP or SQL.
-async fn check_may_grant(admin: &ApiState, caller: &Caller) -> ApiResult<()> {
+async fn check_may_grant(state: &ApiState, caller: &Caller) -> ApiResult<()> {
     let Some(signed_in) = caller.signed_in() else { return Ok(()) };
     if caller.is_api_token() {
         return Err(ApiError::forbidden("a token cannot grant a role: log in, or use the command line"));
     }
-    admin.authenticator.check_external_user(&signed_in.account).await.map_err(|error| match error {
+    state.authenticator.check_external_user(&signed_in.account).await.map_err(|error| match error {
         LoginError::Unavailable => ApiError::unavailable(error.to_string()),
         _ => ApiError::forbidden(error.to_string()),
     })

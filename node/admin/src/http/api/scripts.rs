@@ -15,55 +15,55 @@ use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
 
-async fn account(admin: &ApiState, address: &Address) -> ApiResult<AccountId> {
-    let found = admin.directory.account_by_address(address).await?;
+async fn account(state: &ApiState, address: &Address) -> ApiResult<AccountId> {
+    let found = state.directory.account_by_address(address).await?;
     found.map(|account| account.id).ok_or_else(|| ApiError::not_found(format!("account {address}")))
 }
 
-async fn domain(admin: &ApiState, name: &DomainName) -> ApiResult<DomainId> {
-    Ok(load_or_404(admin, name).await?.id)
+async fn domain(state: &ApiState, name: &DomainName) -> ApiResult<DomainId> {
+    Ok(load_or_404(state, name).await?.id)
 }
 
-async fn list_of(admin: &ApiState, owner: impl Into<ScriptOwner>) -> ApiResult<Json<Vec<ScriptEntryView>>> {
-    Ok(Json(admin.directory.scripts(owner).await?.into_iter().map(Into::into).collect()))
+async fn list_of(state: &ApiState, owner: impl Into<ScriptOwner>) -> ApiResult<Json<Vec<ScriptEntryView>>> {
+    Ok(Json(state.directory.scripts(owner).await?.into_iter().map(Into::into).collect()))
 }
 
-async fn show_of(admin: &ApiState, owner: impl Into<ScriptOwner>, name: &str) -> ApiResult<Json<ScriptView>> {
-    let text = admin.directory.script(owner, name).await?;
+async fn show_of(state: &ApiState, owner: impl Into<ScriptOwner>, name: &str) -> ApiResult<Json<ScriptView>> {
+    let text = state.directory.script(owner, name).await?;
     let text = text.ok_or_else(|| ApiError::not_found(format!("script {name:?}")))?;
     Ok(Json(ScriptView { text }))
 }
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Vec<ScriptEntryView>>> {
-    list_of(&admin, account(&admin, &address.0).await?).await
+    list_of(&state, account(&state, &address.0).await?).await
 }
 
 pub(in crate::http) async fn list_of_domain(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Vec<ScriptEntryView>>> {
-    list_of(&admin, domain(&admin, &name.0).await?).await
+    list_of(&state, domain(&state, &name.0).await?).await
 }
 
 pub(in crate::http) async fn show(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<ScriptView>> {
-    show_of(&admin, account(&admin, &path.0.0).await?, &path.0.1).await
+    show_of(&state, account(&state, &path.0.0).await?, &path.0.1).await
 }
 
 pub(in crate::http) async fn show_of_domain(
-    admin: Context,
+    state: Context,
     path: ApiPath<(DomainName, String)>,
 ) -> ApiResult<Json<ScriptView>> {
-    show_of(&admin, domain(&admin, &path.0.0).await?, &path.0.1).await
+    show_of(&state, domain(&state, &path.0.0).await?, &path.0.1).await
 }
 
 pub(in crate::http) async fn store(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, String)>,
     given: ApiJson<ScriptView>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
@@ -71,16 +71,16 @@ pub(in crate::http) async fn store(
     let text = given.0.text;
     let parsed = parse_within_budget(&text, || Script::parse(&text).map(drop)).await?;
     parsed.map_err(|error| ApiError::invalid(format!("{name}: {error}"))).in_field("text")?;
-    let account = account(&admin, &address).await?;
-    admin.directory.put_script(account, &FilterScript { name: name.clone(), text }).await?;
+    let account = account(&state, &address).await?;
+    state.directory.put_script(account, &FilterScript { name: name.clone(), text }).await?;
     tracing::info!(account = %address, script = name, "mail filter script stored");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 /// Stores a script of a domain. Domain administrators may not read the mail of other accounts. So a script
 /// that they store must not send that mail to another address, where they could read it.
 pub(in crate::http) async fn store_of_domain(
-    admin: Context,
+    state: Context,
     caller: Caller,
     path: ApiPath<(DomainName, String)>,
     given: ApiJson<ScriptView>,
@@ -90,54 +90,54 @@ pub(in crate::http) async fn store_of_domain(
     let parse = if caller.is_server_admin() { Script::parse } else { Script::parse_for_domain };
     let parsed = parse_within_budget(&text, || parse(&text).map(drop)).await?;
     parsed.map_err(|error| ApiError::invalid(format!("{name}: {error}"))).in_field("text")?;
-    let domain = domain(&admin, &domain_name).await?;
-    admin.directory.put_script(domain, &FilterScript { name: name.clone(), text }).await?;
+    let domain = domain(&state, &domain_name).await?;
+    state.directory.put_script(domain, &FilterScript { name: name.clone(), text }).await?;
     tracing::info!(domain = %domain_name, script = name, "mail filter script stored");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (address, name) = path.0;
-    admin.directory.delete_script(account(&admin, &address).await?, &name).await?;
+    state.directory.delete_script(account(&state, &address).await?, &name).await?;
     tracing::info!(account = %address, script = name, "mail filter script deleted");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 pub(in crate::http) async fn delete_of_domain(
-    admin: Context,
+    state: Context,
     path: ApiPath<(DomainName, String)>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (domain_name, name) = path.0;
-    admin.directory.delete_script(domain(&admin, &domain_name).await?, &name).await?;
+    state.directory.delete_script(domain(&state, &domain_name).await?, &name).await?;
     tracing::info!(domain = %domain_name, script = name, "mail filter script deleted");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 pub(in crate::http) async fn activate(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     change: ApiJson<ActiveScriptChange>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = account(&admin, &address.0).await?;
-    admin.directory.activate_script(account, change.0.name.as_deref()).await?;
+    let account = account(&state, &address.0).await?;
+    state.directory.activate_script(account, change.0.name.as_deref()).await?;
     tracing::info!(account = %address.0, script = change.0.name, "active mail filter script changed");
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }
 
 pub(in crate::http) async fn activate_of_domain(
-    admin: Context,
+    state: Context,
     name: ApiPath<DomainName>,
     change: ApiJson<DomainScriptsChange>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let domain = domain(&admin, &name.0).await?;
+    let domain = domain(&state, &name.0).await?;
     let DomainScriptsChange { before, after } = change.0;
     for (stage, script) in [(ScriptStage::Before, before), (ScriptStage::After, after)] {
         let Some(script) = script else { continue };
-        admin.directory.activate_domain_script(domain, stage, script.as_deref()).await?;
+        state.directory.activate_domain_script(domain, stage, script.as_deref()).await?;
         tracing::info!(domain = %name.0, ?stage, script, "active mail filter script changed");
     }
-    Ok(admin.changed(Empty {}).await)
+    Ok(state.changed(Empty {}).await)
 }

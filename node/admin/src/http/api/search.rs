@@ -14,23 +14,23 @@ use crate::http::state::Context;
 const COUNTED: usize = 10_000;
 
 /// Returns how many mailboxes are waiting to be indexed.
-pub(in crate::http) async fn status(admin: Context) -> ApiResult<Json<IndexingView>> {
-    let due = admin.mail.due_for_indexing(COUNTED, false).await?;
+pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<IndexingView>> {
+    let due = state.mail.due_for_indexing(COUNTED, false).await?;
     Ok(Json(IndexingView { due_mailboxes: due.len() as u64 }))
 }
 
 /// Returns the state of the index of each mailbox of an account.
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<MailboxIndexView>>> {
-    let account = load_or_404(&admin, &address.0).await?.id;
+    let account = load_or_404(&state, &address.0).await?.id;
     let mut items = Vec::new();
-    for mailbox in admin.mail.mailboxes(account).await? {
-        let parts = admin.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
+    for mailbox in state.mail.mailboxes(account).await? {
+        let parts = state.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
         items.push(MailboxIndexView {
             mailbox: mailbox.name,
-            messages: admin.mail.status(account, mailbox.id).await?.messages,
+            messages: state.mail.status(account, mailbox.id).await?.messages,
             indexed: parts.iter().map(|part| u64::from(part.messages())).sum(),
             indexed_uid: parts.last().map_or(0, |part| part.last().get()),
             parts: parts.len() as u64,
@@ -41,14 +41,14 @@ pub(in crate::http) async fn list(
 }
 
 /// Removes the index of an account, which causes the index to be rebuilt.
-pub(in crate::http) async fn rebuild(admin: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    admin.mail.rebuild_index(Some(account.id)).await?;
+pub(in crate::http) async fn rebuild(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+    let account = load_or_404(&state, &address.0).await?;
+    state.mail.rebuild_index(Some(account.id)).await?;
     Ok(Json(Empty {}))
 }
 
 /// Removes the indexes of all accounts, which causes them to be rebuilt.
-pub(in crate::http) async fn rebuild_all(admin: Context) -> ApiResult<Json<Empty>> {
-    admin.mail.rebuild_index(None).await?;
+pub(in crate::http) async fn rebuild_all(state: Context) -> ApiResult<Json<Empty>> {
+    state.mail.rebuild_index(None).await?;
     Ok(Json(Empty {}))
 }

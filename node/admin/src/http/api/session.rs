@@ -24,7 +24,7 @@ use crate::http::state::{ApiState, Context, Entrance};
 
 /// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
 pub(in crate::http) async fn login(
-    admin: Context,
+    state: Context,
     Extension(entrance): Extension<Entrance>,
     Extension(client): Extension<Client>,
     headers: HeaderMap,
@@ -33,10 +33,10 @@ pub(in crate::http) async fn login(
     let LoginView { login, password, code } = given.0;
     let peer = client.peer.ip();
     let is_secure = is_secure(entrance, &headers);
-    if !is_secure && !may_log_in_without_tls(&admin, peer) {
+    if !is_secure && !may_log_in_without_tls(&state, peer) {
         return Err(ApiError::forbidden("the password would travel without encryption: use HTTPS"));
     }
-    let verified = admin.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
+    let verified = state.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
     metrics::login_ended(
         "http",
         &verified.clone().map(|(account, credential)| Accepted::Account(account, credential)),
@@ -46,14 +46,14 @@ pub(in crate::http) async fn login(
         refusal(error)
     })?;
     if account.second_factor {
-        check_code(&admin, &account, code).await.inspect_err(|_| {
+        check_code(&state, &account, code).await.inspect_err(|_| {
             tracing::info!(%peer, account = %account.address, "http login refused, no valid code");
         })?;
     }
     let (secret, signed_in) =
-        session::start(&admin, account, credential, peer, client_name(&headers)).await?;
+        session::start(&state, account, credential, peer, client_name(&headers)).await?;
     tracing::info!(%peer, account = %signed_in.account.address, "http login");
-    if let Some(audit) = &admin.audit {
+    if let Some(audit) = &state.audit {
         let actor = signed_in.account.address.to_string();
         let change = RecordedChange {
             objects: vec![actor.clone()],
@@ -66,15 +66,15 @@ pub(in crate::http) async fn login(
         store(audit, change).await;
     }
     let cookie = secret.cookie(is_secure);
-    Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(&admin, &signed_in).await?))))
+    Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(&state, &signed_in).await?))))
 }
 
 /// Checks the second factor, after the password.
-async fn check_code(admin: &ApiState, account: &Account, code: Option<String>) -> ApiResult<()> {
+async fn check_code(state: &ApiState, account: &Account, code: Option<String>) -> ApiResult<()> {
     let refused = |text: &str| ApiError::new(StatusCode::UNAUTHORIZED, "code_needed", text);
     let code = code.filter(|code| !code.trim().is_empty());
     let code = code.ok_or_else(|| refused("enter the code of your authenticator app"))?;
-    match second_factor::check(admin, account, &code).await? {
+    match second_factor::check(state, account, &code).await? {
         CodeResult::Accepted => Ok(()),
         CodeResult::Wrong => Err(refused("the code is wrong, or was used before")),
         CodeResult::Locked => Err(ApiError::locked("too many wrong codes: try again in 15 minutes")),
@@ -95,8 +95,8 @@ fn refusal(error: LoginError) -> ApiError {
 
 /// Returns whether the client is on this machine or in a trusted network, so that it may send a password
 /// without TLS.
-fn may_log_in_without_tls(admin: &ApiState, peer: IpAddr) -> bool {
-    let mut trusted = admin.trusted_networks.iter();
+fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
+    let mut trusted = state.trusted_networks.iter();
     peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
 }
 
@@ -107,12 +107,12 @@ fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
 }
 
 /// Returns the account that is logged in.
-pub(in crate::http) async fn show(admin: Context, caller: Caller) -> ApiResult<Json<SessionView>> {
+pub(in crate::http) async fn show(state: Context, caller: Caller) -> ApiResult<Json<SessionView>> {
     let signed_in = caller.signed_in().ok_or_else(|| ApiError::invalid("the admin token has no session"))?;
-    Ok(Json(view(&admin, signed_in).await?))
+    Ok(Json(view(&state, signed_in).await?))
 }
 
-async fn view(admin: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> {
+async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> {
     let (expires, csrf_token) = match &signed_in.proof {
         Proof::Password { session, csrf_token } => (session.expires, csrf_token.clone()),
         Proof::Token { expires, .. } => (*expires, String::new()),
@@ -120,7 +120,7 @@ async fn view(admin: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
     Ok(SessionView {
         address: signed_in.account.address.clone(),
         name: signed_in.account.name.clone(),
-        role: RoleView::new(&admin.directory, &signed_in.role).await?,
+        role: RoleView::new(&state.directory, &signed_in.role).await?,
         expires,
         csrf_token,
         second_factor_needed: signed_in.needs_second_factor,
@@ -129,7 +129,7 @@ async fn view(admin: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
 
 /// Ends the session.
 pub(in crate::http) async fn logout(
-    admin: Context,
+    state: Context,
     Extension(entrance): Extension<Entrance>,
     headers: HeaderMap,
     caller: Caller,
@@ -139,7 +139,7 @@ pub(in crate::http) async fn logout(
             "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} revokes an account's token",
         ));
     };
-    admin.directory.delete_web_session(signed_in.account.id, session.id).await?;
+    state.directory.delete_web_session(signed_in.account.id, session.id).await?;
     let cookie = removed_cookie(is_secure(entrance, &headers));
     Ok(([(header::SET_COOKIE, cookie)], Json(Empty {})))
 }

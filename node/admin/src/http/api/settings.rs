@@ -10,26 +10,26 @@ use crate::http::error::{ApiResult, InField as _};
 use crate::http::extract::ApiJson;
 use crate::http::state::{ApiState, Context};
 
-pub(in crate::http) async fn show(admin: Context) -> ApiResult<Tagged<Json<SettingsView>>> {
-    let settings = admin.directory.settings().await?;
-    Ok(Tagged::new(&*settings, Json(view(&admin, &settings).await?)))
+pub(in crate::http) async fn show(state: Context) -> ApiResult<Tagged<Json<SettingsView>>> {
+    let settings = state.directory.settings().await?;
+    Ok(Tagged::new(&*settings, Json(view(&state, &settings).await?)))
 }
 
-async fn view(admin: &ApiState, settings: &Settings) -> ApiResult<SettingsView> {
+async fn view(state: &ApiState, settings: &Settings) -> ApiResult<SettingsView> {
     let domain = match settings.default_domain {
-        Some(id) => admin.directory.domain_by_id(id).await?,
+        Some(id) => state.directory.domain_by_id(id).await?,
         None => None,
     };
     Ok(SettingsView::new(settings, domain.map(|domain| domain.name.clone())))
 }
 
 pub(in crate::http) async fn update(
-    admin: Context,
+    state: Context,
     if_match: IfMatch,
     change: ApiJson<SettingsChange>,
 ) -> ApiResult<Tagged<Json<WithPropagation<SettingsView>>>> {
     let default_domain = match &change.0.default_domain {
-        Some(name) => Some(load_or_404(&admin, name).await.in_field("default_domain")?.id),
+        Some(name) => Some(load_or_404(&state, name).await.in_field("default_domain")?.id),
         None => None,
     };
     let apply = |settings: &mut Settings| {
@@ -38,7 +38,7 @@ pub(in crate::http) async fn update(
             settings.postmaster = postmaster.clone().map(TypedAddress::into_inner);
         }
     };
-    let settings = admin.directory.only_if(if_match.0).update_settings(apply).await?;
+    let settings = state.directory.only_if(if_match.0).update_settings(apply).await?;
     tracing::info!("global settings changed");
-    Ok(Tagged::new(&settings, admin.changed(view(&admin, &settings).await?).await))
+    Ok(Tagged::new(&settings, state.changed(view(&state, &settings).await?).await))
 }

@@ -18,20 +18,20 @@ const WITHIN_DOMAIN: &str =
     "mailboxes can be shared only within their domain, unless sharing.across_domains is set";
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<ShareView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    shares_of(&admin, &account).await
+    let account = load_or_404(&state, &address.0).await?;
+    shares_of(&state, &account).await
 }
 
-async fn shares_of(admin: &ApiState, account: &Account) -> ApiResult<Json<Page<ShareView>>> {
+async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<ShareView>>> {
     let mut items = Vec::new();
-    for MailboxAcl { mailbox, acl } in admin.mail.acls(account.id).await? {
+    for MailboxAcl { mailbox, acl } in state.mail.acls(account.id).await? {
         for AclEntry { grantee, is_negative: negative, rights } in acl.entries() {
             let with = match grantee {
                 Grantee::Domain => ANYONE.to_owned(),
-                Grantee::Account(id) => match admin.directory.account(*id).await? {
+                Grantee::Account(id) => match state.directory.account(*id).await? {
                     Some(account) => account.address.to_string(),
                     None => format!("deleted account {id}"),
                 },
@@ -43,11 +43,11 @@ async fn shares_of(admin: &ApiState, account: &Account) -> ApiResult<Json<Page<S
 }
 
 pub(in crate::http) async fn update(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
     change: ApiJson<ShareChange>,
 ) -> ApiResult<Json<Page<ShareView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let ShareChange { mailbox, with, negative, rights } = change.0;
     let grantee = match with.eq_ignore_ascii_case(ANYONE) {
         true => Grantee::Domain,
@@ -55,9 +55,9 @@ pub(in crate::http) async fn update(
             let user = with
                 .parse::<Address>()
                 .map_err(|error| ApiError::invalid(format!("with: {error}")).in_field("with"))?;
-            match grantee_account(&admin, &account, &user).await? {
+            match grantee_account(&state, &account, &user).await? {
                 Some(id) => Grantee::Account(id),
-                None if rights == Rights::NONE => return shares_of(&admin, &account).await,
+                None if rights == Rights::NONE => return shares_of(&state, &account).await,
                 None => return Err(ApiError::forbidden(WITHIN_DOMAIN).in_field("with")),
             }
         }
@@ -65,29 +65,30 @@ pub(in crate::http) async fn update(
     if grantee == Grantee::Account(account.id) {
         return Err(ApiError::invalid("the owner always has all rights"));
     }
-    let (entry, change) = ((grantee, negative), RightsChange::Replace(rights));
+    let entry = (grantee, negative);
+    let change = RightsChange::Replace(rights);
     match &mailbox {
-        Some(mailbox) => admin.mail.change_acl(account.id, mailbox, entry, change).await?,
-        None => admin.mail.change_all_acls(account.id, entry, change).await?,
+        Some(mailbox) => state.mail.change_acl(account.id, mailbox, entry, change).await?,
+        None => state.mail.change_all_acls(account.id, entry, change).await?,
     }
     let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
     tracing::info!(account = %account.address, mailbox, with, negative, %rights, "sharing changed");
-    shares_of(&admin, &account).await
+    shares_of(&state, &account).await
 }
 
 /// Returns the account at `address`, or `None` if the owner cannot share with that address. The result does not
 /// show whether another domain has such an account, unless one of the owner's lists names it already.
 async fn grantee_account(
-    admin: &ApiState,
+    state: &ApiState,
     owner: &Account,
     address: &Address,
 ) -> ApiResult<Option<AccountId>> {
-    let domain = admin.directory.domain(address.domain()).await?;
-    if admin.mail.shares_across_domains() || domain.is_some_and(|domain| domain.id == owner.domain) {
-        return Ok(Some(load_or_404(admin, address).await?.id));
+    let domain = state.directory.domain(address.domain()).await?;
+    if state.mail.shares_across_domains() || domain.is_some_and(|domain| domain.id == owner.domain) {
+        return Ok(Some(load_or_404(state, address).await?.id));
     }
-    let lists = admin.mail.acls(owner.id).await?;
-    let user = admin.directory.account_by_address(address).await?;
+    let lists = state.mail.acls(owner.id).await?;
+    let user = state.directory.account_by_address(address).await?;
     let is_known =
         |user: &Account| user.domain == owner.domain || lists.iter().any(|list| list.acl.names(user.id));
     Ok(user.filter(|user| is_known(user)).map(|user| user.id))
@@ -96,21 +97,21 @@ async fn grantee_account(
 /// Removes deleted accounts from the access control lists. Also rebuilds the index of what is shared with
 /// each user.
 pub(in crate::http) async fn repair(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SharesRepaired>> {
-    let account = load_or_404(&admin, &address.0).await?;
-    let lists = admin.mail.acls(account.id).await?;
+    let account = load_or_404(&state, &address.0).await?;
+    let lists = state.mail.acls(account.id).await?;
     let grantees: HashSet<Grantee> =
         lists.iter().flat_map(|list| list.acl.entries()).map(|entry| entry.grantee).collect();
     let mut gone = HashSet::new();
     for grantee in grantees {
         if let Grantee::Account(id) = grantee
-            && admin.directory.account(id).await?.is_none()
+            && state.directory.account(id).await?.is_none()
         {
             gone.insert(id);
         }
     }
-    let removed = admin.mail.repair_acls(account.id, &gone).await?;
+    let removed = state.mail.repair_acls(account.id, &gone).await?;
     Ok(Json(SharesRepaired { removed }))
 }

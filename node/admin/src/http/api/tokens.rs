@@ -27,26 +27,26 @@ const API_TOKEN_MAX_DAYS: u32 = 366;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(in crate::http) async fn list(
-    admin: Context,
+    state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<ApiTokenView>>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let mut items = Vec::new();
-    for token in admin.directory.api_tokens(account.id).await? {
-        items.push(view(&admin, token).await?);
+    for token in state.directory.api_tokens(account.id).await? {
+        items.push(view(&state, token).await?);
     }
     Ok(Json(Page { items, next: None }))
 }
 
 /// Creates a token. This response is the only place where the token is ever shown.
 pub(in crate::http) async fn create(
-    admin: Context,
+    state: Context,
     caller: Caller,
     Extension(client): Extension<Client>,
     address: ApiPath<Address>,
     given: ApiJson<NewApiTokenView>,
 ) -> ApiResult<Created<NewApiTokenReply>> {
-    let account = load_or_404(&admin, &address.0).await?;
+    let account = load_or_404(&state, &address.0).await?;
     let NewApiTokenView { name, days, read_only: is_read_only, domains: names, mail_access, password, code } =
         given.0;
     let days = days.unwrap_or(API_TOKEN_DEFAULT_DAYS);
@@ -55,10 +55,11 @@ pub(in crate::http) async fn create(
     }
     let mut domains = names.as_ref().map(|_| BTreeSet::new());
     for name in names.iter().flatten() {
-        caller.check_domain(&admin, name).await?;
-        domains.get_or_insert_default().insert(super::domain::load_or_404(&admin, name).await?.id);
+        caller.check_domain(&state, name).await?;
+        domains.get_or_insert_default().insert(super::domain::load_or_404(&state, name).await?.id);
     }
-    let ((token, id), created) = (generate(account.id), Timestamp::now());
+    let (token, id) = generate(account.id);
+    let created = Timestamp::now();
     let new = ApiToken {
         id,
         name,
@@ -69,41 +70,41 @@ pub(in crate::http) async fn create(
         lacks_mail_access: !mail_access,
     };
     let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
-    confirmation.check(&admin, &caller, &account).await?;
-    if !new.restrict(admin.directory.admin_role(account.id).await?).is_any() {
+    confirmation.check(&state, &caller, &account).await?;
+    if !new.restrict(state.directory.admin_role(account.id).await?).is_any() {
         return Err(ApiError::invalid("the token would have no rights: give the account a role first"));
     }
-    admin.directory.put_api_token(account.id, &new).await?;
-    if caller.was_logged_out(&admin).await? {
-        admin.directory.delete_api_token(account.id, id).await?;
+    state.directory.put_api_token(account.id, &new).await?;
+    if caller.was_logged_out(&state).await? {
+        state.directory.delete_api_token(account.id, id).await?;
         return Err(ApiError::unauthorized());
     }
     tracing::info!(account = %account.address, name = new.name, "API token created");
-    Ok(Created(Json(NewApiTokenReply { token, view: view(&admin, new).await? })))
+    Ok(Created(Json(NewApiTokenReply { token, view: view(&state, new).await? })))
 }
 
 pub(in crate::http) async fn delete(
-    admin: Context,
+    state: Context,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<Empty>> {
     let (address, id) = path.0;
-    let account = load_or_404(&admin, &address).await?;
-    let tokens = admin.directory.api_tokens(account.id).await?;
+    let account = load_or_404(&state, &address).await?;
+    let tokens = state.directory.api_tokens(account.id).await?;
     let token = tokens
         .iter()
         .find(|token| Some(token.id) == shown_id::parse(&id))
         .ok_or_else(|| ApiError::not_found("this token"))?;
-    admin.directory.delete_api_token(account.id, token.id).await?;
+    state.directory.delete_api_token(account.id, token.id).await?;
     tracing::info!(account = %account.address, name = token.name, "API token deleted");
     Ok(Json(Empty {}))
 }
 
-async fn view(admin: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
+async fn view(state: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
     let id = shown_id::format(token.id);
     let ApiToken { name, created, expires, is_read_only: read_only, domains, lacks_mail_access, .. } = token;
     let domains = match domains {
         Some(domains) => Some(
-            RoleView::new(&admin.directory, &AdminRole { domains, ..AdminRole::default() }).await?.domains,
+            RoleView::new(&state.directory, &AdminRole { domains, ..AdminRole::default() }).await?.domains,
         ),
         None => None,
     };

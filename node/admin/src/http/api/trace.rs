@@ -18,7 +18,7 @@ use crate::http::scope::CallerScope;
 use crate::http::state::Context;
 
 pub(in crate::http) async fn search(
-    admin: Context,
+    state: Context,
     caller: Caller,
     query: ApiQuery<TraceQuery>,
 ) -> ApiResult<Json<Page<TraceView>>> {
@@ -38,8 +38,9 @@ pub(in crate::http) async fn search(
         sender.map(|text| Term::Sender(address(text))),
     ];
     let terms: Vec<Term> = terms.into_iter().flatten().collect();
-    let mut scope = CallerScope::of(&admin.directory, &caller);
-    let (mut start, mut to_show) = (None, None);
+    let mut scope = CallerScope::of(&state.directory, &caller);
+    let mut start = None;
+    let mut to_show = None;
     if let Some(scope) = &mut scope {
         start = Some(trace_scope::start(scope, &terms).await?);
         if let Some(recipient) = recipient
@@ -49,8 +50,8 @@ pub(in crate::http) async fn search(
         }
     }
     let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
-    let mut page = LogPage::start(&admin.trace, start, Search { terms, since, until, before }, limit).await?;
-    let mut names = FolderNames::new(&admin.mail);
+    let mut page = LogPage::start(&state.trace, start, Search { terms, since, until, before }, limit).await?;
+    let mut names = FolderNames::new(&state.mail);
     while let Some((id, steps)) = page.next_entry().await? {
         let Some(steps) = visible(&mut scope, id, steps).await? else { continue };
         let is_shown = to_show.as_ref().is_none_or(|wanted| trace_scope::shows_recipient(&steps, wanted));
@@ -62,17 +63,17 @@ pub(in crate::http) async fn search(
 }
 
 pub(in crate::http) async fn show(
-    admin: Context,
+    state: Context,
     caller: Caller,
     id: ApiPath<String>,
 ) -> ApiResult<Json<TraceView>> {
     let id: QueueId = id.0.parse()?;
-    let steps = match admin.trace.steps(id).await {
+    let steps = match state.trace.steps(id).await {
         Err(Error::NotFound(_)) => None,
-        steps => visible(&mut CallerScope::of(&admin.directory, &caller), id, steps?).await?,
+        steps => visible(&mut CallerScope::of(&state.directory, &caller), id, steps?).await?,
     };
     let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
-    Ok(Json(view(id, steps, &mut FolderNames::new(&admin.mail)).await?))
+    Ok(Json(view(id, steps, &mut FolderNames::new(&state.mail)).await?))
 }
 
 async fn visible(

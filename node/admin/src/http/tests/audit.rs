@@ -12,7 +12,8 @@ fn entries(found: &Value) -> Vec<(String, Value)> {
 #[tokio::test]
 async fn audit_log_has_old_and_new_values_without_secrets() {
     let server = Server::with_roles().await;
-    let (admin, user) = (server.log_in("admin@a.example").await, server.log_in("user@a.example").await);
+    let admin = server.log_in("admin@a.example").await;
+    let user = server.log_in("user@a.example").await;
     let change = json!({ "name": "Ann", "quota_octets": 5, "password": "a secret of ann" });
     let (status, answer) = server.call_as(&admin, Method::PATCH, "/accounts/user@a.example", change).await;
     assert_eq!(status, StatusCode::OK, "{answer}");
@@ -62,7 +63,8 @@ async fn deleted_object_is_in_audit_log_with_its_values() {
     server.ok(Method::DELETE, "/aliases/team@a.example", Value::Null).await;
     let found = entries(&server.ok(Method::GET, "/audit?object=team@a.example", Value::Null).await);
     let [deleted, changed, created] = &found[..] else { panic!("{found:?}") };
-    let (first, second) = (r#"["user@a.example"]"#, r#"["x@elsewhere.example"]"#);
+    let first = r#"["user@a.example"]"#;
+    let second = r#"["x@elsewhere.example"]"#;
     assert_eq!(changed.1, json!([{ "field": "targets", "old": first, "new": second }]));
     assert_eq!(deleted.1[1], json!({ "field": "targets", "old": second, "new": null }));
     assert_eq!(created.1[1], json!({ "field": "targets", "old": null, "new": first }));
@@ -94,7 +96,8 @@ async fn audit_log_has_parameters_without_secrets() {
 #[tokio::test]
 async fn owner_manages_group() {
     let server = Server::with_roles().await;
-    let (user, other) = (server.log_in("user@a.example").await, server.log_in("other@b.example").await);
+    let user = server.log_in("user@a.example").await;
+    let other = server.log_in("other@b.example").await;
     let new = json!({ "address": "dev@a.example", "list": true, "owners": ["user@a.example"] });
     let (status, _) = server.call_as(&user, Method::POST, "/groups", new.clone()).await;
     assert_eq!(status, StatusCode::FORBIDDEN, "only administrators create groups");
@@ -162,7 +165,7 @@ async fn codes_work_once_and_lock_after_failures() {
     let verify = async || {
         let source = "192.0.2.1".parse().expect("an address");
         server
-            .admin
+            .state
             .authenticator
             .verify("user@a.example", &password, source, sterna_gateway_login::Protocol::Imap)
             .await

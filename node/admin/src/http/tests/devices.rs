@@ -11,8 +11,11 @@ const USER: &str = "/accounts/user@a.example";
 #[tokio::test]
 async fn owner_lists_and_ends_sessions() {
     let server = Server::with_roles().await;
-    let (sessions, log_in) = (format!("{USER}/sessions"), async || server.log_in("user@a.example").await);
-    let (own, second, third) = (log_in().await, log_in().await, log_in().await);
+    let sessions = format!("{USER}/sessions");
+    let log_in = async || server.log_in("user@a.example").await;
+    let own = log_in().await;
+    let second = log_in().await;
+    let third = log_in().await;
     let call = async |session: &Session, method: Method, path: &str| {
         server.call_as(session, method, path, Value::Null).await
     };
@@ -43,7 +46,8 @@ async fn owner_lists_and_ends_sessions() {
 async fn recent_logins_name_their_app_password() {
     let server = Server::with_roles().await;
     let made = server.ok(Method::POST, &format!("{USER}/app-passwords"), json!({ "name": "Phone" })).await;
-    let (authenticator, source) = (&server.admin.authenticator, "192.0.2.1".parse().expect("an address"));
+    let authenticator = &server.state.authenticator;
+    let source = "192.0.2.1".parse().expect("an address");
     let of_phone = made["password"].as_str().expect("text");
     for (protocol, password) in
         [(Protocol::Imap, of_phone), (Protocol::Smtp, PASSWORD), (Protocol::Pop3, "wrong")]
@@ -96,7 +100,8 @@ async fn setup_without_public_port_has_no_link() {
 
 #[tokio::test]
 async fn app_passwords_show_their_restrictions() {
-    let (server, path) = (Server::with_roles().await, format!("{USER}/app-passwords"));
+    let server = Server::with_roles().await;
+    let path = format!("{USER}/app-passwords");
     let new = json!({ "name": "Scanner", "protocols": ["smtp", "imap", "smtp"], "days": 2 });
     let made = server.ok(Method::POST, &path, new).await;
     assert_eq!(made["protocols"], json!(["imap", "smtp"]));

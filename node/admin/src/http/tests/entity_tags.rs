@@ -67,7 +67,8 @@ async fn conditional_rename_reaches_groups() {
     server
         .ok(Method::POST, "/groups", json!({ "address": "dev@a.example", "owners": ["user@a.example"] }))
         .await;
-    let (path, new) = ("/accounts/user@a.example/rename", json!({ "address": "anna@a.example" }));
+    let path = "/accounts/user@a.example/rename";
+    let new = json!({ "address": "anna@a.example" });
     assert_eq!(server.call_with(("If-Match", "\"other\""), Method::POST, path, &new).await.0, 412);
     let tag = tag_of(&server, "/accounts/user@a.example").await;
     assert_eq!(server.call_with(("If-Match", &tag), Method::POST, path, &new).await.0, 200);

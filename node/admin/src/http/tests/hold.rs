@@ -7,7 +7,8 @@ const HOLD: &str = "/accounts/user@a.example/hold";
 #[tokio::test]
 async fn hold_stops_deletion_that_has_begun() {
     let server = Server::with_roles().await;
-    let (directory, address) = (&server.admin.directory, "user@a.example".parse().expect("an address"));
+    let directory = &server.state.directory;
+    let address = "user@a.example".parse().expect("an address");
     let user = directory.account_by_address(&address).await.expect("reads").expect("exists");
     server.ok(Method::PUT, HOLD, json!({ "reason": "case 17" })).await;
     // Simulates a race: the deletion of an account found no hold, and then the hold was set. The call below

@@ -129,7 +129,8 @@ async fn administrator_without_right_opens_no_mail() {
 async fn owner_sees_each_use_of_right() {
     let server = Server::with_roles().await;
     server.ok(Method::POST, "/alias-domains", json!({ "name": "old.example", "target": "a.example" })).await;
-    let (admin, user) = (server.log_in("admin@a.example").await, server.log_in("user@a.example").await);
+    let admin = server.log_in("admin@a.example").await;
+    let user = server.log_in("user@a.example").await;
     // The use of the right is recorded even if the request has a domain alias in its path, or a media type
     // other than `application/json`.
     let headers =

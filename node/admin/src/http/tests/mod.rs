@@ -52,7 +52,7 @@ const TOKEN: &str = "a-token-of-some-length";
 struct Server {
     base: String,
     client: Client<HttpConnector, Full<Bytes>>,
-    admin: Arc<ApiState>,
+    state: Arc<ApiState>,
     drain: Drain,
     _folder: tempfile::TempDir,
     _name_server: (TcpListener, UdpSocket),
@@ -94,7 +94,7 @@ impl Server {
         let drain = Drain::new();
         let name_server = own_ports();
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
-        let admin = ApiState::new(ApiServices {
+        let state = ApiState::new(ApiServices {
             authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
             jmap: None,
             mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
@@ -112,7 +112,7 @@ impl Server {
             message_octets: 1 << 20,
             region,
             cluster,
-            health: Readiness::default(),
+            readiness: Readiness::default(),
             host_name: "mx.example.net".parse().expect("name"),
             public_names: vec!["mx.example.net".parse().expect("name")],
             public_addresses: Vec::new(),
@@ -133,9 +133,9 @@ impl Server {
         let listener =
             Listener::bind(address, TlsMode::Plain, ConnectionLimits::new(10, 10), b"").expect("a port");
         let base = format!("http://{}", listener.local_address().expect("bound"));
-        tokio::spawn(listener.serve(drain.clone(), handler(admin.clone(), drain.clone())));
+        tokio::spawn(listener.serve(drain.clone(), handler(state.clone(), drain.clone())));
         let client = Client::builder(TokioExecutor::new()).build_http();
-        Self { base, client, admin, drain, _folder: folder, _name_server: name_server }
+        Self { base, client, state, drain, _folder: folder, _name_server: name_server }
     }
 
     async fn raw(
@@ -222,9 +222,9 @@ async fn api_without_token_returns_401() {
     assert_eq!(status, StatusCode::OK);
     let (status, text) = server.raw(Method::GET, "/api/v1/proof/once", None, String::new()).await;
     assert_eq!(status, StatusCode::OK);
-    let proof = sterna_node_api::proof::proof(&server.admin.token, "once");
+    let proof = sterna_node_api::proof::proof(&server.state.token, "once");
     assert!(
-        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.admin.token, "twice"),
+        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.state.token, "twice"),
         "{text}"
     );
     let ready = async || server.raw(Method::GET, "/health/ready", None, String::new()).await;
@@ -232,7 +232,7 @@ async fn api_without_token_returns_401() {
     let expected = json!({ "status": "not ready", "reason": "starting" });
     assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(serde_json::from_str::<Value>(&text).expect("JSON"), expected);
-    server.admin.health.serving();
+    server.state.readiness.serving();
     assert_eq!(ready().await, (StatusCode::OK, r#"{"status":"ready"}"#.to_owned()));
     server.fails(Method::GET, "/nothing", Value::Null, (404, "not_found")).await;
 }
@@ -291,7 +291,8 @@ async fn domain_alias_has_dns_records_of_its_own() {
     let records = async |name: &str| -> String {
         server.ok(Method::GET, &format!("/domains/{name}/dns"), Value::Null).await.to_string()
     };
-    let (domain, alias) = (records("example.org").await, records("old.example").await);
+    let domain = records("example.org").await;
+    let alias = records("old.example").await;
     assert!(alias.contains("rsa1._domainkey.old.example"), "{alias}");
     assert_eq!(alias, domain.replace("example.org", "old.example"), "the same keys under another name");
 }
@@ -365,7 +366,7 @@ async fn created_account_can_log_in() {
     let source = std::net::Ipv4Addr::LOCALHOST.into();
     let login = async |password: &str| {
         let password = Secret::new(password.to_owned());
-        server.admin.authenticator.verify("ann", &password, source, Protocol::Imap).await.is_ok()
+        server.state.authenticator.verify("ann", &password, source, Protocol::Imap).await.is_ok()
     };
     assert!(login("correct horse battery").await);
     let change = json!({ "password": "another password", "forward": ["x@else.example"], "keep_copy": false });
@@ -391,7 +392,7 @@ async fn account_view_shows_used_storage() {
         (shown["used_octets"].as_u64(), shown["messages"].as_u64())
     };
     assert_eq!(held().await, (Some(0), Some(0)));
-    let ApiServices { directory, mail, bodies, .. } = &**server.admin;
+    let ApiServices { directory, mail, bodies, .. } = &**server.state;
     let account = directory.account(AccountId(id)).await.expect("reads").expect("exists");
     let prefix = Bytes::from_static(b"Delivered-To: ann@example.org\r\n");
     let body = bodies.write(account.domain, b"Subject: x\r\n\r\n".as_slice()).await.expect("stages");
@@ -402,7 +403,8 @@ async fn account_view_shows_used_storage() {
         flags: Flags::default(),
         internal_date: Timestamp::now(),
     };
-    let (inbox, size) = (mail.mailbox(account.id, &MailboxName::inbox()).await.expect("exists").id, 31 + 14);
+    let inbox = mail.mailbox(account.id, &MailboxName::inbox()).await.expect("exists").id;
+    let size = 31 + 14;
     let messages = vec![message; 3];
     let limits = sterna_storage_stores::mailstore::Quota::default();
     mail.append(account.id, inbox, messages, limits).await.expect("files");

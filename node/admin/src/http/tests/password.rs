@@ -6,7 +6,8 @@ use super::*;
 #[tokio::test]
 async fn temporary_password_lets_user_set_first_password() {
     let server = Server::with_roles().await;
-    let (account, own) = ("/accounts/user@a.example", "/accounts/user@a.example/password");
+    let account = "/accounts/user@a.example";
+    let own = "/accounts/user@a.example/password";
     server.ok(Method::PATCH, account, json!({ "password": null, "temporary_password": PASSWORD })).await;
     let session = server.log_in("user@a.example").await;
     let body = json!({ "current": PASSWORD, "new": "a password of my own" });

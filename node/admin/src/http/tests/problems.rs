@@ -31,7 +31,8 @@ async fn only_clients_that_ask_get_problem_details() {
 #[tokio::test]
 async fn errors_name_their_field() {
     let server = Server::with_roles().await;
-    let (user, new) = ("user@a.example", "new@a.example");
+    let user = "user@a.example";
+    let new = "new@a.example";
     for (request, body, field) in [
         ("POST /domains", json!({}), "name"),
         ("POST /domains", json!({ "nam": "c.example" }), "nam"),

@@ -245,8 +245,9 @@ async fn each_route_requires_its_role() {
     ] {
         for route in routes::table() {
             let name = format!("{} {}", route.method, route.path);
-            let (is_own, is_root, is_admin) =
-                (login == address, login.starts_with("root"), login.starts_with("admin"));
+            let is_own = login == address;
+            let is_root = login.starts_with("root");
+            let is_admin = login.starts_with("admin");
             let takes_object = route.path.contains("{name}") || route.path.contains("{address}");
             let is_allowed = match &*name {
                 name if PRIVATE.contains(&name) => is_own,
@@ -331,7 +332,7 @@ async fn token_has_only_rights_of_scope_and_account() {
 async fn expired_token_is_refused() {
     let server = Server::with_roles().await;
     let root = "root@b.example".parse().expect("an address");
-    let root = server.admin.directory.account_by_address(&root).await.expect("read").expect("exists");
+    let root = server.state.directory.account_by_address(&root).await.expect("read").expect("exists");
     let now = sterna_storage_types::Timestamp::now();
     for (expires, expected) in [(now, 401), (now.plus(std::time::Duration::from_secs(3600)), 200)] {
         let (text, id) = crate::http::api_token::generate(root.id);
@@ -344,7 +345,7 @@ async fn expired_token_is_refused() {
             domains: None,
             lacks_mail_access: false,
         };
-        server.admin.directory.put_api_token(root.id, &token).await.expect("stored");
+        server.state.directory.put_api_token(root.id, &token).await.expect("stored");
         assert_eq!(server.raw(Method::GET, "/v1/settings", Some(&text), String::new()).await.0, expected);
     }
 }
@@ -418,7 +419,7 @@ async fn account_finds_only_own_mail_in_trace() {
         let terms = vec![Term::MessageId(message_id.into()), Term::Recipient(recipient.into())];
         traced.push(TracedSteps { id: QueueId::new(Timestamp::now()), steps: vec![step], terms });
     }
-    server.admin.trace.add(&traced).await.expect("stored");
+    server.state.trace.add(&traced).await.expect("stored");
     let user = server.log_in("user@a.example").await;
     for (query, expected) in
         [("?message_id=sent", 1), ("?message_id=received", 1), ("?message_id=other", 0), ("", 1)]
@@ -436,7 +437,8 @@ async fn account_finds_only_own_mail_in_trace() {
 #[tokio::test]
 async fn session_ends_with_logout_and_new_password() {
     let server = Server::with_roles().await;
-    let (first, second) = (server.log_in("user").await, server.log_in("user@a.example").await);
+    let first = server.log_in("user").await;
+    let second = server.log_in("user@a.example").await;
     let status =
         async |session: &Session| server.call_as(session, Method::GET, "/session", Value::Null).await.0;
     assert_eq!((status(&first).await, status(&second).await), (StatusCode::OK, StatusCode::OK));
