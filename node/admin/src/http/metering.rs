@@ -15,8 +15,8 @@ use serde_json::Value;
 use sterna_gateway_net::budget::{self, Budget, Exhausted, Reservation};
 
 use super::caller::Caller;
+use super::describe::BodyKind;
 use super::error::{ApiError, ApiResult};
-use super::openapi::describe::BodyKind;
 
 /// Maximum size of an admin request's body, in octets: enough for the longest alias, with a margin.
 pub const ADMIN_REQUEST_OCTETS: usize = 256 * 1024;

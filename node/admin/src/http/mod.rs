@@ -1,13 +1,13 @@
-//! The HTTP port serves the health checks and the admin API. The command line sends all its requests to this
-//! API. The monitoring port serves the health checks and the metrics.
+//! The HTTP port serves the admin API, the console, JMAP and the health checks. The command line sends all
+//! its requests to this API. The monitoring port serves the health checks and the metrics.
 //!
-//! Reading order: `state`, `caller` and `scope` (rights of the caller), `session`
-//! (logins of accounts), `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`,
-//! `entity_tag`, `error`, `problem`, `reply` and `progress` (requests and replies), `api` (handlers, one file
-//! per resource), `routes` (the table of all routes), `access`, `metering`, `views` and `mail_access` (the
-//! layers that enforce the table and the budget), `openapi` (the description of the routes), `health`,
-//! `metrics`, `router`, `audit` and `audit_log` (these two log each change with its author),
-//! `recorded_changes` (values before and after a change), `server` (connections).
+//! Reading order: `state`, `caller` and `scope` (rights of the caller), `session` (logins of accounts),
+//! `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`, `entity_tag`, `error`,
+//! `problem`, `reply` and `progress` (requests and replies), `describe` (what a handler's types say about its
+//! route), `api` (handlers, one file per resource), `routes` (the table of all routes), `access`, `metering`,
+//! `views` and `mail_access` (the layers that enforce the table and the budget), `openapi` (the description of
+//! all routes), `health`, `metrics`, `router`, `audit` and `audit_log` (these two log each change with its
+//! author), `recorded_changes` (values before and after a change), `server` (connections).
 
 mod access;
 mod api;
@@ -18,6 +18,7 @@ pub mod auth;
 mod boxed_handler;
 mod caller;
 mod confirmation;
+mod describe;
 mod documented_json;
 mod entity_tag;
 mod error;

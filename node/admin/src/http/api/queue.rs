@@ -1,9 +1,11 @@
 //! Handlers for the mail queue.
 
 use axum::Json;
+use schemars::{JsonSchema as _, Schema, SchemaGenerator};
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::{self, Recipient};
 use sterna_gateway_delivery::trace::steps;
+use sterna_node_api::text_schemas::QueueActionText;
 use sterna_node_api::{CountsView, Empty, FailureView, Page, PageQuery, QueueView, RecipientView};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_stores::queue::{ListedEntry, Queue};
@@ -12,6 +14,7 @@ use sterna_storage_types::{Error, QueueId, Result, Timestamp};
 use super::account::ADMIN_PAGE_ITEMS;
 use super::queue_scope;
 use crate::http::caller::Caller;
+use crate::http::describe::PathParameters;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiPath;
 use crate::http::state::{ApiState, Context};
@@ -121,6 +124,12 @@ pub(in crate::http) enum Action {
     Release,
     Retry,
     Cancel,
+}
+
+impl PathParameters for Action {
+    fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema> {
+        vec![QueueActionText::json_schema(generator)]
+    }
 }
 
 /// Applies the action to a message, and records the action in the message trace.

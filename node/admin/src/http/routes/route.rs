@@ -8,8 +8,8 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use crate::http::access::Access;
 use crate::http::boxed_handler::BoxedHandler;
+use crate::http::describe::{BodyKind, Described, Description};
 use crate::http::mail_access::MailAccess;
-use crate::http::openapi::describe::{BodyKind, Described, Description};
 use crate::http::state::ApiState;
 
 /// The routes of one subject.

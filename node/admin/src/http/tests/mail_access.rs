@@ -2,8 +2,8 @@
 
 use super::roles::PASSWORD;
 use super::*;
+use crate::http::describe::BodyKind;
 use crate::http::mail_access::MailAccess;
-use crate::http::openapi::describe::BodyKind;
 use crate::http::routes;
 
 const USER: &str = "/accounts/user@a.example";

@@ -7,19 +7,18 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Value, json};
 use sterna_node_api::ProgressLine;
-use sterna_node_api::text_schemas::{AddressText, DomainText, QueueActionText};
+use sterna_node_api::text_schemas::{AddressText, DomainText};
 use sterna_storage_types::{Address, DomainName};
 
-use crate::http::api::queue::Action;
-use crate::http::caller::Caller;
-use crate::http::entity_tag::{IfMatch, Tagged};
-use crate::http::error::ApiResult;
-use crate::http::extract::{ApiJson, ApiPath, ApiQuery, OptionalJson};
-use crate::http::reply::{Created, Lines, Messages, Naming};
+use super::caller::Caller;
+use super::entity_tag::{IfMatch, Tagged};
+use super::error::ApiResult;
+use super::extract::{ApiJson, ApiPath, ApiQuery, OptionalJson};
+use super::reply::{Created, Lines, Messages, Naming};
 
 /// The part of a route's description that is derived from its handler.
 #[derive(Default)]
-pub(in crate::http) struct Operation {
+pub(super) struct Operation {
     /// Schemas of the parameters in the path, in their order.
     pub(super) path: Vec<Schema>,
     /// Parameters in the query and in headers.
@@ -33,11 +32,11 @@ pub(in crate::http) struct Operation {
 }
 
 /// Describes a handler.
-pub(in crate::http) type Description = fn(&mut SchemaGenerator) -> Operation;
+pub(super) type Description = fn(&mut SchemaGenerator) -> Operation;
 
 /// What a handler reads from the body of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) enum BodyKind {
+pub(super) enum BodyKind {
     /// Nothing.
     None,
     /// A JSON value.
@@ -56,7 +55,7 @@ impl BodyKind {
 }
 
 /// An argument of a handler.
-pub(in crate::http) trait Argument {
+pub(super) trait Argument {
     /// What this argument reads from the body. The handler gets no other body.
     const BODY: BodyKind;
 
@@ -150,7 +149,7 @@ impl<T: PathParameters> Argument for ApiPath<T> {
 }
 
 /// The parameters that a handler reads from the path.
-pub(in crate::http) trait PathParameters {
+pub(super) trait PathParameters {
     /// Returns a schema for each parameter.
     fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema>;
 }
@@ -170,7 +169,6 @@ path_parameters! {
     u64: u64;
     Address: AddressText;
     DomainName: DomainText;
-    Action: QueueActionText;
 }
 
 impl<A: PathParameters, B: PathParameters> PathParameters for (A, B) {
@@ -180,7 +178,7 @@ impl<A: PathParameters, B: PathParameters> PathParameters for (A, B) {
 }
 
 /// The result of a handler.
-pub(in crate::http) trait Answer {
+pub(super) trait Answer {
     /// Whether the response has an `ETag`.
     const IS_TAGGED: bool = false;
 
@@ -248,7 +246,7 @@ fn content<T: JsonSchema>(generator: &mut SchemaGenerator) -> Value {
 }
 
 /// A handler for which all arguments and the result can be described.
-pub(in crate::http) trait Described<Arguments> {
+pub(super) trait Described<Arguments> {
     /// What the handler reads from the body.
     const BODY: BodyKind;
 

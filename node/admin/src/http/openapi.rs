@@ -1,15 +1,16 @@
-//! Puts the descriptions of all routes into one document.
+//! The description of the API in OpenAPI 3.1. It is derived from the types of the handlers, so that it always
+//! matches the handlers.
 
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use sterna_node_api::{ErrorReply, ExportedMessageView, ImportedMessageView, ProblemView};
 
-use crate::http::access::Access;
-use crate::http::mail_access::MailAccess;
-use crate::http::problem;
-use crate::http::routes::{self, Route, Section};
-use crate::http::state::Entrance;
+use super::access::Access;
+use super::mail_access::MailAccess;
+use super::problem;
+use super::routes::{self, Route, Section};
+use super::state::Entrance;
 
 /// Tag of the routes that need no login.
 const OPEN: &str = "Without a login";
