@@ -31,9 +31,11 @@ pub enum Identity {
 /// A message as the source lists it.
 #[derive(Debug, Clone, Copy)]
 pub struct ListedMessage {
+    /// What a later import recognizes the message by.
     pub identity: Identity,
     /// The position by which the source finds the message in the open folder.
     pub position: u64,
+    /// Its size, as the source states it.
     pub size_octets: u64,
 }
 
@@ -42,6 +44,7 @@ pub struct ListedMessage {
 pub struct SourceMessage {
     /// Flags and keywords, as in IMAP.
     pub flags: Vec<String>,
+    /// When the message arrived at the source.
     pub internal_date: Timestamp,
     /// The text in the form of [`text::storable`](super::text::storable).
     pub text: Vec<u8>,
@@ -50,7 +53,9 @@ pub struct SourceMessage {
 /// A message that cannot be read: its name at the source, and the reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unreadable {
+    /// Names the message for the operator.
     pub name: String,
+    /// Why it cannot be read.
     pub reason: String,
 }
 

@@ -19,12 +19,15 @@ use crate::acme::Acme;
 pub struct MeasuredNode {
     /// Connections of each listener, by its role.
     pub connections: Vec<(&'static str, ConnectionLimits)>,
+    /// Message bodies.
     pub bodies: BodyStore,
+    /// The certificates of the listeners.
     pub tls: ServerTls,
     /// The ACME client, which orders certificates; `None` unless configured.
     pub acme: Option<Acme>,
     /// The data folder.
     pub data: PathBuf,
+    /// This process as a cluster node, if it is one.
     pub cluster: Option<Arc<ClusterNode>>,
 }
 

@@ -39,7 +39,9 @@ pub struct Translation {
 
 /// Maps the folder in a rule to a mailbox.
 pub struct Folders<'a> {
+    /// The account whose rules are translated.
     pub account: &'a Account,
+    /// How the rules write the paths of folders.
     pub naming: &'a Naming,
     /// Takes the path of a folder, split into its levels, and returns the mailbox name.
     pub mailbox: &'a dyn Fn(Vec<String>) -> String,

@@ -28,6 +28,7 @@ pub struct DataFolder {
 }
 
 impl DataFolder {
+    /// Opens the data folder, which has one subfolder for each domain.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         Ok(Self { domains: entries(path)?, homes: HashMap::new() })
     }

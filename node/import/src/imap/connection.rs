@@ -44,20 +44,26 @@ pub enum Security {
 /// A server, and the credentials of one user on that server.
 #[derive(Debug)]
 pub struct ImapServer {
+    /// Name or IP address of the server.
     pub host: String,
+    /// Its TCP port.
     pub port: u16,
+    /// Whether and when the connection uses TLS.
     pub security: Security,
     /// PEM file with a CA certificate that is trusted in addition to the system's CAs.
     pub authority: Option<PathBuf>,
     /// Whether any certificate is accepted.
     pub any_certificate: bool,
+    /// The login name of the user.
     pub login: String,
+    /// The credential of the user.
     pub proof: LoginProof,
 }
 
 /// The credential with which the user logs in.
 #[derive(Debug)]
 pub enum LoginProof {
+    /// The password of the user.
     Password(Secret<String>),
     /// A file with an OAuth 2.0 access token. The file is read again for each connection, because tokens
     /// expire within an hour.

@@ -55,6 +55,7 @@ impl MessageFile {
 }
 
 impl Maildir {
+    /// Finds the folders of the Maildir at `root`, or of the one in its subfolder `Maildir`.
     pub fn open(root: &Path) -> anyhow::Result<Self> {
         // Operators often pass the path of a user's home folder instead of the Maildir inside that folder.
         let below = root.join("Maildir");
