@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use axum::Json;
 use sterna_node_api::{Page, ShareChange, ShareView, SharesRepaired};
 use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{AclEntry, Grantee, MailboxAcl, Rights, RightsChange};
+use sterna_storage_stores::mailstore::{AclEntry, Grantee, MailStore, MailboxAcl, Rights, RightsChange};
 use sterna_storage_types::{AccountId, Address};
 
 use super::account::load_or_404;
@@ -14,8 +14,6 @@ use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
 
 const ANYONE: &str = "anyone";
-const WITHIN_DOMAIN: &str =
-    "mailboxes can be shared only within their domain, unless sharing.across_domains is set";
 
 pub(in crate::http) async fn list(
     state: Context,
@@ -58,7 +56,7 @@ pub(in crate::http) async fn update(
             match grantee_account(&state, &account, &user).await? {
                 Some(id) => Grantee::Account(id),
                 None if rights == Rights::NONE => return shares_of(&state, &account).await,
-                None => return Err(ApiError::forbidden(WITHIN_DOMAIN).in_field("with")),
+                None => return Err(ApiError::forbidden(MailStore::WITHIN_DOMAIN).in_field("with")),
             }
         }
     };

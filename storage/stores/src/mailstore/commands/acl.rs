@@ -122,6 +122,10 @@ impl MailStore {
         Ok(())
     }
 
+    /// Why a share with an account of another domain is denied.
+    pub const WITHIN_DOMAIN: &str =
+        "mailboxes can be shared only within their domain, unless sharing.across_domains is set";
+
     /// Whether rights can be granted to accounts of other domains than the owner's.
     pub fn shares_across_domains(&self) -> bool {
         self.inner.config.shares_across_domains
@@ -141,9 +145,7 @@ impl MailStore {
         let (Grantee::Account(user), false) = (entry.0, self.shares_across_domains()) else { return Ok(()) };
         let gains = !before.granted_to(user).contains(acl.granted_to(user));
         if (gains || acl.names(user) && !before.names(user)) && self.domain(tx, user).await? != domain {
-            let why =
-                "mailboxes can be shared only within their domain, unless sharing.across_domains is set";
-            return Err(Error::Denied(why.into()));
+            return Err(Error::Denied(Self::WITHIN_DOMAIN.into()));
         }
         Ok(())
     }
