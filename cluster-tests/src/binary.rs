@@ -5,16 +5,18 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-use crate::test_env::print_uncaptured;
-
-/// Returns the path of a binary of the first release, if `STERNA_OLD_BIN` names one. Without that binary, the
-/// upgrade tests are skipped and print a notice.
+/// Returns the path of a binary of the first release, if `STERNA_FIRST_BIN` names one.
 pub fn first_release() -> Option<PathBuf> {
-    let path = env::var_os("STERNA_OLD_BIN").filter(|path| !path.is_empty());
-    if path.is_none() {
-        print_uncaptured("skipped: STERNA_OLD_BIN names no binary of the first release");
-    }
-    path.map(PathBuf::from)
+    named_by("STERNA_FIRST_BIN")
+}
+
+/// Returns the binaries from which the tests upgrade: the one in `STERNA_OLD_BIN`, and the first release.
+pub fn old_releases() -> Vec<PathBuf> {
+    named_by("STERNA_OLD_BIN").into_iter().chain(first_release()).collect()
+}
+
+fn named_by(variable: &str) -> Option<PathBuf> {
+    env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 /// Returns the path in `STERNA_OTHER_BIN`, which names the binary of a neighbouring release. If the variable

@@ -27,12 +27,8 @@ pub struct Dovecot {
 }
 
 impl Dovecot {
-    /// Starts Dovecot on 127.0.0.1. Every login name has an account. Returns `None` unless the test runs as
-    /// root, which Dovecot needs.
-    pub fn start() -> Option<Self> {
-        if !rustix::process::geteuid().is_root() {
-            return None;
-        }
+    /// Starts Dovecot on 127.0.0.1. Every login name has an account. Needs root.
+    pub fn start() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         // Dovecot's processes run as several users, and all of them must be able to enter the folder.
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
@@ -48,7 +44,7 @@ impl Dovecot {
         let status = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
         assert!(status.expect("dovecot is installed").success(), "{}", dovecot.log());
         wait_for("Dovecot", || TcpStream::connect((Ipv4Addr::LOCALHOST, dovecot.port)).ok());
-        Some(dovecot)
+        dovecot
     }
 
     /// Returns the path of the CA certificate that clients must trust.

@@ -1,5 +1,5 @@
 //! Runs Exim as the mail hosts of other domains. Debian allows only one mail server to be installed, and that
-//! is Postfix here. So `.ci/run` only unpacks Exim's package, into `~/.cache/sterna/exim`.
+//! is Postfix here. So `.ci/install` only unpacks Exim's package, into `~/.cache/sterna/exim`.
 
 use std::env;
 use std::fs;
@@ -64,12 +64,11 @@ impl Exim {
     }
 }
 
-fn unpacked() -> PathBuf {
+/// Returns the path at which `.ci/install` puts the program.
+pub(crate) fn unpacked() -> PathBuf {
     let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
     let cache = cache.unwrap_or_else(|| Path::new(&env::var_os("HOME").unwrap_or_default()).join(".cache"));
-    let program = cache.join("sterna/exim/usr/sbin/exim4");
-    assert!(program.exists(), "{} is missing: .ci/run unpacks it", program.display());
-    program
+    cache.join("sterna/exim/usr/sbin/exim4")
 }
 
 const CONFIGURATION: &str = "\

@@ -37,7 +37,7 @@ impl FakeClock {
         // A leak is acceptable: a test creates only a few clocks.
         let leaked = |path: &Path| &*path.to_str().expect("UTF-8").to_owned().leak();
         vec![
-            ("LD_PRELOAD", leaked(&library())),
+            ("LD_PRELOAD", leaked(&library().expect("libfaketime is installed"))),
             ("FAKETIME_TIMESTAMP_FILE", leaked(&self.file())),
             ("FAKETIME_NO_CACHE", "1"),
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
@@ -51,8 +51,8 @@ impl FakeClock {
     }
 }
 
-fn library() -> PathBuf {
-    let folders = fs::read_dir("/usr/lib").expect("a folder of libraries").flatten();
-    let found = folders.map(|folder| folder.path().join(LIBRARY)).find(|path| path.exists());
-    found.expect("libfaketime is installed: Debian's package faketime")
+/// Returns the path of libfaketime, if it is installed.
+pub(crate) fn library() -> Option<PathBuf> {
+    let folders = fs::read_dir("/usr/lib").ok()?.flatten();
+    folders.map(|folder| folder.path().join(LIBRARY)).find(|path| path.exists())
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use tempfile::TempDir;
 
@@ -26,11 +26,6 @@ pub struct Garage {
 }
 
 impl Garage {
-    /// Returns whether Garage is installed.
-    pub fn is_installed() -> bool {
-        Command::new("garage").arg("--version").stdout(Stdio::null()).status().is_ok()
-    }
-
     /// Starts Garage with one bucket.
     pub fn start(bucket: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");

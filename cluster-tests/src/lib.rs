@@ -27,6 +27,7 @@ pub mod line_client;
 pub mod mail_filter;
 pub mod mail_host;
 pub mod many_connections;
+pub mod needs;
 pub mod network_faults;
 pub mod openldap;
 pub mod pebble;
@@ -46,3 +47,5 @@ pub mod transcript;
 pub mod virtual_network;
 pub mod webmail;
 pub mod worst_cases;
+
+pub use sterna_require::{require, skips};

@@ -101,8 +101,3 @@ pub fn python(script: &str) -> Command {
     command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/").to_owned() + script);
     command
 }
-
-/// Returns whether Python can import this package.
-pub fn python_finds(package: &str) -> bool {
-    run(Command::new("python3").args(["-c", &format!("import {package}")])).status.success()
-}

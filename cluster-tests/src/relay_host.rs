@@ -39,23 +39,22 @@ pub struct RelayHost {
 }
 
 impl RelayHost {
-    /// Starts Postfix on 127.0.0.1. It forwards all mail to `next_port` on the same address. Returns `None`
-    /// unless the test runs as root, which Postfix needs.
-    pub fn start(next_port: u16) -> Option<Self> {
+    /// Starts Postfix on 127.0.0.1. It forwards all mail to `next_port` on the same address. Needs root.
+    pub fn start(next_port: u16) -> Self {
         Self::start_with(next_port, "", "", None)
     }
 
     /// Starts Postfix as an outside mail server. Postfix sends mail to the MX at `first_port`, or to the MX
     /// at `second_port` if the first MX does not accept a message. Postfix accepts mail from loopback without
     /// a login, and retries deliveries within seconds.
-    pub fn start_sender(first_port: u16, second_port: u16) -> Option<Self> {
+    pub fn start_sender(first_port: u16, second_port: u16) -> Self {
         let fallback = format!("smtp_fallback_relay = [127.0.0.1]:{second_port}\n");
         Self::start_with(first_port, &(SENDER.to_owned() + &fallback), "", None)
     }
 
     /// Starts one Postfix that serves every mail host in `hosts`. Each host listens on `port`, and forwards all
     /// mail to `next_port` on 127.0.0.1.
-    pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Option<Self> {
+    pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Self {
         let service = |host: &MailHost| {
             let tls = match &host.tls {
                 Some(files) => format!(
@@ -67,16 +66,15 @@ impl RelayHost {
             };
             format!("{}:{port} inet n - n - - smtpd\n{tls}", host.address)
         };
-        let relay =
-            Self::start_with(next_port, SENDER, &hosts.iter().map(service).collect::<String>(), None)?;
+        let relay = Self::start_with(next_port, SENDER, &hosts.iter().map(service).collect::<String>(), None);
         hosts.iter().for_each(|host| host.wait_for(port));
-        Some(relay)
+        relay
     }
 
     /// Starts Postfix as a server that accepts mail from loopback and routes it by domain. `routes` gives the
     /// address of each domain's host, and every host listens at `port`. Postfix's own limits are raised so
     /// that they do not slow down delivery.
-    pub fn start_router(routes: &[(String, Ipv4Addr)], port: u16) -> Option<Self> {
+    pub fn start_router(routes: &[(String, Ipv4Addr)], port: u16) -> Self {
         let routes = routes.iter().map(|(domain, host)| format!("{{{domain}=smtp:[{host}]:{port}}}"));
         let routes = routes.collect::<Vec<_>>().join(", ");
         Self::start_with(port, &format!("{SENDER}{FAST}transport_maps = inline:{{{routes}}}\n"), "", None)
@@ -84,20 +82,12 @@ impl RelayHost {
 
     /// As [`Self::start_sender`], but Postfix finds the servers by each domain's MX records. Postfix queries
     /// `name_server` at port 53.
-    pub fn start_sender_with_dns(name_server: Ipv4Addr) -> Option<Self> {
+    pub fn start_sender_with_dns(name_server: Ipv4Addr) -> Self {
         Self::start_with(25, &(SENDER.to_owned() + BY_MX_RECORDS), "", Some(name_server))
     }
 
     /// Starts Postfix. `services` are additional lines for its `master.cf`.
-    fn start_with(
-        next_port: u16,
-        settings: &str,
-        services: &str,
-        name_server: Option<Ipv4Addr>,
-    ) -> Option<Self> {
-        if !rustix::process::geteuid().is_root() {
-            return None;
-        }
+    fn start_with(next_port: u16, settings: &str, services: &str, name_server: Option<Ipv4Addr>) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         // Postfix's processes run as the user `postfix`, which must be able to enter the folder.
         fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
@@ -127,7 +117,7 @@ impl RelayHost {
         for port in [relay.starttls_port, relay.implicit_port, relay.plain_port] {
             wait_for("Postfix", || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());
         }
-        Some(relay)
+        relay
     }
 
     /// Returns the path of the CA certificate that clients must trust.

@@ -9,11 +9,11 @@ use tempfile::TempDir;
 
 use crate::background::Background;
 use crate::host::{free_port, wait_for};
-use crate::programs::{python_finds, run};
+use crate::programs::run;
 use crate::server::{Service, TestServer};
 
 /// Where Debian installs Roundcube.
-const ROUNDCUBE: &str = "/usr/share/roundcube";
+pub(crate) const ROUNDCUBE: &str = "/usr/share/roundcube";
 
 /// Roundcube or Radicale, running on loopback. Dropping it stops it.
 #[derive(Debug)]
@@ -39,11 +39,8 @@ impl WebProgram {
         Self::start(command, folder, port)
     }
 
-    /// Starts Radicale for this server. Returns `None` if it is not installed.
-    pub fn radicale(server: &TestServer) -> Option<Self> {
-        if !python_finds("radicale") {
-            return None;
-        }
+    /// Starts Radicale for this server.
+    pub fn radicale(server: &TestServer) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let port = free_port();
         let mut command = Command::new("python3");
@@ -53,7 +50,7 @@ impl WebProgram {
         }
         command.arg(format!("--server-hosts=127.0.0.1:{port}"));
         command.arg(format!("--storage-filesystem-folder={}", folder.path().display()));
-        Some(Self::start(command, folder, port))
+        Self::start(command, folder, port)
     }
 
     fn start(mut command: Command, folder: TempDir, port: u16) -> Self {

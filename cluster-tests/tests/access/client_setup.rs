@@ -5,9 +5,11 @@ use std::fs;
 use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 #[test]
 fn mail_programs_find_settings_and_log_in() {
+    require!(needs::program("openssl"), needs::program("python3"));
     let mut server = TestServer::start(&["ann"]);
     server.kill();
     let (https, http) = (free_port(), free_port());

@@ -6,9 +6,9 @@ use std::process::Command;
 
 use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::programs::{python, python_finds, run};
+use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -40,9 +40,7 @@ fn arguments(command: &mut Command) -> &mut Command {
 
 #[test]
 fn jmapc_reads_searches_moves_and_sends() {
-    if !python_finds("jmapc") {
-        return print_uncaptured("skipped: the Python package jmapc is not installed");
-    }
+    require!(needs::python_module("jmapc"));
     let (server, https) = start();
     let mut script = python("jmapc_session.py");
     script.env("REQUESTS_CA_BUNDLE", server.authority());
@@ -52,10 +50,7 @@ fn jmapc_reads_searches_moves_and_sends() {
 
 #[test]
 fn jmap_client_ts_reads_searches_moves_and_sends() {
-    let is_installed = Command::new("node").args(["-e", "require('jmap-client-ts')"]).output();
-    if !is_installed.is_ok_and(|found| found.status.success()) {
-        return print_uncaptured("skipped: the Node package jmap-client-ts is not installed");
-    }
+    require!(needs::node_package("jmap-client-ts"));
     let (server, https) = start();
     let mut script = Command::new("node");
     script.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/jmap_client_ts.cjs"));
@@ -66,6 +61,7 @@ fn jmap_client_ts_reads_searches_moves_and_sends() {
 
 #[test]
 fn jmap_and_imap_see_same_account() {
+    require!(needs::program("python3"));
     let (server, https) = start();
     server.cli(&["account", "set", &address("ann"), "--quota", "1GB"]);
     let mut script = python("jmap_with_imap.py");
@@ -75,9 +71,7 @@ fn jmap_and_imap_see_same_account() {
 
 #[test]
 fn websocket_carries_requests_files_and_push() {
-    if !python_finds("websockets") {
-        return print_uncaptured("skipped: the Python package websockets is not installed");
-    }
+    require!(needs::python_module("websockets"));
     let (server, https) = start();
     let mut script = python("jmap_websocket.py");
     script.args([https.to_string(), server.port(Service::Mx).to_string()]).arg(server.authority());

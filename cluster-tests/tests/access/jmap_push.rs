@@ -6,9 +6,9 @@ use sterna_cluster_tests::certificates::{self, Certificates};
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
-use sterna_cluster_tests::programs::{python, python_finds, run};
+use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
 use tempfile::TempDir;
 
 use crate::support::mail;
@@ -23,15 +23,11 @@ struct PushService {
 }
 
 impl PushService {
-    fn prepare() -> Option<Self> {
-        if !python_finds("http_ece") {
-            print_uncaptured("skipped: the Python package http-ece is not installed");
-            return None;
-        }
+    fn prepare() -> Self {
         let (names, folder) = (NameServer::start(), tempfile::tempdir().expect("a folder"));
         names.add_address("push.test", Ipv4Addr::LOCALHOST);
         let certificates = certificates::generate(folder.path(), &["push.test"]);
-        Some(Self { names, port: free_port(), certificates, folder })
+        Self { names, port: free_port(), certificates, folder }
     }
 
     /// Returns options with these lines in `[push]`.
@@ -59,13 +55,15 @@ impl PushService {
 
 #[test]
 fn push_to_loopback_needs_setting() {
-    let Some(service) = PushService::prepare() else { return };
+    require!(needs::python_module("http_ece"));
+    let service = PushService::prepare();
     service.step("refused", &[TestServer::start_with(&["ann"], &service.options(""))]);
 }
 
 #[test]
 fn cluster_pushes_once_and_survives_failover() {
-    let Some(service) = PushService::prepare() else { return };
+    require!(needs::python_module("http_ece"));
+    let service = PushService::prepare();
     let mut cluster =
         TestCluster::start_with(&["ann"], &service.options("private_networks = [\"127.0.0.1\"]\n"));
     service.step("first", &cluster.nodes);

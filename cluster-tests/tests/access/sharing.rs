@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::clients::curl::curl;
 use crate::support::mail;
@@ -26,6 +27,7 @@ fn send_as(server: &TestServer, account: &str, sender: &str) -> String {
 
 #[test]
 fn team_reads_and_sends_from_its_mailbox() {
+    require!(needs::program("curl"));
     let server = TestServer::start(&["ann", "bob"]);
     let team = address("support");
     server.cli(&["account", "add", &team, "--shared"]);

@@ -13,6 +13,7 @@ use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::pebble::{ACCOUNT, Pebble, PebbleOptions};
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 /// Lifetime of certificates. One day is long enough for tests that do not renew the certificate.
 const LIFETIME_SECONDS: u64 = 24 * 60 * 60;
@@ -59,6 +60,7 @@ fn wait_for_certificate(server: &TestServer, name: &str, root: &Path) -> String 
 
 #[test]
 fn failed_order_is_reported_and_repeated() {
+    require!(needs::pebble(), needs::program("openssl"));
     let (names, [wrong, reached]) = (name_server(), [free_port(), free_port()]);
     let pebble = Pebble::start(&PebbleOptions { http_port: reached, ..authority(names.address()) });
     let public = |port: u16| format!("[public]\nhttp = [\"127.0.0.1:{port}\"]\n");
@@ -90,6 +92,7 @@ fn failed_order_is_reported_and_repeated() {
 
 #[test]
 fn cluster_shares_certificate_and_challenges() {
+    require!(needs::pebble(), needs::program("openssl"));
     let (names, bodies) = (name_server(), tempfile::tempdir().expect("a temporary folder"));
     let ports = [(); 3].map(|()| free_port());
     // The authority reaches only the last node, as can happen behind a load balancer.
@@ -118,6 +121,7 @@ fn cluster_shares_certificate_and_challenges() {
 
 #[test]
 fn certificate_is_renewed_and_survives_restart() {
+    require!(needs::pebble(), needs::program("openssl"));
     let (names, https) = (name_server(), free_port());
     let options = PebbleOptions { tls_port: https, lifetime_seconds: 30, ..authority(names.address()) };
     let pebble = Pebble::start(&options);
@@ -146,6 +150,7 @@ fn certificate_is_renewed_and_survives_restart() {
 
 #[test]
 fn wildcard_certificate_is_ordered_by_dns_update() {
+    require!(needs::knot(), needs::pebble(), needs::program("openssl"));
     let knot = Knot::start(DOMAIN);
     let pebble = Pebble::start(&PebbleOptions { needs_account: true, ..authority(knot.address()) });
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -9,6 +9,7 @@ use sterna_cluster_tests::certificates::{self, Certificates};
 use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{HOST_NAME, Options, Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 /// Timeout for a renewal. The server reads its certificates every minute.
 const RENEWAL: Duration = Duration::from_secs(150);
@@ -42,6 +43,7 @@ fn errors(server: &TestServer) -> Vec<String> {
 
 #[test]
 fn renewed_certificates_are_used_without_restart() {
+    require!(needs::program("openssl"));
     let folder = tempfile::tempdir().expect("a temporary folder");
     let domain = certificates(folder.path(), "domain", &["example.net", "*.example.net"]);
     let Certificates { certificate, key, authority } = &domain;

@@ -11,6 +11,7 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::regions::backup_mx::{found, in_region, join};
 use crate::support::mail;
@@ -299,6 +300,7 @@ fn check_own_page(server: &TestServer, browser: &Browser) {
 
 #[test]
 fn administrator_clicks_through_console() {
+    require!(needs::browser());
     let names = NameServer::start();
     names.add_mx(DOMAIN, 10, HOST_NAME);
     names.add_address("far.test", Ipv4Addr::LOCALHOST);
@@ -342,6 +344,7 @@ fn administrator_clicks_through_console() {
 
 #[test]
 fn console_of_backup_node_shows_regions() {
+    require!(needs::browser());
     let (bodies, names) = (tempfile::tempdir().expect("a temporary folder"), NameServer::start());
     let prepare =
         |region| node(&Options { name_server: Some(names.address()), ..in_region(region, &bodies) });

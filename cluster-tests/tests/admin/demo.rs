@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, channel};
 
 use sterna_cluster_tests::host::TIMEOUT;
 use sterna_cluster_tests::programs::run;
-use sterna_cluster_tests::{binary, host};
+use sterna_cluster_tests::{binary, host, needs, require};
 
 /// The running demo. It is killed if the test fails.
 struct Demo {
@@ -63,6 +63,7 @@ impl Drop for Demo {
 
 #[test]
 fn demo_message_survives_server_kill() {
+    require!(needs::program("curl"));
     let mut demo = Demo::start(&[]);
     let folder = demo.expect("data folder").split_whitespace().last().expect("a path").to_owned();
     demo.expect("C: MAIL FROM:<ann@demo.test>");

@@ -14,6 +14,7 @@ use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 /// Runs a command with `--json`, and returns its output whatever its exit status is.
 fn json(server: &TestServer, arguments: &[&str]) -> Value {
@@ -29,6 +30,7 @@ fn finding(findings: &Value, check: &str) -> Value {
 
 #[test]
 fn one_node_runs_doctor_at_two_and_alerts() {
+    require!(needs::faketime());
     let (names, clock) = (NameServer::start(), FakeClock::default());
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs().cast_signed();
     // Set the clock forward to the next 01:00 UTC.
@@ -132,6 +134,7 @@ const ZONE: &str = "@ 300 TXT \"site-verification=1\"\n@ 300 TXT \"v=spf1 mx -al
 
 #[test]
 fn publish_changes_only_own_records() {
+    require!(needs::knot(), needs::program("kdig"));
     let knot = Knot::start_at((Ipv4Addr::LOCALHOST, free_port()).into(), DOMAIN, ZONE);
     let settings =
         format!("public_addresses = [\"192.0.2.7\"]\n[public]\nhttps = [\"127.0.0.1:{}\"]\n", free_port());
@@ -203,6 +206,7 @@ fn publish_changes_only_own_records() {
 
 #[test]
 fn outdated_tlsa_and_long_spf_are_problems() {
+    require!(needs::knot());
     let address = (Ipv4Addr::LOCALHOST, free_port()).into();
     let options = Options { name_server: Some(address), ..Options::default() };
     let server = TestServer::start_with(&[], &options);
@@ -273,6 +277,7 @@ fn doctor_connects_as_servers_and_programs_do() {
 
 #[test]
 fn caa_of_parent_and_closed_port_are_problems() {
+    require!(needs::knot());
     let address = (Ipv4Addr::LOCALHOST, free_port()).into();
     // Nothing listens at this port. The test uses it for both the mail hosts and the certificate authority.
     let closed = free_port();

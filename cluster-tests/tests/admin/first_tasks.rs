@@ -12,6 +12,7 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -161,9 +162,7 @@ const OWNER: u32 = 65_534;
 
 #[test]
 fn root_founds_cluster_as_owner_of_data_folder() {
-    if !rustix::process::geteuid().is_root() {
-        return;
-    }
+    require!(needs::root());
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
     let node = node(&Options { settings, ..Options::default() });
@@ -178,9 +177,7 @@ fn root_founds_cluster_as_owner_of_data_folder() {
 
 #[test]
 fn root_restores_backup_as_owner_of_data_folder() {
-    if !rustix::process::geteuid().is_root() {
-        return;
-    }
+    require!(needs::root());
     let backups = tempfile::tempdir().expect("a temporary folder");
     let settings =
         format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", backups.path());

@@ -10,6 +10,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 use sterna_storage_stores::bodies::RequestKind;
 
 use crate::support::mail as support;
@@ -77,6 +78,7 @@ fn first_file(folder: &Path) -> std::path::PathBuf {
 
 #[test]
 fn backups_under_load_restore_each_moment() {
+    require!(needs::program("python3"));
     let s3 = S3Server::start(&[BUCKET]);
     let options = options(&s3);
     let mut server = TestServer::start_with(&["ann", "bob"], &options);

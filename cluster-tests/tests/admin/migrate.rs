@@ -6,12 +6,12 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use sterna_cluster_tests::cluster;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{self, Run};
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{cluster, needs, require};
 
 use crate::bucket::server;
 use crate::bucket::support::{BUCKET, noise};
@@ -271,10 +271,8 @@ fn migration_retries_failed_bucket_requests() {
 
 #[test]
 fn migration_continues_after_full_disk() {
-    let Some(disk) = Mount::new(300) else {
-        print_uncaptured("skipped: mounting is not allowed");
-        return;
-    };
+    require!(needs::tmpfs());
+    let disk = Mount::new(300);
     let mut old = TestServer::start_with(&["ann", "bob"], &on_one_machine());
     fill(&old);
     let before = seen(&old);

@@ -11,8 +11,8 @@ use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::faulty_disk::Disk;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::trace_collector::TraceCollector;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -75,13 +75,8 @@ fn mx_port_is_closed_without_quorum() {
 
 #[test]
 fn leader_with_frozen_disk_is_not_ready() {
-    let disk = match Disk::mount() {
-        Ok(disk) => disk,
-        Err(error) => {
-            assert!(std::env::var_os("STERNA_MUST_MOUNT").is_none(), "no disk for the test: {error}");
-            return print_uncaptured(&format!("skipped: mounting by FUSE is not allowed here: {error}"));
-        }
-    };
+    require!(needs::fuse());
+    let disk = Disk::mount().expect("a faulty disk");
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let options = |place| Options {
         data: (place == 0).then(|| disk.path().join("data")),

@@ -6,15 +6,17 @@ use std::process::Command;
 use std::time::Duration;
 
 use sterna_cluster_tests::dns::NameServer;
-use sterna_cluster_tests::programs::{python, python_finds, run, run_within};
+use sterna_cluster_tests::programs::{python, run, run_within};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use sterna_cluster_tests::virtual_network::Router;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
 #[test]
 fn answers_match_openapi_document() {
+    require!(needs::python_module("jsonschema"));
     let names = NameServer::start();
     let options = Options { name_server: Some(names.address()), ..Options::default() };
     let server = TestServer::start_with(&["ann"], &options);
@@ -30,15 +32,8 @@ fn answers_match_openapi_document() {
 /// those servers, the test runs on an isolated virtual host.
 #[test]
 fn schemathesis_finds_nothing() {
-    if !python_finds("schemathesis") {
-        return print_uncaptured("skipped: the Python package schemathesis is not installed");
-    }
-    let router = match Router::start(&[Ipv4Addr::new(198, 18, 3, 1)]) {
-        Ok(router) => router,
-        Err(error) => {
-            return print_uncaptured(&format!("skipped: network namespaces are not allowed here: {error}"));
-        }
-    };
+    require!(needs::network_namespaces(), needs::python_module("schemathesis"));
+    let router = Router::start(&[Ipv4Addr::new(198, 18, 3, 1)]).expect("a virtual network");
     router.hosts()[0].run(|| {
         let seconds = setting("STERNA_SCHEMATHESIS_SECONDS").unwrap_or(40);
         let seed = setting("STERNA_SCHEMATHESIS_SEED").unwrap_or(5321);

@@ -6,12 +6,11 @@ use std::path::Path;
 use std::process::Command;
 
 use sterna_cluster_tests::background::Background;
-use sterna_cluster_tests::binary;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::programs::run;
-use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::virtual_network::Router;
+use sterna_cluster_tests::{binary, needs, require};
 
 const README: &str = include_str!("../../../README.md");
 const EXAMPLE: &str = include_str!("../../../node/sterna.example.toml");
@@ -35,13 +34,9 @@ fn shell(line: &str, folder: &Path) -> Command {
 
 #[test]
 fn commands_of_readme_lead_to_green_doctor() {
+    require!(needs::network_namespaces(), needs::knot());
     // Use a separate virtual host, on which the standard ports are free.
-    let router = match Router::start(&[ADDRESS]) {
-        Ok(router) => router,
-        Err(error) => {
-            return print_uncaptured(&format!("skipped: network namespaces are not allowed here: {error}"));
-        }
-    };
+    let router = Router::start(&[ADDRESS]).expect("a virtual network");
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     let configuration = EXAMPLE

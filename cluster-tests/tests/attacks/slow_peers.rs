@@ -10,6 +10,7 @@ use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::many_connections::source;
 use sterna_cluster_tests::server::{Options, Service, address};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
 use crate::support::mail;
@@ -31,6 +32,7 @@ fn start_slow_host(address: Ipv4Addr, port: u16) {
 
 #[test]
 fn slow_mail_hosts_do_not_delay_other_mail() {
+    require!(needs::program("smtp-sink"));
     let (names, port) = (NameServer::start(), free_port());
     let hosts = ["slow.test", "silent.test", "quick.test"].map(|domain| {
         let host = loopback_address();

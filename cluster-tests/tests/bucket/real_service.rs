@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use sterna_cluster_tests::garage::{self, Garage};
 use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_stores::bodies::{BucketConfig, BucketKind, Credentials};
 use sterna_storage_types::BodyId;
@@ -18,19 +19,14 @@ async fn real_s3_service_stores_and_returns_bodies() {
     let folder = tempfile::tempdir().expect("a folder");
     let (_garage, config) = match named_bucket() {
         Some(config) => (None, config),
-        None if Garage::is_installed() => {
+        None => {
+            require!(needs::program("garage"));
             let garage = Garage::start(BUCKET);
             let config = garage_bucket(&garage, folder.path());
             let wrong = BucketConfig { region: None, ..config.clone() };
             let said = refusal(&wrong).await;
             assert!(said.contains("bodies.region must be \"garage\""), "{said}");
             (Some(garage), config)
-        }
-        None => {
-            print_uncaptured(
-                "skipped: garage is not installed, and STERNA_TEST_S3_ENDPOINT names no service",
-            );
-            return;
         }
     };
     let database = Database::new(MemoryEngine::new());

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::{Run, run_with};
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 const MESSAGE: &str =
     "From: ann@example.test\r\nTo: bob@example.test\r\nSubject: by curl\r\n\r\nHello.\r\n.\r\n";
@@ -18,6 +19,7 @@ pub(crate) fn curl(server: &TestServer, account: &str, arguments: &[&str], input
 
 #[test]
 fn curl_sends_and_reads_mail_over_all_protocols() {
+    require!(needs::program("curl"));
     let server = TestServer::start(&["ann", "bob"]);
     let url =
         |scheme: &str, service, path: &str| format!("{scheme}://localhost:{}{path}", server.port(service));

@@ -7,6 +7,7 @@ use std::process::Command;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 fn deliver(server: &TestServer, count: usize) {
     let mut wire = LineClient::connect(server.port(Service::Mx));
@@ -23,6 +24,7 @@ fn deliver(server: &TestServer, count: usize) {
 
 #[test]
 fn fetchmail_collects_mail_over_pop3_and_imap() {
+    require!(needs::program("fetchmail"));
     let server = TestServer::start(&["ann"]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let taken = folder.path().join("taken");

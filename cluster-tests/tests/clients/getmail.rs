@@ -5,11 +5,13 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
 #[test]
 fn getmail_collects_mail_over_imap_and_pop3() {
+    require!(needs::program("getmail"));
     let server = TestServer::start(&["ann"]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let taken = folder.path().join("taken");

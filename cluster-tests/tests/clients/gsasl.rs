@@ -7,9 +7,11 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 #[test]
 fn scram_works_in_all_protocols() {
+    require!(needs::program("python3"), needs::program("gsasl"));
     let options = Options { settings: "[login]\nscram = true\n".into(), ..Options::default() };
     let server = TestServer::start_with(&["ann"], &options);
     let is_offered = || {

@@ -8,6 +8,7 @@ use std::process::Command;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 const MESSAGES: usize = 1000;
 
@@ -85,6 +86,7 @@ fn imap(server: &TestServer, commands: &[&str]) -> Vec<String> {
 
 #[test]
 fn mbsync_syncs_changes_in_both_directions() {
+    require!(needs::program("mbsync"));
     let server = TestServer::start(&["ann"]);
     let local = Local::new(&server);
     for number in 0..MESSAGES {

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -15,6 +16,7 @@ const KEYS: &str = "<limit>~b news<enter><pipe-message>cat > taken<enter>\
 
 #[test]
 fn neomutt_sends_reads_and_files_mail() {
+    require!(needs::program("neomutt"), needs::program("script"));
     let server = TestServer::start(&["ann"]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let settings = format!(

@@ -4,14 +4,11 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
 
 #[test]
 fn imapflow_reads_and_follows_mailbox() {
-    let is_installed = Command::new("node").args(["-e", "require('imapflow')"]).output();
-    if !is_installed.is_ok_and(|found| found.status.success()) {
-        return print_uncaptured("skipped: the Node package imapflow is not installed");
-    }
+    require!(needs::node_package("imapflow"));
     let server = TestServer::start(&["ann"]);
     let mut session = Command::new("node");
     session.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/imapflow_session.mjs"));

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -35,6 +36,7 @@ fn files(folder: &Path) -> Vec<String> {
 
 #[test]
 fn offlineimap_syncs_changes_in_both_directions() {
+    require!(needs::program("offlineimap"));
     let server = TestServer::start(&["ann"]);
     let folder = tempfile::tempdir().expect("a temporary folder");
     let configuration = folder.path().join("offlineimaprc");

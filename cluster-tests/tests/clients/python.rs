@@ -1,11 +1,12 @@
 //! Python's own mail libraries, and the package imapclient.
 
-use sterna_cluster_tests::programs::{python, python_finds, run};
+use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
 
 #[test]
 fn python_mail_libraries_send_and_read_mail() {
+    require!(needs::program("python3"));
     let server = TestServer::start(&["ann", "bob"]);
     let port = |service| server.port(service).to_string();
     let authority = server.authority();
@@ -25,9 +26,7 @@ fn python_mail_libraries_send_and_read_mail() {
 
 #[test]
 fn imapclient_uses_extensions() {
-    if !python_finds("imapclient") {
-        return print_uncaptured("skipped: the Python package imapclient is not installed");
-    }
+    require!(needs::python_module("imapclient"));
     let server = TestServer::start(&["ann", "bob"]);
     let mut session = python("imapclient_session.py");
     session.arg(server.port(Service::Imaps).to_string()).arg(server.authority());

@@ -4,18 +4,17 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{PASSWORD, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::webmail::WebProgram;
+use sterna_cluster_tests::{needs, require};
 
 const EVENT: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nBEGIN:VEVENT\r\nUID:1\r\nDTSTAMP:20260101T000000Z\r\n\
                      DTSTART:20260102T100000Z\r\nSUMMARY:Lunch\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
 
 #[test]
 fn radicale_checks_passwords_by_imap() {
+    require!(needs::python_module("radicale"), needs::program("curl"));
     let server = TestServer::start(&["ann", "bob"]);
-    let Some(radicale) = WebProgram::radicale(&server) else {
-        return print_uncaptured("skipped: the Python package radicale is not installed");
-    };
+    let radicale = WebProgram::radicale(&server);
     let request = |login: &str, password: &str, arguments: &[&str], path: &str| {
         let mut command = Command::new("curl");
         command.args(["--silent", "--show-error", "--write-out", "%{http_code}", "--user"]);

@@ -4,6 +4,7 @@ use sterna_cluster_tests::browser::{Browser, View};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{PASSWORD, TestServer, address};
 use sterna_cluster_tests::webmail::WebProgram;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -12,6 +13,7 @@ const ENTER: char = '\u{E007}';
 
 #[test]
 fn roundcube_reads_moves_shares_and_sends_mail() {
+    require!(needs::browser(), needs::roundcube());
     let server = TestServer::start(&["ann", "bob"]);
     for subject in ["quarterly figures", "lunch"] {
         mail::deliver(&server, "ann", subject);

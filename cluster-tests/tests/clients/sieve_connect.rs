@@ -4,6 +4,7 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::{Run, run_with};
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -17,6 +18,7 @@ fn sieve_connect(server: &TestServer, arguments: &[&str]) -> Run {
 
 #[test]
 fn sieve_connect_uploads_and_activates_script() {
+    require!(needs::program("sieve-connect"));
     let server = TestServer::start(&["ann"]);
     let script = server.authority().with_file_name("rules");
     let file = script.to_str().expect("a UTF-8 path");

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -11,6 +12,7 @@ const MESSAGES: usize = 500;
 
 #[test]
 fn parallel_smtp_sessions_deliver_each_message_once() {
+    require!(needs::program("smtp-source"));
     let server = TestServer::start(&["ann"]);
     let mut command = Command::new("smtp-source");
     command.args(["-s", "10", "-m", &MESSAGES.to_string(), "-l", "4096", "-d"]);

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{HOST_NAME, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 fn swaks(server: &TestServer, service: Service, arguments: &[&str]) -> Run {
     let mut command = Command::new("swaks");
@@ -23,6 +24,7 @@ fn auth<'a>(server: &'a TestServer, mechanism: &'a str) -> Vec<String> {
 
 #[test]
 fn swaks_sends_mail_and_authenticates_only_over_tls() {
+    require!(needs::program("swaks"), needs::perl_module("Net::SSLeay"));
     let server = TestServer::start(&["ann", "bob"]);
     let with = |options: &[&str], mechanism: &str| {
         let mut arguments: Vec<String> = options.iter().map(|option| (*option).to_owned()).collect();

@@ -7,11 +7,11 @@ use std::time::Instant;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
-use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::S3Server;
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, programs, require};
 
 use super::support::{assert_has, deliver};
 use crate::bucket::{server, support};
@@ -42,6 +42,7 @@ fn mail_survives_loss_of_any_node() {
 
 #[test]
 fn killed_node_leaves_its_delivery_to_another() {
+    require!(needs::program("smtp-sink"));
     let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
     names.add_address("far.test", remote);
     let bodies = tempfile::tempdir().expect("a temporary folder");

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use sterna_cluster_tests::faulty_disk::Disk;
-use sterna_cluster_tests::test_env::print_uncaptured;
 
 /// Number of disks in use at the same time. With several disks, one program can work while another waits for
 /// its disk. The number is also enough for a cluster of three nodes with one disk each.
@@ -15,20 +14,9 @@ pub(crate) fn victim() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_power-loss-victim"))
 }
 
-/// Mounts the disks. If mounting is not allowed, prints a notice and returns an empty list.
+/// Mounts the disks.
 pub(crate) fn disks() -> Vec<Disk> {
-    let mounted = Disk::mount().and_then(|first| {
-        let mut disks = vec![first];
-        for _ in 1..DISKS {
-            disks.push(Disk::mount()?);
-        }
-        Ok(disks)
-    });
-    mounted.unwrap_or_else(|error| {
-        assert!(std::env::var_os("STERNA_MUST_MOUNT").is_none(), "cannot mount a test disk: {error}");
-        print_uncaptured(&format!("skipped: mounting by FUSE is not allowed here: {error}"));
-        Vec::new()
-    })
+    (0..DISKS).map(|_| Disk::mount().expect("a faulty disk")).collect()
 }
 
 /// Runs `work` for each number, several at a time, each on its own disk.

@@ -21,6 +21,7 @@ use fuser::Errno;
 use sterna_cluster_tests::crash_writer::{self, ExpectedState, RunReport, Task};
 use sterna_cluster_tests::faulty_disk::{Action, Disk, DiskFaults, Failure, Fault};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, require};
 
 use super::disks::{disks, on_each, spread, victim};
 
@@ -139,7 +140,7 @@ fn count(disk: &Disk, work: Work, actions: &BTreeSet<Action>) -> u64 {
 /// Runs the workload once for each position of the fault.
 fn befall(kind: &Kind, work: Work) {
     let disks = disks();
-    let Some(first) = disks.first() else { return };
+    let first = &disks[0];
     let thread = std::thread::current();
     let test = thread.name().unwrap_or_default();
     let (count, begun) = (count(first, work, &kind.actions), Instant::now());
@@ -179,45 +180,54 @@ fn short(error: Errno) -> Kind {
 
 #[test]
 fn small_values_survive_full_disk() {
+    require!(needs::fuse());
     befall(&full(), SMALL_VALUES);
 }
 
 #[test]
 fn logged_values_survive_full_disk() {
+    require!(needs::fuse());
     befall(&full(), VALUES_IN_THE_LOG);
 }
 
 #[test]
 fn mail_survives_full_disk() {
+    require!(needs::fuse());
     befall(&full(), MAIL);
 }
 
 #[test]
 fn small_values_survive_io_errors() {
+    require!(needs::fuse());
     befall(&error(), SMALL_VALUES);
 }
 
 #[test]
 fn logged_values_survive_io_errors() {
+    require!(needs::fuse());
     befall(&error(), VALUES_IN_THE_LOG);
 }
 
 #[test]
 fn mail_survives_io_errors() {
+    require!(needs::fuse());
     befall(&error(), MAIL);
 }
 
 #[test]
 fn small_values_survive_short_writes() {
+    require!(needs::fuse());
     befall(&short(Errno::ENOSPC), SMALL_VALUES);
 }
 
 #[test]
 fn logged_values_survive_short_writes() {
+    require!(needs::fuse());
     befall(&short(Errno::EIO), VALUES_IN_THE_LOG);
 }
 
 #[test]
 fn mail_survives_short_writes() {
+    require!(needs::fuse());
     befall(&short(Errno::ENOSPC), MAIL);
 }

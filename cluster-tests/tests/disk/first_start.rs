@@ -11,10 +11,10 @@ use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
-use sterna_cluster_tests::binary;
 use sterna_cluster_tests::faulty_disk::{Disk, DiskFaults};
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{binary, needs, require};
 
 use super::disks::{disks, spread};
 
@@ -89,8 +89,9 @@ impl<'a> Server<'a> {
 
 #[test]
 fn interrupted_first_start_succeeds_when_repeated() {
+    require!(needs::fuse());
     let disks = disks();
-    let Some(disk) = disks.first() else { return };
+    let disk = &disks[0];
     let server = Server::new(disk);
     let status = server.run(DiskFaults::default());
     assert!(status.success(), "{status}: {:?}", fs::read_to_string(server.file("log")));

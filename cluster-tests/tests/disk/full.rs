@@ -10,7 +10,7 @@ use std::process::Command;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
-use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -20,13 +20,14 @@ pub(crate) struct Mount {
 }
 
 impl Mount {
-    /// Returns `None` if mounting is not allowed.
-    pub(crate) fn new(megabytes: u32) -> Option<Self> {
+    /// Mounts a tmpfs of this size.
+    pub(crate) fn new(megabytes: u32) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let mut command = Command::new("mount");
         command.args(["-t", "tmpfs", "-o", &format!("size={megabytes}m"), "sterna-test"]).arg(folder.path());
-        let mounted = command.output().is_ok_and(|output| output.status.success());
-        mounted.then_some(Self { folder })
+        let output = command.output().expect("mount runs");
+        assert!(output.status.success(), "{output:?}");
+        Self { folder }
     }
 
     /// Fills all free space.
@@ -96,10 +97,8 @@ pub(crate) fn incompressible(octets: usize) -> String {
 
 #[test]
 fn full_disk_causes_only_temporary_errors() {
-    let Some(mount) = Mount::new(256) else {
-        print_uncaptured("skipped: mounting a tmpfs is not allowed here");
-        return;
-    };
+    require!(needs::tmpfs());
+    let mount = Mount::new(256);
     let data = mount.folder.path().join("data");
     let options = Options { data: Some(data.clone()), ..Options::default() };
     let mut server = TestServer::start_with(&["ann"], &options);

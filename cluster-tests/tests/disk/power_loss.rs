@@ -107,52 +107,56 @@ impl Figures {
     }
 }
 
-/// Runs seeds on several disks, and passes each result to `report` as soon as the result is known. Returns
-/// false if there are no disks.
+/// Runs seeds on several disks, and passes each result to `report` as soon as the result is known.
 fn run_seeds(
     seeds: impl Iterator<Item = u64> + Send,
     acks_early: bool,
     report: impl Fn(u64, Result<Figures, String>) + Sync,
-) -> bool {
+) {
     let disks = disks();
     on_each(&disks, seeds, |disk, seed| report(seed, History::new(disk, seed, acks_early).run()));
-    !disks.is_empty()
 }
 
 /// Checks that the power-loss test really detects lost commits.
 #[test]
 fn acknowledgement_before_sync_is_detected() {
+    require!(needs::fuse());
     let (seeds, caught) = (MAIL_EVERY + 1..2 * MAIL_EVERY, AtomicU64::new(0));
     let told = |_, outcome: Result<Figures, String>| {
         let is_caught = outcome.is_err_and(|error| error.contains("lost: "));
         caught.fetch_add(u64::from(is_caught), Ordering::Relaxed);
     };
-    if run_seeds(seeds, true, told) {
-        assert!(caught.into_inner() > 0, "the loss was not detected");
-    }
+    run_seeds(seeds, true, told);
+    assert!(caught.into_inner() > 0, "the loss was not detected");
 }
 
 /// The seeds are divided among tests that run in parallel, because each run mostly waits for its disk.
 mod power_loss_keeps_acknowledged_commits {
+    use sterna_cluster_tests::{needs, require};
+
     use super::check_quarter;
 
     #[test]
     fn first_quarter_of_seeds() {
+        require!(needs::fuse());
         check_quarter(0);
     }
 
     #[test]
     fn second_quarter_of_seeds() {
+        require!(needs::fuse());
         check_quarter(1);
     }
 
     #[test]
     fn third_quarter_of_seeds() {
+        require!(needs::fuse());
         check_quarter(2);
     }
 
     #[test]
     fn fourth_quarter_of_seeds() {
+        require!(needs::fuse());
         check_quarter(3);
     }
 }

@@ -7,6 +7,7 @@ use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -44,6 +45,7 @@ fn options(names: &NameServer, port: u16, clock: &FakeClock, settings: &str) -> 
 
 #[test]
 fn queue_survives_wall_clock_jumps() {
+    require!(needs::program("smtp-sink"), needs::faketime());
     let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", remote);
@@ -76,6 +78,7 @@ fn queue_survives_wall_clock_jumps() {
 
 #[test]
 fn queue_survives_clock_jumps_of_one_node() {
+    require!(needs::program("smtp-sink"), needs::faketime());
     let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", remote);

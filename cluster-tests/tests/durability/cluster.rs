@@ -11,10 +11,10 @@ use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::network_faults::Network;
-use sterna_cluster_tests::programs;
 use sterna_cluster_tests::s3::S3Server;
 use sterna_cluster_tests::server::Options;
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, programs, require, skips};
 
 use super::audit::{self, Counts};
 use super::editor;
@@ -36,12 +36,15 @@ const SEED: u64 = 5321;
 
 #[test]
 fn cluster_faults_lose_no_acknowledged_mail() {
+    require!(needs::program("smtp-sink"), needs::faketime());
     let seconds = setting("STERNA_ZERO_LOSS_SECONDS");
     let seed = setting("STERNA_ZERO_LOSS_SEED").unwrap_or(SEED);
     let length = seconds.map(|seconds| format!(" STERNA_ZERO_LOSS_SECONDS={seconds}")).unwrap_or_default();
     say(&format!("STERNA_ZERO_LOSS_SEED={seed}{length}"));
     let (far, s3, network) = (Far::start(), S3Server::start(&[support::BUCKET]), Network::default());
-    let (disks, clocks) = (disks::disks(), <[FakeClock; 3]>::default());
+    let has_disks = !skips("the power losses of cluster_faults_lose_no_acknowledged_mail", needs::fuse());
+    let disks = if has_disks { disks::disks() } else { Vec::new() };
+    let clocks = <[FakeClock; 3]>::default();
     let trio = TestCluster::start_over(&network, &ACCOUNTS, |place| {
         let data = disks.get(place).map(|disk| disk.path().join("data"));
         let mut options = options(&far, &s3);

@@ -9,6 +9,7 @@ use rand::{Rng, SeedableRng};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::TestServer;
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, require};
 
 use super::audit::{self, Counts};
 use super::editor;
@@ -38,6 +39,7 @@ struct Deaths {
 
 #[test]
 fn repeated_kills_lose_no_acknowledged_mail() {
+    require!(needs::program("smtp-sink"));
     let (kills, seed) =
         (setting("STERNA_KILLS").unwrap_or(KILLS), setting("STERNA_KILL_SEED").unwrap_or(SEED));
     say(&format!("STERNA_KILL_SEED={seed} STERNA_KILLS={kills}"));

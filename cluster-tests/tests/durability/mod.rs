@@ -4,7 +4,7 @@
 //! all clients), `sender` (SMTP), `imap` and `appender` (APPEND), `model` and `editor` (STORE, COPY, MOVE,
 //! EXPUNGE), `idler` (IDLE), `workload` (all clients together), `audit` (the final check). The tests are in
 //! `kills` (one server), `cluster` (three nodes, with the faults in `faults`), `old_copies` (old copies of
-//! data folders) and `upgrade` (from the first release). `old_copies` and `upgrade` share the cluster set-up
+//! data folders) and `upgrade` (from earlier releases). `old_copies` and `upgrade` share the cluster set-up
 //! in `trio`. `restart`, `clocks` and `released` (data folders of released versions) stand alone.
 
 mod appender;

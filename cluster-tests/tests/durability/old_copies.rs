@@ -1,11 +1,11 @@
 //! Replaces a node's data folder with an old copy while the cluster is under SMTP and IMAP load. No
 //! acknowledged message may be lost.
 
-use sterna_cluster_tests::binary;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::data_copy::DataCopy;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::TestServer;
+use sterna_cluster_tests::{binary, needs, require};
 
 use super::shared::SharedState;
 use super::trio::{STEPS, keeps_all_mail, stop};
@@ -15,6 +15,7 @@ const OLD_COPY: &str = "old copy of this node's data";
 
 #[test]
 fn old_copy_beside_stale_voter_loses_no_mail() {
+    require!(needs::program("smtp-sink"));
     keeps_all_mail(binary::sterna(), |trio, world| {
         world.fault_started("a copy");
         stop(&mut trio.nodes[2]);
@@ -27,6 +28,7 @@ fn old_copy_beside_stale_voter_loses_no_mail() {
 
 #[test]
 fn copy_of_running_node_loses_no_mail() {
+    require!(needs::program("smtp-sink"));
     keeps_all_mail(binary::sterna(), |trio, world| {
         world.fault_started("a copy");
         // Copy the data of a paused node, as a snapshot of its volume would.
@@ -42,6 +44,7 @@ fn copy_of_running_node_loses_no_mail() {
 /// releases detect old copies.
 #[test]
 fn going_back_to_copies_one_by_one_loses_no_mail() {
+    require!(needs::program("smtp-sink"));
     let (old, new) = (binary::sterna(), binary::other_release());
     keeps_all_mail(old, |trio, world| {
         let copies = [0, 1, 2].map(|place| {

@@ -9,6 +9,7 @@ use serde_json::Value;
 use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 fn samples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
@@ -56,6 +57,7 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
 
 #[test]
 fn released_single_server_opens_unchanged() {
+    require!(needs::program("python3"));
     for version in versions() {
         assert_opens(&version, "local", |_| String::new());
     }
@@ -63,6 +65,7 @@ fn released_single_server_opens_unchanged() {
 
 #[test]
 fn released_cluster_node_opens_unchanged() {
+    require!(needs::program("python3"));
     for version in versions() {
         assert_opens(&version, "raft", |folder| {
             let (port, bodies) = (free_port(), folder.join("bodies"));

@@ -1,4 +1,4 @@
-//! A cluster of the first release is upgraded node by node under SMTP and IMAP load, followed by an audit of
+//! A cluster of an earlier release is upgraded node by node under SMTP and IMAP load, followed by an audit of
 //! every message. While both releases run, neither release may delete data that the other release retains.
 
 use std::collections::BTreeSet;
@@ -6,10 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use sterna_cluster_tests::binary;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::{wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, TestServer};
+use sterna_cluster_tests::{binary, needs, require};
 use sterna_storage_kv::DataFormat;
 
 use super::shared::SharedState;
@@ -28,61 +28,80 @@ fn new_format() -> String {
 
 #[test]
 fn upgrade_of_leader_first_loses_no_mail() {
-    let Some(old) = binary::first_release() else { return };
-    upgrade_under_load(&old, |trio, world| {
+    require!(needs::old_release(), needs::program("smtp-sink"));
+    upgrade_under_load(|trio, upgrade| {
         for _ in 0..3 {
             let leader = trio.leader("mail", 0);
-            let next = if is_old(&trio.nodes[leader], &old) { Some(leader) } else { None };
-            let next = next.or_else(|| (0..3).find(|place| is_old(&trio.nodes[*place], &old)));
-            restart(trio, next.expect("a node of the first release is left"), binary::sterna(), world);
+            let next = if upgrade.is_old(&trio.nodes[leader]) { Some(leader) } else { None };
+            let next = next.or_else(|| (0..3).find(|place| upgrade.is_old(&trio.nodes[*place])));
+            upgrade.restart(trio, next.expect("a node of the old release is left"), binary::sterna());
         }
     });
 }
 
 #[test]
 fn downgrade_and_leader_last_upgrade_lose_no_mail() {
-    let Some(old) = binary::first_release() else { return };
-    upgrade_under_load(&old, |trio, world| {
+    require!(needs::old_release(), needs::program("smtp-sink"));
+    upgrade_under_load(|trio, upgrade| {
         let follower = |trio: &TestCluster| {
             let leader = trio.leader("mail", 0);
-            (0..3).find(|place| *place != leader && is_old(&trio.nodes[*place], &old))
+            (0..3).find(|place| *place != leader && upgrade.is_old(&trio.nodes[*place]))
         };
         let first = follower(trio).expect("two nodes are followers");
-        for binary in [binary::sterna(), &old, binary::sterna()] {
-            restart(trio, first, binary, world);
+        for binary in [binary::sterna(), upgrade.old, binary::sterna()] {
+            upgrade.restart(trio, first, binary);
         }
         while let Some(next) = follower(trio) {
-            restart(trio, next, binary::sterna(), world);
+            upgrade.restart(trio, next, binary::sterna());
         }
         let last = (0..3)
-            .find(|place| is_old(&trio.nodes[*place], &old))
-            .expect("the leader runs the first release");
-        restart(trio, last, binary::sterna(), world);
+            .find(|place| upgrade.is_old(&trio.nodes[*place]))
+            .expect("the leader runs the old release");
+        upgrade.restart(trio, last, binary::sterna());
     });
 }
 
-fn is_old(node: &TestServer, old: &Path) -> bool {
-    node.binary() == old
+/// An upgrade from one earlier release.
+struct Upgrade<'a> {
+    old: &'a Path,
+    /// Whether the old release cannot read the newest data format.
+    changes_format: bool,
+    world: &'a SharedState,
 }
 
-/// Starts a cluster of the first release, lets `upgrade` restart all nodes with the current release under
-/// load, and checks that every acknowledged message is there.
-fn upgrade_under_load(old: &Path, upgrade: impl FnOnce(&mut TestCluster, &SharedState)) {
-    trio::keeps_all_mail(old, |trio, world| {
-        upgrade(trio, world);
-        for node in &trio.nodes {
-            wait_for("the new data format", || node.log().contains(&new_format()).then_some(()));
-        }
-    });
-}
-
-/// Restarts a node with another binary while clients work.
-fn restart(trio: &mut TestCluster, place: usize, binary: &Path, world: &SharedState) {
-    world.after_steps(STEPS);
-    for node in &trio.nodes {
-        assert!(!node.log().contains(&new_format()), "enabled the new format too early");
+impl Upgrade<'_> {
+    fn is_old(&self, node: &TestServer) -> bool {
+        node.binary() == self.old
     }
-    trio::restart(trio, place, binary, world);
+
+    /// Restarts a node with another binary while clients work.
+    fn restart(&self, trio: &mut TestCluster, place: usize, binary: &Path) {
+        self.world.after_steps(STEPS);
+        if self.changes_format {
+            assert!(!has_new_format(trio), "enabled the new format too early");
+        }
+        trio::restart(trio, place, binary, self.world);
+    }
+}
+
+fn has_new_format(trio: &TestCluster) -> bool {
+    trio.nodes.iter().any(|node| node.log().contains(&new_format()))
+}
+
+/// Starts a cluster of each earlier release, lets `restart_all` restart all nodes with the current release
+/// under load, and checks that every acknowledged message is there.
+fn upgrade_under_load(restart_all: impl Fn(&mut TestCluster, &Upgrade<'_>)) {
+    for old in &binary::old_releases() {
+        trio::keeps_all_mail(old, |trio, world| {
+            // A release that reads the newest format enables it when it creates the cluster.
+            world.after_steps(STEPS);
+            let changes_format = !has_new_format(trio);
+            restart_all(trio, &Upgrade { old, changes_format, world });
+            for node in &trio.nodes {
+                wait_for("the new data format", || node.log().contains(&new_format()).then_some(()));
+            }
+        });
+    }
 }
 
 /// Queues a long message and cancels it. Returns the path of its object, which is now unreferenced.
@@ -103,7 +122,8 @@ fn unreferenced_object(node: &TestServer, bodies: &Path) -> PathBuf {
 /// to a minute. The current release keeps such an object for 30 days.
 #[test]
 fn first_release_keeps_objects_for_upgraded_node() {
-    let Some(old) = binary::first_release() else { return };
+    require!(needs::first_release());
+    let old = binary::first_release().expect("required");
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let mut trio = TestCluster::start_each(&["ann"], |place| {
         let settings = format!("[bodies]\nfolder = {:?}\nstaging_octets = 65536\n", bodies.path());

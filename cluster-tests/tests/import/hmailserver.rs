@@ -6,6 +6,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 use tempfile::TempDir;
 
 use crate::support::mail;
@@ -60,6 +61,7 @@ impl Scene {
 
 #[test]
 fn rules_filter_mail_and_replace_no_script() {
+    require!(needs::program("python3"));
     let scene = Scene::new();
     let import = || run(&mut scene.import()).succeeded().stderr;
     let script = || scene.server.cli(&["sieve", "get", ANN, SCRIPT]).stdout;
@@ -90,6 +92,7 @@ fn rules_filter_mail_and_replace_no_script() {
 
 #[test]
 fn public_folders_keep_their_mail_and_rights() {
+    require!(needs::program("python3"));
     let scene = Scene::new();
     let refused = run(scene.import().args(["--public-folders", ANN])).failed();
     assert!(refused.stderr.contains("not a shared mailbox"), "{}", refused.stderr);

@@ -14,6 +14,7 @@ use sterna_cluster_tests::limited_proxy::{AtLimit, LimitedProxy};
 use sterna_cluster_tests::programs::{Run, python, run, run_with};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::test_env::setting;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -82,11 +83,11 @@ fn of_dovecot(dovecot: &Dovecot, command: &str) -> Command {
 }
 
 /// Starts Dovecot with a tree of mail.
-fn start_dovecot() -> Option<Dovecot> {
-    let dovecot = Dovecot::start()?;
+fn start_dovecot() -> Dovecot {
+    let dovecot = Dovecot::start();
     let count = setting("STERNA_IMPORT_MESSAGES").unwrap_or(350).to_string();
     run(of_dovecot(&dovecot, "fill").args([".", &count])).succeeded();
-    Some(dovecot)
+    dovecot
 }
 
 fn imap_import(server: &TestServer, dovecot: &Dovecot, account: &str, port: u16) -> Command {
@@ -118,8 +119,8 @@ fn assert_counts(run: &Run, copied: usize, existed: usize) {
 
 #[test]
 fn dovecot_mail_moves_by_maildir_and_imap() {
-    // Dovecot starts only as root.
-    let Some(dovecot) = start_dovecot() else { return };
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = start_dovecot();
     let server = TestServer::start(&["file", "imap"]);
     let mail = Tree::of_dovecot(&dovecot);
     let count = mail.messages();
@@ -143,7 +144,8 @@ fn dovecot_mail_moves_by_maildir_and_imap() {
 
 #[test]
 fn killed_import_continues_without_duplicates() {
-    let Some(dovecot) = start_dovecot() else { return };
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = start_dovecot();
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
     let octets = 20_000 + 1_700 * mail.messages();
@@ -168,7 +170,8 @@ fn killed_import_continues_without_duplicates() {
 
 #[test]
 fn killed_maildir_import_continues_without_duplicates() {
-    let Some(dovecot) = start_dovecot() else { return };
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = start_dovecot();
     let server = TestServer::start(&["ann"]);
     let mail = Tree::of_dovecot(&dovecot);
     // The import opens each folder twice: first to count the messages, then to copy them. Replace the
@@ -197,6 +200,7 @@ fn killed_maildir_import_continues_without_duplicates() {
 
 #[test]
 fn repeated_import_leaves_deleted_empty_folder_deleted() {
+    require!(needs::program("python3"));
     let (server, folder) = (TestServer::start(&["ann"]), tempfile::tempdir().expect("a temporary folder"));
     let add = |name: &str| std::fs::create_dir_all(folder.path().join(name)).expect("a writable folder");
     let import = || {
@@ -220,6 +224,7 @@ fn repeated_import_leaves_deleted_empty_folder_deleted() {
 
 #[test]
 fn links_in_maildir_copy_no_foreign_file() {
+    require!(needs::root(), needs::program("python3"));
     let (server, folder) = (TestServer::start(&["ann"]), tempfile::tempdir().expect("a temporary folder"));
     let (maildir, private) = (folder.path().join("Maildir"), folder.path().join("private"));
     for (path, name) in [(maildir.join("cur"), "1.own"), (private.clone(), "secret")] {
@@ -227,9 +232,7 @@ fn links_in_maildir_copy_no_foreign_file() {
         std::fs::write(path.join(name), format!("Subject: {name}\n\n")).expect("written");
     }
     // The Maildir and the private file must have different owners, and only root can arrange that.
-    if chown(&maildir, Some(5000), None).is_err() {
-        return;
-    }
+    chown(&maildir, Some(5000), None).expect("chown succeeds as root");
     for (target, link) in
         [("1.own", "cur/2.inside"), ("../../private/secret", "cur/3.outside"), ("../private", "new")]
     {
@@ -243,7 +246,8 @@ fn links_in_maildir_copy_no_foreign_file() {
 
 #[test]
 fn import_logs_in_with_token() {
-    let Some(dovecot) = Dovecot::start() else { return };
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = Dovecot::start();
     run(of_dovecot(&dovecot, "add").args([".", "Subject: one"])).succeeded();
     let server = TestServer::start(&["ann"]);
     let file = server.data().join("oauth");
@@ -264,6 +268,7 @@ fn import_logs_in_with_token() {
 
 #[test]
 fn hmailserver_backup_moves_in_after_killed_import() {
+    require!(needs::program("python3"));
     let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
     // Use enough messages that each folder takes several batches.
     let count = setting("STERNA_IMPORT_MESSAGES").unwrap_or(1200).to_string();
@@ -341,6 +346,7 @@ fn read_mail(server: &TestServer, account: &str, password: &str) -> Run {
 
 #[test]
 fn accounts_and_aliases_move_with_their_passwords() {
+    require!(needs::program("python3"));
     let server = TestServer::start(&["boss"]);
     let import = |arguments: &[&str], input: &str| run_with(&mut server.command(arguments), input.as_bytes());
     let table = "\u{feff}E-Mail;Name;Password;Quota\r\n\
@@ -409,6 +415,7 @@ fn unreadable_messages_are_named_and_counted() {
 
 #[test]
 fn temporary_password_opens_mailbox_and_is_logged() {
+    require!(needs::program("python3"));
     let server = TestServer::start(&["ann"]);
     let made = server.cli(&["account", "temporary-password", &address("ann"), "--json"]).stdout;
     let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
@@ -424,7 +431,8 @@ fn temporary_password_opens_mailbox_and_is_logged() {
 
 #[test]
 fn exported_maildir_moves_back_in() {
-    let Some(dovecot) = start_dovecot() else { return };
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = start_dovecot();
     let server = TestServer::start(&["ann", "bob"]);
     import_maildir(&server, &dovecot, "ann");
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -455,6 +463,7 @@ fn exported_maildir_moves_back_in() {
 
 #[test]
 fn import_into_cluster_survives_loss_of_leader() {
+    require!(needs::program("python3"));
     const MESSAGES: usize = 300;
     let mut cluster = TestCluster::start(&["ann"]);
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -9,6 +9,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{Run, run, run_with};
 use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -58,6 +59,7 @@ fn import(server: &TestServer, folder: &Path, schema: &str) -> Run {
 
 #[test]
 fn four_sql_schemas_give_the_same_directory() {
+    require!(needs::mariadb());
     let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
     let _database = start_database(folder.path());
     let json =

@@ -9,6 +9,7 @@ use sterna_cluster_tests::identity_provider::IdentityProvider;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{Run, run_with};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 const HOUR: i64 = 3600;
 
@@ -52,6 +53,7 @@ pub(crate) fn log_in(server: &TestServer, token: &str) -> String {
 
 #[test]
 fn tokens_of_identity_provider_log_in() {
+    require!(needs::program("openssl"), needs::program("curl"));
     let mut provider = IdentityProvider::create();
     let table = format!(
         "[[login.oidc]]\nissuer = {:?}\nauthority = {:?}\naudience = [\"mail\"]\ndomains = [\"example.test\"]\n",

@@ -7,6 +7,7 @@ use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 /// The hash of the password `outer word`, as Dovecot stores it.
 pub(crate) const OUTER_HASH: &str = "{SHA512-CRYPT}$6$sterna$trv18bbzAccAEBg0/7Q9J5p2TSjUXJ0Hg069I1qe8ra/Zt207OQta3NEZAnoKykpnQQp/IAmwZ9TxrAcCHWlL1";
@@ -32,6 +33,7 @@ fn start(table: &str) -> TestServer {
 
 #[test]
 fn ldap_directory_checks_passwords() {
+    require!(needs::program("slapd"));
     let mut ldap = OpenLdap::start(&address("ann"), "ldap word");
     // The first LDAP server in the list does not exist.
     let servers = format!("servers = [\"ldaps://localhost:1\", \"{}\"]\n", ldap.tls_url());
@@ -61,6 +63,7 @@ pub(crate) fn start_searching(ldap: &OpenLdap, setting: &str) -> TestServer {
 
 #[test]
 fn hash_in_ldap_directory_is_verified() {
+    require!(needs::program("slapd"));
     // OpenLDAP cannot verify this kind of hash itself, so a bind would fail.
     let ldap = OpenLdap::start(&address("ann"), OUTER_HASH);
     let server = start_searching(&ldap, "hash_attribute = \"userPassword\"");
@@ -70,6 +73,7 @@ fn hash_in_ldap_directory_is_verified() {
 
 #[test]
 fn ldap_user_is_found_by_search() {
+    require!(needs::program("slapd"));
     let ldap = OpenLdap::start(&address("ann"), "ldap word");
     let server = start_searching(&ldap, "");
     assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"));
@@ -78,6 +82,7 @@ fn ldap_user_is_found_by_search() {
 
 #[test]
 fn ldap_user_cannot_set_local_password() {
+    require!(needs::program("slapd"), needs::program("curl"));
     let ldap = OpenLdap::start(&address("ann"), "ldap word");
     let server = start_searching(&ldap, "");
     let cookies = ldap.authority().with_file_name("cookies");

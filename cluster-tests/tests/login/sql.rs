@@ -2,6 +2,7 @@
 
 use sterna_cluster_tests::server::{Options, PASSWORD, TestServer, address};
 use sterna_cluster_tests::sql_server::{Product, READER, READER_PASSWORD, SqlServer};
+use sterna_cluster_tests::{needs, require};
 
 use super::ldap::{OUTER_HASH, log_in};
 
@@ -62,10 +63,12 @@ fn check(product: Product) {
 
 #[test]
 fn hashes_in_postgresql_are_verified() {
+    require!(needs::postgresql());
     check(Product::PostgreSql);
 }
 
 #[test]
 fn hashes_in_mariadb_are_verified() {
+    require!(needs::mariadb());
     check(Product::MariaDb);
 }

@@ -13,6 +13,7 @@ use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::test_env::setting;
+use sterna_cluster_tests::{needs, require};
 use tempfile::TempDir;
 
 use crate::support::load::{Load, subject, subjects};
@@ -78,14 +79,14 @@ fn delay_link(network: &Network, cluster: &TestCluster, backup: &TestServer) {
 
 #[test]
 fn mail_arrives_once_after_loss_of_primary_region() {
+    require!(needs::postfix());
     let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
     let mut cluster = TestCluster::start_over(&network, &["ann"], |_| in_region("south", &bodies));
     let mut backup = node_behind(&in_region("north", &bodies), |port| network.add_proxy(BACKUP, port));
     join(&mut backup, &cluster.nodes[0]);
     delay_link(&network, &cluster, &backup);
     let mx = |node: &TestServer| node.port(Service::Mx);
-    // Postfix starts only as root.
-    let Some(sender) = RelayHost::start_sender(mx(&cluster.nodes[0]), mx(&backup)) else { return };
+    let sender = RelayHost::start_sender(mx(&cluster.nodes[0]), mx(&backup));
     let load = Load::start(sender.plain_port);
     load.wait_for_more(20);
 
@@ -245,6 +246,7 @@ fn held_mail_keeps_its_facts_and_causes_no_report() {
 
 #[test]
 fn backup_mail_is_archived_and_forwarded_with_srs() {
+    require!(needs::program("smtp-sink"));
     let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
     let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
     names.add_address("far.test", remote);

@@ -14,6 +14,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, require};
 
 use super::backup_mx::{found, held, in_region, join};
 use super::loss::stated_lag;
@@ -26,10 +27,8 @@ const CUTS: u64 = 4;
 
 #[test]
 fn full_backup_node_hands_over_held_mail() {
-    let Some(mount) = Mount::new(256) else {
-        print_uncaptured("skipped: mounting a tmpfs is not allowed here");
-        return;
-    };
+    require!(needs::tmpfs());
+    let mount = Mount::new(256);
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let mut primary = node(&in_region("south", &bodies));
     found(&mut primary);
@@ -117,8 +116,9 @@ impl Promotion<'_> {
 
 #[test]
 fn interrupted_promotion_succeeds_when_repeated() {
+    require!(needs::fuse());
     let disks = disks();
-    let Some(disk) = disks.first() else { return };
+    let disk = &disks[0];
     let [south_bodies, north_bodies] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary folder"));
     let [south, north] = [&south_bodies, &north_bodies].map(|folder| folder.path().to_owned());
     let mut primary = node(&in_region("south", &south_bodies));

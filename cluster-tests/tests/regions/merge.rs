@@ -5,6 +5,7 @@ use sterna_cluster_tests::cluster::node_behind;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::garage::Garage;
 use sterna_cluster_tests::host::{free_port, wait_for};
+use sterna_cluster_tests::needs;
 use sterna_cluster_tests::network_faults::{LinkFault, Network};
 use sterna_cluster_tests::server::{Service, TestServer, address};
 
@@ -35,7 +36,7 @@ fn mail_of_former_primary_region_is_merged_once() {
     found(&mut primary);
     options.cluster = "region = \"north\"\nstandby = true\n".into();
     // Use a real S3 service if Garage is installed.
-    let garage = Garage::is_installed().then(|| Garage::start("north"));
+    let garage = needs::program("garage").is_ok().then(|| Garage::start("north"));
     let own = garage.as_ref().map(|garage| garage.bodies("north"));
     let own = own.unwrap_or_else(|| format!("{{ folder = {:?} }}", north.path()));
     options.settings += &format!("[standby]\nbodies = {own}\n");

@@ -2,21 +2,21 @@
 
 use std::net::Ipv4Addr;
 
-use sterna_cluster_tests::certificates;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::signed_dns::SignedDns;
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{certificates, needs, require};
 
 use crate::support::mail;
 
 #[test]
 fn mail_goes_only_to_hosts_with_matching_certificate() {
+    require!(needs::program("smtp-sink"), needs::postfix(), needs::signed_dns(), needs::program("openssl"));
     let sink_port = free_port();
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
-    // Postfix starts only as root.
-    let Some(postfix) = RelayHost::start_sender(sink_port, sink_port) else { return };
+    let postfix = RelayHost::start_sender(sink_port, sink_port);
     let digest = certificates::digest(postfix.certificate());
     let (port, wrong) = (postfix.starttls_port, "00".repeat(32));
     let names = SignedDns::start(&format!(

@@ -5,6 +5,7 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -100,6 +101,7 @@ impl Forwarder {
 
 #[test]
 fn junk_is_never_forwarded() {
+    require!(needs::program("smtp-sink"));
     let forwarder = Forwarder::start("");
     let Forwarder { server, sink, .. } = &forwarder;
     server.cli(&["alias", "add", &address("both"), &address("ann"), "both@far.test"]);
@@ -130,6 +132,7 @@ fn junk_is_never_forwarded() {
 
 #[test]
 fn clean_forward_is_not_held_with_junk() {
+    require!(needs::program("smtp-sink"));
     let forwarder = Forwarder::start("");
     let Forwarder { server, sink, .. } = &forwarder;
     server.cli(&["domain", "add", "picky.test"]);
@@ -156,6 +159,7 @@ fn clean_forward_is_not_held_with_junk() {
 
 #[test]
 fn copy_stays_where_dmarc_fails_elsewhere() {
+    require!(needs::program("smtp-sink"));
     let forwarder = Forwarder::start("junk_without_mailbox = \"refuse\"\n");
     let counts = || ["ann", "bob", "eve"].map(|account| forwarder.counts(account));
     let send_to_all = |sender| {

@@ -5,6 +5,7 @@ use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -26,6 +27,7 @@ fn value<'a>(message: &'a str, name: &str) -> &'a str {
 
 #[test]
 fn mailing_list_reaches_members_and_counts_bounces() {
+    require!(needs::program("smtp-sink"), needs::program("curl"));
     let (names, remote, port, https) = (NameServer::start(), loopback_address(), free_port(), free_port());
     names.add_mx("away.test", 10, "mx.away.test");
     names.add_address("mx.away.test", remote);

@@ -4,12 +4,14 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address};
 use sterna_cluster_tests::server::{DOMAIN, address};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use super::outbound;
 use crate::support::mail;
 
 #[test]
 fn archive_gets_all_mail_with_blind_copies() {
+    require!(needs::program("smtp-sink"));
     let dns = NameServer::start();
     let (remote, port) = (loopback_address(), free_port());
     dns.add_mx("far.test", 10, "mx.far.test");

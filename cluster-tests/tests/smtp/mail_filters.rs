@@ -5,6 +5,7 @@ use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::mail_filter::{MALWARE, MailFilter, SPAM};
 use sterna_cluster_tests::programs::run_with;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -47,16 +48,19 @@ fn assert_spam_is_filed_as_junk(name: &str, filter: &MailFilter) {
 
 #[test]
 fn rspamd_finds_spam() {
+    require!(needs::program("rspamd"));
     assert_spam_is_filed_as_junk("rspamd", &MailFilter::rspamd());
 }
 
 #[test]
 fn spamassassin_finds_spam() {
+    require!(needs::program("spamd"));
     assert_spam_is_filed_as_junk("spamd", &MailFilter::spamd());
 }
 
 #[test]
 fn spamassassin_learns_from_moves() {
+    require!(needs::program("spamd"));
     let filter = MailFilter::spamd();
     let names = NameServer::start();
     let settings = format!("[filters.learning]\nspamd = \"{}\"\n", filter.address());
@@ -74,6 +78,7 @@ fn spamassassin_learns_from_moves() {
 
 #[test]
 fn clamav_finds_malware() {
+    require!(needs::program("clamd"));
     let filter = MailFilter::clamd();
     let names = NameServer::start();
     let server = server(&names, &["ann"], &format!("[filters.clamd]\naddress = \"{}\"\n", filter.address()));
@@ -102,6 +107,7 @@ fn send_with_subject(server: &TestServer, subject: &str, accounts: &[&str]) -> S
 
 #[test]
 fn milter_refuses_and_changes_mail() {
+    require!(needs::milter());
     let filter = MailFilter::milter();
     let names = NameServer::start();
     let settings =
@@ -164,6 +170,7 @@ fn milter_refuses_and_changes_mail() {
 
 #[test]
 fn account_that_sends_spam_is_stopped() {
+    require!(needs::program("rspamd"));
     let filter = MailFilter::rspamd();
     let settings =
         format!("[filters]\noutgoing = true\n[filters.rspamd]\naddress = \"{}\"\n", filter.address());

@@ -6,6 +6,7 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::server::{TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use super::outbound;
 use crate::support::mail;
@@ -28,6 +29,7 @@ fn names(steps: &[Value]) -> Vec<&str> {
 
 #[test]
 fn trace_shows_accepted_refused_and_relayed_mail() {
+    require!(needs::program("smtp-sink"));
     let dns = NameServer::start();
     let (remote, port) = (loopback_address(), free_port());
     dns.add_mx("far.test", 10, "mx.far.test");

@@ -6,6 +6,7 @@ use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -18,6 +19,7 @@ pub(crate) fn server(names: &NameServer, port: u16) -> TestServer {
 
 #[test]
 fn unavailable_mx_falls_back_to_next() {
+    require!(needs::program("smtp-sink"));
     let names = NameServer::start();
     let port = free_port();
     for (domain, is_busy) in [("closed.test", false), ("busy.test", true)] {
@@ -56,6 +58,7 @@ fn null_mx_bounces_immediately() {
 
 #[test]
 fn queued_mail_is_delivered_when_remote_returns() {
+    require!(needs::program("smtp-sink"));
     let names = NameServer::start();
     let (remote, port) = (loopback_address(), free_port());
     names.add_mx("later.test", 10, "mx.later.test");
@@ -78,6 +81,7 @@ fn queued_mail_is_delivered_when_remote_returns() {
 
 #[test]
 fn rejected_recipient_causes_delivery_status_report() {
+    require!(needs::program("smtp-sink"));
     let names = NameServer::start();
     let (remote, port) = (loopback_address(), free_port());
     names.add_mx("strict.test", 10, "mx.strict.test");
@@ -105,6 +109,7 @@ fn rejected_recipient_causes_delivery_status_report() {
 
 #[test]
 fn message_reaches_local_and_remote_recipients() {
+    require!(needs::program("smtp-sink"));
     let names = NameServer::start();
     let (remote, port) = (loopback_address(), free_port());
     // Without an MX record the domain's own address is used (RFC 5321 §5.1).
@@ -126,6 +131,7 @@ fn message_reaches_local_and_remote_recipients() {
 
 #[test]
 fn old_server_gets_mail_in_ascii() {
+    require!(needs::program("smtp-sink"));
     let names = NameServer::start();
     let (remote, port) = (loopback_address(), free_port());
     names.add_address("old.test", remote);
@@ -148,6 +154,7 @@ fn old_server_gets_mail_in_ascii() {
 
 #[test]
 fn redirected_messages_reach_their_new_recipients() {
+    require!(needs::program("smtp-sink"));
     let (names, port, remote) = (NameServer::start(), free_port(), loopback_address());
     let server = server(&names, port);
     names.add_address("wrong.test", loopback_address());

@@ -8,6 +8,7 @@ use sterna_cluster_tests::haproxy::{self, HaProxy};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -26,6 +27,7 @@ fn warnings(server: &TestServer) -> Vec<String> {
 
 #[test]
 fn haproxy_passes_client_addresses_to_limits_and_log() {
+    require!(needs::program("haproxy"));
     let server = server("");
     let port = |service| server.port(service);
     let balancer = HaProxy::start(&[

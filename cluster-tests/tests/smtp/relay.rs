@@ -9,6 +9,7 @@ use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::relay_host::{LOGIN, PASSWORD, RELAY_NAME, RelayHost};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -19,10 +20,10 @@ fn route(domain: &str, host: &str, port: u16, more: &str) -> String {
 
 #[test]
 fn mail_leaves_through_relay_or_waits() {
+    require!(needs::program("smtp-sink"), needs::postfix());
     let (sink_port, names) = (free_port(), NameServer::start());
     let sink = Sink::accepting(std::net::Ipv4Addr::LOCALHOST, sink_port);
-    // Postfix starts only as root.
-    let Some(relay) = RelayHost::start(sink_port) else { return };
+    let relay = RelayHost::start(sink_port);
     for name in [RELAY_NAME, "other.test"] {
         names.add_address(name, std::net::Ipv4Addr::LOCALHOST);
     }

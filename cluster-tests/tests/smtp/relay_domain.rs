@@ -8,6 +8,7 @@ use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -31,6 +32,7 @@ fn send(server: &TestServer, recipients: &[&str], subject: &str) -> Vec<String> 
 
 #[test]
 fn relay_domain_waits_for_its_server() {
+    require!(needs::program("smtp-sink"), needs::postfix());
     let (sink_port, names) = (free_port(), NameServer::start());
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
     // The sender's domain has an address record, so a delivery report could reach the sender.
@@ -54,8 +56,8 @@ fn relay_domain_waits_for_its_server() {
         (waiting.len() == 2 && waiting.iter().all(is_tried)).then_some(())
     });
 
-    // Postfix starts only as root. It passes the mail on to the sink.
-    let Some(postfix) = RelayHost::start_sender(sink_port, sink_port) else { return };
+    // Postfix passes the mail on to the sink.
+    let postfix = RelayHost::start_sender(sink_port, sink_port);
     let target = format!("127.0.0.1:{}", postfix.starttls_port);
     server.cli(&["domain", "set", "relay.test", "--relay-to", &target]);
     server.cli(&["queue", "retry", "--all"]);

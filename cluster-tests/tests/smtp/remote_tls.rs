@@ -17,6 +17,7 @@ use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::signed_dns::SignedDns;
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -69,9 +70,13 @@ fn result(server: &TestServer, recipient: &str) -> String {
 
 #[test]
 fn certificates_of_remote_hosts_count_where_policies_require_them() {
-    if !rustix::process::geteuid().is_root() {
-        return; // Only root can start Postfix and Exim.
-    }
+    require!(
+        needs::program("smtp-sink"),
+        needs::postfix(),
+        needs::exim(),
+        needs::signed_dns(),
+        needs::program("openssl")
+    );
     let (authority, folder) = (Authority::default(), tempfile::tempdir().expect("a temporary folder"));
     // Exim runs as a different user, which must be able to read the files.
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
@@ -139,6 +144,7 @@ fn certificates_of_remote_hosts_count_where_policies_require_them() {
 
 #[test]
 fn required_tls_is_kept_by_dane_and_relay_hosts() {
+    require!(needs::signed_dns(), needs::program("openssl"));
     let unsigned = NameServer::start();
     unsigned.add_address("relayed.test", Ipv4Addr::LOCALHOST);
     let options = Options { name_server: Some(unsigned.address()), ..Options::default() };

@@ -3,6 +3,7 @@
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{HOST_NAME, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -91,6 +92,7 @@ fn recipients_are_accepted_or_rejected_individually() {
 
 #[test]
 fn message_of_25_megabytes_returns_unchanged() {
+    require!(needs::program("python3"));
     let server = TestServer::start(&["ann", "bob"]);
     let mut script = python("big_attachment.py");
     let port = |service| server.port(service).to_string();

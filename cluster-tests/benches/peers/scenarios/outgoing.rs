@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::needs;
 use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 
@@ -54,7 +55,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         stage.runs(|stage| measure_run(stage, &connect, &sinks, &mut arrived))
     } else {
         let routes: Vec<_> = (0..DESTINATIONS).map(|number| (domain(number), host(number))).collect();
-        let Some(postfix) = RelayHost::start_router(&routes, port) else { bail!("Postfix needs root") };
+        needs::postfix()?;
+        let postfix = RelayHost::start_router(&routes, port);
         let connect = || Smtp::connect(postfix.plain_port);
         stage.runs(|stage| measure_run(stage, &connect, &sinks, &mut arrived))
     }

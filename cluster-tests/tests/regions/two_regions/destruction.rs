@@ -14,6 +14,7 @@ use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Service, TestServer, address};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, require};
 
 use super::plan::{Heal, Outage, Plan, Restart};
 use super::small_installation::SmallInstallation;
@@ -138,9 +139,9 @@ fn wait_for_deliveries(primary: &TestServer, count: usize) {
 }
 
 /// Carries out a plan, and calls `inspect` on the standby before the destruction. Returns the number of
-/// acknowledged messages, or `None` if the machine does not allow network namespaces.
-fn destroy(plan: &Plan, inspect: impl FnOnce(&TestServer) + Send) -> Option<usize> {
-    let (mut world, sent) = (SmallInstallation::start(plan)?, Sent::default());
+/// acknowledged messages.
+fn destroy(plan: &Plan, inspect: impl FnOnce(&TestServer) + Send) -> usize {
+    let (mut world, sent) = (SmallInstallation::start(plan), Sent::default());
     world.north.run(|| sent.send(&world.backups, 0));
     world.begin(plan.outage);
     send_during_outage(&world, plan, &sent);
@@ -167,12 +168,13 @@ fn destroy(plan: &Plan, inspect: impl FnOnce(&TestServer) + Send) -> Option<usiz
     world.destroy_and_promote();
     world.north.run(|| {
         wait_for_held_mail(&world.backups);
-        Some(sent.audit(&world.backups[0]))
+        sent.audit(&world.backups[0])
     })
 }
 
 #[test]
 fn random_destructions_lose_no_acknowledged_mail() {
+    require!(needs::network_namespaces());
     let count = setting("STERNA_DESTRUCTIONS").unwrap_or(2);
     let first = setting("STERNA_DESTRUCTION_SEED").unwrap_or(5321);
     let (next, acknowledged, failed) = (AtomicU64::new(0), Mutex::new(Vec::new()), Mutex::new(Vec::new()));
@@ -181,8 +183,7 @@ fn random_destructions_lose_no_acknowledged_mail() {
         while let Some(seed) = take().map(|number| first.wrapping_add(number)) {
             let plan = Plan::draw(seed);
             match thread::spawn(move || destroy(&plan, |_| ())).join() {
-                Ok(None) => return,
-                Ok(Some(messages)) => {
+                Ok(messages) => {
                     print_uncaptured(&format!("seed {seed}: all {messages} messages arrived once; {plan:?}"));
                     acknowledged.lock().expect("no panic").push(messages);
                 }
@@ -228,17 +229,20 @@ const BEHIND_FIREWALL: Plan = Plan {
 
 #[test]
 fn hand_over_that_overtakes_backlog_is_not_lost() {
+    require!(needs::network_namespaces());
     let plan = Plan { outage: Outage::Cut, backlog: 60, heal: Heal::Slow, ..BEHIND_FIREWALL };
     destroy(&plan, |_| ());
 }
 
 #[test]
 fn both_backup_nodes_keep_mail_for_unreached_standby() {
+    require!(needs::network_namespaces());
     destroy(&Plan { has_second_node: true, ..BEHIND_FIREWALL }, |_| ());
 }
 
 #[test]
 fn unreached_standby_says_so() {
+    require!(needs::network_namespaces());
     destroy(&BEHIND_FIREWALL, |standby| {
         let status = standby.cli(&["region", "status"]).stdout;
         assert!(status.contains("Primary region:  DOES NOT REACH THIS NODE"), "{status}");

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, require};
 
 use super::faults::{FAULTS, Fault};
 use super::installation::Installation;
@@ -55,6 +56,7 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
 
 #[test]
 fn lost_region_is_replaced_without_loss() {
+    require!(needs::network_namespaces(), needs::postfix(), needs::knot());
     let Some(mut world) = Installation::start() else { return };
     let load = world.outside.run(|| Load::start(world.postfix.plain_port));
     load.wait_for_more(MESSAGES);

@@ -11,7 +11,6 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::relay_host::RelayHost;
 use sterna_cluster_tests::server::{DOMAIN, Options, TestServer};
-use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::virtual_network::{Host, Link, Router};
 
 use super::mail_program::{self, MailProgram};
@@ -37,19 +36,12 @@ pub(super) struct Installation {
 }
 
 impl Installation {
-    /// Starts both regions, the name server and Postfix. Returns `None` if the machine does not allow
-    /// network namespaces, or if Postfix cannot start.
-    pub(super) fn start() -> Option<Self> {
+    /// Starts both regions, the name server and Postfix.
+    pub(super) fn start() -> Self {
         // This range is reserved for benchmarks (RFC 2544), so no host on the Internet uses it.
         let address = |place: usize| Ipv4Addr::new(198, 18, 1 + (place / 10) as u8, 1 + (place % 10) as u8);
         let places = [0, 1, 2, 9, 10, 11, 12, 19, 20];
-        let router = match Router::start(&places.map(address)) {
-            Ok(router) => router,
-            Err(error) => {
-                print_uncaptured(&format!("skipped: network namespaces are not allowed here: {error}"));
-                return None;
-            }
-        };
+        let router = Router::start(&places.map(address)).expect("a virtual network");
         let [south_hosts, north_hosts] = [0, NODES + 1].map(|first| &router.hosts()[first..first + NODES]);
         let outside = router.hosts().last().expect("hosts").clone();
         let [south_bucket, north_bucket] =
@@ -87,17 +79,8 @@ impl Installation {
             }
         }
         let name_server = outside.run(|| Knot::start_at((outside.address(), 53).into(), "test", &zone));
-        let postfix = outside.run(|| RelayHost::start_sender_with_dns(outside.address()))?;
-        Some(Self {
-            router,
-            south,
-            south_bucket,
-            north,
-            north_bucket,
-            outside,
-            postfix,
-            _name_server: name_server,
-        })
+        let postfix = outside.run(|| RelayHost::start_sender_with_dns(outside.address()));
+        Self { router, south, south_bucket, north, north_bucket, outside, postfix, _name_server: name_server }
     }
 
     /// Cuts these hosts off from all others.

@@ -9,7 +9,6 @@ use sterna_cluster_tests::cluster::{join_command, node_behind};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::s3::{ACCESS_KEY, SECRET_KEY};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
-use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::virtual_network::{Host, Link, Router};
 use tempfile::TempDir;
 
@@ -38,16 +37,11 @@ pub(super) struct SmallInstallation {
 }
 
 impl SmallInstallation {
-    /// Starts all nodes. Returns `None` if the machine does not allow network namespaces.
-    pub(super) fn start(plan: &Plan) -> Option<Self> {
+    /// Starts all nodes.
+    pub(super) fn start(plan: &Plan) -> Self {
         // This range is reserved for benchmarks (RFC 2544), so no host on the Internet uses it.
-        let router = match Router::start(&[1, 2].map(|region| Ipv4Addr::new(198, 18, region, 1))) {
-            Ok(router) => router,
-            Err(error) => {
-                print_uncaptured(&format!("skipped: network namespaces are not allowed here: {error}"));
-                return None;
-            }
-        };
+        let router = Router::start(&[1, 2].map(|region| Ipv4Addr::new(198, 18, region, 1)))
+            .expect("a virtual network");
         let [south, north] = [0, 1].map(|place| router.hosts()[place].clone());
         let folder = tempfile::tempdir().expect("a temporary folder");
         let surviving = format!("folder = {:?}", folder.path());
@@ -72,7 +66,7 @@ impl SmallInstallation {
             });
         });
         let (ports, bodies) = ([primary_port, standby_port], [bodies, surviving]);
-        Some(Self { router, south, north, primary, backups, ports, bucket, bodies, _folder: folder })
+        Self { router, south, north, primary, backups, ports, bucket, bodies, _folder: folder }
     }
 
     pub(super) fn begin(&self, outage: Outage) {

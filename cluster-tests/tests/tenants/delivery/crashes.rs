@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
+use sterna_cluster_tests::{needs, require};
 
 use super::customers::entries;
 use crate::support::mail;
@@ -31,6 +32,7 @@ fn held(server: &TestServer) -> Vec<String> {
 
 #[test]
 fn entry_active_in_repeated_crashes_is_held() {
+    require!(needs::program("smtp-sink"));
     let (mut server, silent) = server_with_silent_peer(1);
     let mut crashes = 0;
     // The second crash is enough unless it comes within the first second of the run.
@@ -68,6 +70,7 @@ fn entry_active_in_repeated_crashes_is_held() {
 
 #[test]
 fn two_crashes_hold_at_most_one_entry() {
+    require!(needs::program("smtp-sink"));
     const MESSAGES: usize = 5;
     let (mut server, silent) = server_with_silent_peer(MESSAGES);
     let _connection = wait_for("a delivery", || silent.accept().ok());

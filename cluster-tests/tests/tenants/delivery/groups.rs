@@ -3,6 +3,7 @@
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::address;
 use sterna_cluster_tests::worst_cases::delivery::put_script;
+use sterna_cluster_tests::{needs, require};
 
 use super::customers::{Customers, EVE, entries};
 use crate::support::mail;
@@ -17,6 +18,7 @@ fn with_closed_group() -> (Customers, String) {
 
 #[test]
 fn closed_group_checks_every_path() {
+    require!(needs::program("smtp-sink"));
     let (customers, staff) = with_closed_group();
     let server = &customers.server;
     let is_queued = |count| {
@@ -56,6 +58,7 @@ fn closed_group_checks_every_path() {
 
 #[test]
 fn closed_group_accepts_its_senders_on_every_path() {
+    require!(needs::program("smtp-sink"));
     let (customers, staff) = with_closed_group();
     let (server, ann) = (&customers.server, address("ann"));
     server.cli(&["group", "add", "outer@other.test", "--owner", EVE, "--member", &staff]);
@@ -75,6 +78,7 @@ fn closed_group_accepts_its_senders_on_every_path() {
 
 #[test]
 fn lists_in_lists_send_one_copy() {
+    require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann", "bob"], "");
     let lists: Vec<String> = (0..4).map(|number| address(&format!("list{number}"))).collect();
     for list in &lists {
@@ -95,6 +99,7 @@ fn lists_in_lists_send_one_copy() {
 
 #[test]
 fn groups_nested_too_deeply_are_reported() {
+    require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann", "bob"], "");
     let level = |number: usize| address(&format!("level{number}"));
     for number in (1..=17).rev() {
@@ -115,6 +120,7 @@ fn groups_nested_too_deeply_are_reported() {
 
 #[test]
 fn list_does_not_distribute_its_own_bounces() {
+    require!(needs::program("smtp-sink"));
     let (customers, list) = (Customers::start(&["ann", "bob"], ""), address("news"));
     // The member's server does not exist, and the list is among its own owners.
     customers.add_group(&list, &[address("bob"), "gone@missing.test".to_owned()], &["--list"]);

@@ -3,6 +3,7 @@
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::address;
 use sterna_cluster_tests::worst_cases::delivery::put_script;
+use sterna_cluster_tests::{needs, require};
 
 use super::customers::{Customers, EVE, outsiders};
 use crate::support::mail;
@@ -25,6 +26,7 @@ fn assert_is_limited(customers: &Customers, account: &str, to: &str) {
 
 #[test]
 fn redirects_count_towards_limit() {
+    require!(needs::program("smtp-sink"));
     let (customers, ann) = (limited(&["ann", "bob"]), address("ann"));
     for account in ["ann", "bob"] {
         put_script(&customers.server, &address(account), REDIRECT);
@@ -42,6 +44,7 @@ fn redirects_count_towards_limit() {
 
 #[test]
 fn notifications_and_replies_count_towards_limit() {
+    require!(needs::program("smtp-sink"));
     let (customers, ann) = (limited(&["ann"]), address("ann"));
     let script = "require [\"variables\", \"enotify\", \"vacation\"]; vacation \"Away.\";\
                   if header :matches \"subject\" \"*\" { notify \"mailto:${1}\"; }";
@@ -59,6 +62,7 @@ fn notifications_and_replies_count_towards_limit() {
 
 #[test]
 fn groups_and_aliases_count_towards_limit() {
+    require!(needs::program("smtp-sink"));
     let (customers, ann, bob) = (limited(&["ann", "bob"]), address("ann"), address("bob"));
     let server = &customers.server;
     customers.add_group(&address("club"), &[outsiders(8), vec![bob.clone()]].concat(), &[]);
@@ -86,6 +90,7 @@ fn groups_and_aliases_count_towards_limit() {
 
 #[test]
 fn group_has_daily_limit_of_its_own() {
+    require!(needs::program("smtp-sink"));
     // A group may reach ten times as many recipients as an account.
     let (customers, club) = (Customers::start(&["ann", "bob"], "recipients_per_day = 1\n"), address("club"));
     customers.add_group(&club, &[outsiders(6), vec![address("bob")]].concat(), &[]);

@@ -2,12 +2,14 @@
 
 use sterna_cluster_tests::server::{DOMAIN, address};
 use sterna_cluster_tests::worst_cases::delivery::{adding_fields, put_script};
+use sterna_cluster_tests::{needs, require};
 
 use super::customers::{Customers, EVE};
 use crate::support::mail;
 
 #[test]
 fn every_recipients_script_acts() {
+    require!(needs::program("smtp-sink"));
     // The results of nine recipients fill an entry.
     const FIELDS: usize = 18;
     let names: Vec<String> = (10..21).map(|number| format!("u{number}")).chain(["ann".to_owned()]).collect();

@@ -6,12 +6,14 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::mail_filter::{MailFilter, SPAM};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use super::customers::{Customers, EVE};
 use crate::support::mail;
 
 #[test]
 fn resent_mail_from_other_customer_is_junk() {
+    require!(needs::program("smtp-sink"));
     let (customers, bob) = (Customers::start(&["ann", "bob"], ""), address("bob"));
     let resend = |account: &str, to: &str, fields: &str| {
         let reply = customers.submit_fields(account, &[to], &format!("{fields}\r\nSubject: by {account}"));
@@ -37,6 +39,7 @@ fn resent_mail_from_other_customer_is_junk() {
 
 #[test]
 fn account_cannot_lift_its_block_for_spam() {
+    require!(needs::program("rspamd"), needs::program("curl"));
     let filter = MailFilter::rspamd();
     let settings =
         format!("[filters]\noutgoing = true\n[filters.rspamd]\naddress = \"{}\"\n", filter.address());

@@ -6,6 +6,7 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use super::steps::{QUICK_LOGINS, TEMPORARY_PASSWORD, add_account, add_second_factor, at, text};
 use crate::support::mail;
@@ -259,6 +260,7 @@ impl<'s> Sessions<'s> {
 
 #[test]
 fn each_change_ends_its_kinds_of_session() {
+    require!(needs::program("python3"));
     let server =
         TestServer::start_with(&[], &Options { settings: QUICK_LOGINS.into(), ..Options::default() });
     let (admin, mut wrong) = (ApiCaller::token(&server), Vec::new());
@@ -278,6 +280,7 @@ fn each_change_ends_its_kinds_of_session() {
 
 #[test]
 fn sessions_end_when_their_password_expires() {
+    require!(needs::faketime());
     let clock = FakeClock::default();
     let options =
         Options { settings: QUICK_LOGINS.into(), environment: clock.environment(), ..Options::default() };

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::openldap::OpenLdap;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use super::steps::{QUICK_LOGINS, TEMPORARY_PASSWORD, add_account, add_second_factor, at, text, with_token};
 use crate::login::ldap::{log_in, start_searching};
@@ -64,6 +65,7 @@ fn temporary_password_creates_no_credential() {
 
 #[test]
 fn temporary_password_skips_second_factor_only_if_set() {
+    require!(needs::program("python3"));
     for (settings, expected) in
         [("", "app password"), ("temporary_password_skips_second_factor = true\n", "t OK")]
     {
@@ -77,6 +79,7 @@ fn temporary_password_skips_second_factor_only_if_set() {
 
 #[test]
 fn new_credential_needs_password_and_code() {
+    require!(needs::program("python3"));
     let (server, _) = start("");
     let ann = ApiCaller::log_in_with(&server, &address("ann"), PASSWORD);
     assert_forbidden(&ann, &creations(&json!({})));
@@ -126,6 +129,7 @@ fn token_has_mail_access_only_if_asked() {
 
 #[test]
 fn administrator_cannot_be_reset_by_token_or_itself() {
+    require!(needs::program("python3"));
     let (server, admin) = start("");
     admin.ok("PUT", &at("bob", "/role"), &json!({ "server": true }));
     let resets = |name: &str| {
@@ -173,6 +177,7 @@ fn reset_can_revoke_all_credentials() {
 
 #[test]
 fn user_removed_from_ldap_loses_app_passwords() {
+    require!(needs::program("slapd"));
     let mut ldap = OpenLdap::start(&address("ann"), "ldap word");
     let mut server = start_searching(&ldap, "");
     let admin = ApiCaller::token(&server);

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use sterna_cluster_tests::identity_provider::IdentityProvider;
 use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use super::steps::QUICK_LOGINS;
 use crate::login::identity_provider::log_in;
@@ -44,6 +45,7 @@ impl Setup {
 
 #[test]
 fn unverified_address_is_refused() {
+    require!(needs::program("openssl"));
     Setup::start("").assert_logins(&[
         (json!({}), true),
         (json!({ "email_verified": "true" }), true),
@@ -58,12 +60,14 @@ fn unverified_address_is_refused() {
 
 #[test]
 fn trusted_provider_needs_no_proof_of_address() {
+    require!(needs::program("openssl"));
     let cases = [(json!({ "email_verified": false }), true), (json!({ "email_verified": null }), true)];
     Setup::start("trust_addresses = true").assert_logins(&cases);
 }
 
 #[test]
 fn only_access_tokens_for_this_service_log_in() {
+    require!(needs::program("openssl"));
     Setup::start("").assert_logins(&[
         (json!({ "aud": ["wiki", "mail"], "azp": "phone" }), true),
         (json!({ "nonce": "n", "typ": "Bearer" }), true),
@@ -80,6 +84,7 @@ fn only_access_tokens_for_this_service_log_in() {
 
 #[test]
 fn list_of_clients_narrows_audience() {
+    require!(needs::program("openssl"));
     Setup::start("clients = [\"phone\"]").assert_logins(&[
         (json!({ "azp": "phone" }), true),
         (json!({ "appid": "phone" }), true),
@@ -91,6 +96,7 @@ fn list_of_clients_narrows_audience() {
 
 #[test]
 fn settings_bring_back_client_ids_and_unbound_users() {
+    require!(needs::program("openssl"));
     Setup::start("client_ids_as_audience = true\nbind_subject = false").assert_logins(&[
         (json!({ "aud": "wiki", "azp": "mail" }), true),
         (json!({ "aud": null, "client_id": "mail", "sub": "2" }), true),
@@ -101,6 +107,7 @@ fn settings_bring_back_client_ids_and_unbound_users() {
 
 #[test]
 fn account_is_bound_to_first_subject() {
+    require!(needs::program("openssl"));
     let mut setup = Setup::start("");
     let (other, none) = (json!({ "sub": "2" }), json!({ "sub": null }));
     setup.assert_logins(&[(json!({}), true), (other.clone(), false), (none, false)]);
