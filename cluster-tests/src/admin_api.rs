@@ -87,7 +87,8 @@ impl ApiCaller {
             body.len()
         );
         // A server that answers without reading the whole request resets the connection after its answer.
-        let (sent, mut answer) = (stream.write_all(request.as_bytes()), Vec::new());
+        let sent = stream.write_all(request.as_bytes());
+        let mut answer = Vec::new();
         let read = stream.read_to_end(&mut answer);
         let answer = String::from_utf8_lossy(&answer);
         let parts = answer.split_once("\r\n\r\n");

@@ -80,7 +80,8 @@ impl Browser {
 
     /// Changes the size of the window and the colour scheme.
     pub fn set_view(&self, view: View) {
-        let (width, height) = (view.width, view.height);
+        let width = view.width;
+        let height = view.height;
         let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
         self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
         let scheme = if view.is_dark { "dark" } else { "light" };
@@ -205,11 +206,13 @@ impl Browser {
     fn request(&self, method: &str, path: &str, body: &Value) -> io::Result<Value> {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))?;
         stream.set_read_timeout(Some(TIMEOUT))?;
-        let (body, port) = (body.to_string(), self.port);
+        let body = body.to_string();
+        let port = self.port;
         let head = format!("{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nConnection: close\r\n");
         write!(stream, "{head}Content-Length: {}\r\n\r\n{body}", body.len())?;
         // The driver keeps the connection open despite `Connection: close`, so read by Content-Length.
-        let (mut reader, mut octets) = (BufReader::new(stream), 0);
+        let mut reader = BufReader::new(stream);
+        let mut octets = 0;
         for line in reader.by_ref().lines() {
             let line = line?.to_ascii_lowercase();
             match line.strip_prefix("content-length:") {

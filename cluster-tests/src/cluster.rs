@@ -128,7 +128,8 @@ impl TestCluster {
 
 /// Prepares a node that creates or joins its cluster by itself. `lines` are further settings of `[cluster]`.
 fn self_joining_node(shared: &std::path::Path, port: u16, lines: &str) -> TestServer {
-    let (bodies, secret) = (shared.join("bodies"), shared.join("secret"));
+    let bodies = shared.join("bodies");
+    let secret = shared.join("secret");
     let settings = format!(
         "[bodies]\nfolder = {bodies:?}\n[metadata]\nengine = \"raft\"\n[cluster]\n\
          listen = [\"127.0.0.1:{port}\"]\naddress = \"127.0.0.1:{port}\"\nsecret_file = {secret:?}\n{lines}\n"

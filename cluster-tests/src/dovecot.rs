@@ -68,7 +68,8 @@ impl Dovecot {
 
     fn configuration(&self) -> String {
         let Certificates { certificate, key, .. } = &self.certificates;
-        let (folder, port) = (self.folder.path().display(), self.port);
+        let folder = self.folder.path().display();
+        let port = self.port;
         format!(
             "base_dir = {folder}/run\n\
              state_dir = {folder}/state\n\

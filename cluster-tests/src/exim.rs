@@ -39,7 +39,9 @@ impl Exim {
         fs::create_dir(path.join("spool")).expect("a writable folder");
         run(Command::new("chown").arg(USER).arg(path.join("spool"))).succeeded();
         let mut interfaces = Vec::new();
-        let (mut with_tls, mut certificates, mut keys) = (String::new(), String::new(), String::new());
+        let mut with_tls = String::new();
+        let mut certificates = String::new();
+        let mut keys = String::new();
         for host in hosts {
             interfaces.push(format!("{}.{port}", host.address));
             if let Some(files) = &host.tls {

@@ -29,7 +29,9 @@ impl Garage {
     /// Starts Garage with one bucket.
     pub fn start(bucket: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let (path, port, calls) = (folder.path(), free_port(), free_port());
+        let path = folder.path();
+        let port = free_port();
+        let calls = free_port();
         let configuration = format!(
             "metadata_dir = {:?}\ndata_dir = {:?}\ndb_engine = \"lmdb\"\nreplication_factor = 1\n\
              rpc_bind_addr = \"127.0.0.1:{calls}\"\nrpc_public_addr = \"127.0.0.1:{calls}\"\n\
@@ -67,7 +69,8 @@ impl Garage {
     /// Returns a value for the setting `standby.bodies`: an inline TOML table that describes `bucket`. Also
     /// writes the credentials file that the table names.
     pub fn bodies(&self, bucket: &str) -> String {
-        let (file, endpoint) = (self.folder.path().join("credentials"), self.endpoint());
+        let file = self.folder.path().join("credentials");
+        let endpoint = self.endpoint();
         let keys = format!("AWS_ACCESS_KEY_ID={ACCESS_KEY}\nAWS_SECRET_ACCESS_KEY={SECRET_KEY}\n");
         fs::write(&file, keys).expect("a writable folder");
         format!(

@@ -174,7 +174,8 @@ impl Pending {
 
     /// Reads the response, and returns its status and its body.
     pub fn response(mut self) -> (u16, Vec<u8>) {
-        let (status, mut body) = (self.status(), Vec::new());
+        let status = self.status();
+        let mut body = Vec::new();
         let read = self.0.read_to_end(&mut body);
         // A server that closes a connection with unread data resets it.
         assert!(read.is_ok() || status >= 400, "{read:?}");

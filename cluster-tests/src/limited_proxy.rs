@@ -28,7 +28,8 @@ impl LimitedProxy {
     /// Starts a proxy to this port. Each connection passes on at most `octets` octets from the server.
     pub fn start(to: u16, octets: usize, at_limit: AtLimit) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port on loopback");
-        let (port, limited) = (listener.local_addr().expect("bound").port(), Arc::<AtomicUsize>::default());
+        let port = listener.local_addr().expect("bound").port();
+        let limited = Arc::<AtomicUsize>::default();
         let counter = limited.clone();
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
@@ -55,8 +56,8 @@ impl LimitedProxy {
 
 /// Forwards data between client and server until the server has sent this many octets, or either side closes.
 fn pass(mut client: &TcpStream, mut server: &TcpStream, octets: usize) {
-    let (mut from_client, mut to_server) =
-        (client.try_clone().expect("a socket"), server.try_clone().expect("a socket"));
+    let mut from_client = client.try_clone().expect("a socket");
+    let mut to_server = server.try_clone().expect("a socket");
     thread::spawn(move || {
         let _ = std::io::copy(&mut from_client, &mut to_server);
         let _ = to_server.shutdown(Shutdown::Write);

@@ -121,7 +121,8 @@ impl MailFilter {
     }
 
     fn start(command: impl FnOnce(&Path, u16) -> Command) -> Self {
-        let (folder, port) = (tempfile::tempdir().expect("a temporary folder"), free_port());
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let port = free_port();
         let mut command = command(folder.path(), port);
         let child = command.stdout(Stdio::null()).stderr(Stdio::inherit()).spawn().expect("the filter runs");
         let mut filter = Self { port, child, stop: Signal::TERM, folder };

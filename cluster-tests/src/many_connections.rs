@@ -48,7 +48,8 @@ impl ManyConnections {
     pub fn join(
         &mut self,
         port: u16,
-        (count, sources): (usize, Range<usize>),
+        count: usize,
+        sources: Range<usize>,
         is_greeted: bool,
         words: &[&'static [u8]],
     ) {
@@ -57,10 +58,11 @@ impl ManyConnections {
             let mut connecting = JoinSet::new();
             for number in 0..count {
                 let from = source(sources.start + number % sources.len());
-                let (words, turn) = (Arc::clone(&words), Arc::clone(&turn));
+                let words = Arc::clone(&words);
+                let turn = Arc::clone(&turn);
                 connecting.spawn(async move {
                     let _turn = turn.acquire_owned().await;
-                    converse((from, port), is_greeted, &words).await.unwrap_or_else(|error| {
+                    converse(from, port, is_greeted, &words).await.unwrap_or_else(|error| {
                         panic!("connection {number} of {count}, from {from} to {port}: {error}")
                     })
                 });
@@ -131,7 +133,8 @@ async fn connect(from: Ipv4Addr, port: u16) -> io::Result<TcpStream> {
 }
 
 async fn converse(
-    (from, port): (Ipv4Addr, u16),
+    from: Ipv4Addr,
+    port: u16,
     is_greeted: bool,
     words: &[&'static [u8]],
 ) -> io::Result<(TcpStream, String)> {

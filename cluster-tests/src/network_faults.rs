@@ -106,14 +106,16 @@ impl Network {
                 end.set_nodelay(true)?;
             }
             let [caller, node] = [&ends[0], &ends[1]].map(TcpStream::try_clone);
-            let (caller, node) = (caller?, node?);
+            let caller = caller?;
+            let node = node?;
             let back = [node.try_clone()?, caller.try_clone()?];
             let mut state = self.lock();
             state.opened += 1;
             let number = state.opened;
             state.open.push(Open { number, from, to, ends });
             drop(state);
-            let (there, here) = (self.clone(), self.clone());
+            let there = self.clone();
+            let here = self.clone();
             thread::spawn(move || {
                 there.carry([caller, node], from, to, false);
                 there.lock().open.retain(|one| one.number != number);
@@ -165,7 +167,8 @@ const POISONED: &str = "no thread panics while holding the state";
 /// Returns the id of the process that owns the loopback connection from `port` to the port `peer`.
 fn owner(port: u16, peer: u16) -> Option<u32> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let (local, remote) = (format!("0100007F:{port:04X}"), format!("0100007F:{peer:04X}"));
+    let local = format!("0100007F:{port:04X}");
+    let remote = format!("0100007F:{peer:04X}");
     let inode = table.lines().find_map(|line| {
         let columns: Vec<&str> = line.split_whitespace().collect();
         (columns.get(1..3)? == [&local, &remote]).then(|| columns.get(9).copied()).flatten()

@@ -37,7 +37,8 @@ impl OpenLdap {
         let certificates = certificates::generate(folder.path(), &["localhost"]);
         write_configuration(folder.path(), &certificates);
         add_entries(folder.path(), address, password);
-        let (port, tls_port) = (free_port(), free_port());
+        let port = free_port();
+        let tls_port = free_port();
         let program = start(folder.path(), port, tls_port);
         let server = Self { program, folder, authority: certificates.authority, port, tls_port };
         server.wait();

@@ -45,7 +45,8 @@ impl Pebble {
     pub fn start(options: &PebbleOptions) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let files = certificates::generate(folder.path(), &["localhost", "127.0.0.1"]);
-        let (port, management) = (free_port(), free_port());
+        let port = free_port();
+        let management = free_port();
         let configuration = serde_json::json!({"pebble": {
             "listenAddress": format!("127.0.0.1:{port}"),
             "managementListenAddress": format!("127.0.0.1:{management}"),
@@ -71,7 +72,8 @@ impl Pebble {
 
     /// Returns the settings with which a server uses this authority.
     pub fn settings(&self) -> String {
-        let (port, authority) = (self.port, self.folder.path().join("ca.pem"));
+        let port = self.port;
+        let authority = self.folder.path().join("ca.pem");
         format!("directory = \"https://localhost:{port}/dir\"\nauthority = {authority:?}\n")
     }
 

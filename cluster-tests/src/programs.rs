@@ -62,7 +62,8 @@ pub fn run_with(command: &mut Command, input: &[u8]) -> Run {
 #[track_caller]
 pub fn run_within(command: &mut Command, input: &[u8], limit: Duration) -> Run {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let (stdout, stderr) = (folder.path().join("stdout"), folder.path().join("stderr"));
+    let stdout = folder.path().join("stdout");
+    let stderr = folder.path().join("stderr");
     let create = |path| File::create(path).expect("a writable folder");
     command.stdin(Stdio::piped()).stdout(create(&stdout)).stderr(create(&stderr));
     let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));

@@ -134,7 +134,8 @@ impl TestServer {
         let certificates = certificates::generate(folder.path(), &["localhost", "127.0.0.1", HOST_NAME]);
         let ports = SERVICES.into_iter().map(|service| (service, free_port())).collect();
         let log_filter = options.log_filter.clone().unwrap_or_else(|| "info,sterna=debug".to_owned());
-        let (environment, open_files) = (options.environment.clone(), options.open_files);
+        let environment = options.environment.clone();
+        let open_files = options.open_files;
         let data = options.data.clone().unwrap_or_else(|| folder.path().join("data"));
         let binary = options.binary.clone().unwrap_or_else(|| binary::sterna().to_owned());
         let child = None;
@@ -290,7 +291,8 @@ impl TestServer {
         let text = text
             .replace("[outbound]\nport = 25\n", &format!("[outbound]\nport = {}\n", self.port(Service::Mx)))
             .replace("[doctor]\n", &format!("[doctor]\nauthority = {:?}\n", self.certificates.authority));
-        let (imaps, submissions) = (self.port(Service::Imaps), self.port(Service::Submissions));
+        let imaps = self.port(Service::Imaps);
+        let submissions = self.port(Service::Submissions);
         let ports = format!("[public]\nimaps_port = {imaps}\nsubmissions_port = {submissions}\n");
         fs::write(self.configuration(), text + &ports).expect("a writable folder");
     }

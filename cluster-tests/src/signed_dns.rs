@@ -23,7 +23,9 @@ impl SignedDns {
     /// Serves `records`, which are written in zone file syntax. No other names exist.
     pub fn start(records: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let (path, signer, port) = (folder.path(), free_port(), free_port());
+        let path = folder.path();
+        let signer = free_port();
+        let port = free_port();
         let zone =
             ". 60 SOA ns.test. admin.test. 1 3600 600 86400 60\n. 60 NS ns.test.\nns.test. 60 A 127.0.0.1\n";
         fs::write(path.join("zone"), format!("{zone}{records}")).expect("a writable folder");

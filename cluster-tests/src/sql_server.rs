@@ -80,7 +80,8 @@ impl SqlServer {
 
     /// Starts the server again after [`Self::stop`].
     pub fn run(&mut self) {
-        let (folder, Certificates { certificate, key, .. }) = (self.folder.path(), &self.files);
+        let folder = self.folder.path();
+        let Certificates { certificate, key, .. } = &self.files;
         let (mut command, ready);
         match self.product {
             Product::PostgreSql => {

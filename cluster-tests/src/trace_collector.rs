@@ -55,7 +55,8 @@ impl TraceCollector {
 /// Answers one request, and returns its spans.
 fn receive(connection: &TcpStream) -> io::Result<Vec<Span>> {
     let mut input = BufReader::new(connection);
-    let (mut line, mut length) = (String::new(), 0);
+    let mut line = String::new();
+    let mut length = 0;
     while {
         line.clear();
         input.read_line(&mut line)?

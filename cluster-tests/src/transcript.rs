@@ -22,26 +22,26 @@ use crate::server::{Service, TestServer};
 pub fn play(server: &TestServer, file: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("dialogues").join(file);
     let script = fs::read_to_string(&path).expect("a dialogue");
-    let mut stage = Stage { server, wire: None, to_send: Vec::new(), skip: false };
+    let mut player = Player { server, wire: None, to_send: Vec::new(), skip: false };
     for (number, line) in script.lines().enumerate() {
         let place = format!("{file}:{}", number + 1);
         if let Some(text) = line.strip_prefix("C:") {
-            stage.to_send.extend_from_slice(expanded(text.strip_prefix(' ').unwrap_or(text)).as_bytes());
-            stage.to_send.extend_from_slice(b"\r\n");
+            player.to_send.extend_from_slice(expanded(text.strip_prefix(' ').unwrap_or(text)).as_bytes());
+            player.to_send.extend_from_slice(b"\r\n");
         } else if let Some(pattern) = line.strip_prefix("S:") {
-            stage.flush();
-            stage.match_line(pattern.strip_prefix(' ').unwrap_or(pattern), &place);
+            player.flush();
+            player.match_line(pattern.strip_prefix(' ').unwrap_or(pattern), &place);
         } else if let Some(instruction) = line.strip_prefix('@') {
-            stage.flush();
-            stage.instruct(instruction, &place);
+            player.flush();
+            player.instruct(instruction, &place);
         } else {
             assert!(line.is_empty() || line.starts_with('#'), "{place}: invalid dialogue line");
         }
     }
-    stage.flush();
+    player.flush();
 }
 
-struct Stage<'s> {
+struct Player<'s> {
     server: &'s TestServer,
     wire: Option<LineClient>,
     to_send: Vec<u8>,
@@ -49,7 +49,7 @@ struct Stage<'s> {
     skip: bool,
 }
 
-impl Stage<'_> {
+impl Player<'_> {
     fn flush(&mut self) {
         if !self.to_send.is_empty() {
             let wire = self.wire.as_mut().expect("@connect comes first");

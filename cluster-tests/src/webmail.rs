@@ -68,7 +68,8 @@ impl WebProgram {
 /// Creates Roundcube's database, and writes the settings that `helm/compose-webmail.yaml` leaves out because
 /// Roundcube's container image generates them.
 fn write_roundcube_configuration(folder: &Path) -> std::path::PathBuf {
-    let (database, configuration) = (folder.join("database"), folder.join("config"));
+    let database = folder.join("database");
+    let configuration = folder.join("config");
     let schema = format!(
         "(new PDO('sqlite:{}'))->exec(file_get_contents('{ROUNDCUBE}/SQL/sqlite.initial.sql'));",
         database.display()
@@ -98,7 +99,8 @@ fn recipe(server: &TestServer, service: &str, key: &str) -> Vec<String> {
             line.replace(&format!("${{HOST_NAME}}:{port}"), &format!("localhost:{}", server.port(*service)))
         })
     };
-    let (service, key) = (format!("  {service}:"), format!("    {key}:"));
+    let service = format!("  {service}:");
+    let key = format!("    {key}:");
     let lines = include_str!("../../helm/compose-webmail.yaml").lines();
     let block = lines.skip_while(|line| *line != service).skip_while(|line| *line != key).skip(1);
     let lines: Vec<String> = block

@@ -37,8 +37,10 @@ fn main() -> Result<ExitCode> {
     // Postfix and Dovecot run as users of their own, which must be able to enter the folder.
     std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
     let began = Instant::now();
-    let (library, book) = (MessageGenerator::new(), Mutex::new(BenchResults::default()));
-    let (turns, servers) = (Turns::default(), servers(&options));
+    let library = MessageGenerator::new();
+    let book = Mutex::new(BenchResults::default());
+    let turns = Turns::default();
+    let servers = servers(&options);
     let bench = Bench { options: &options, library: &library, book: &book, began };
     // The data of all servers is deleted only at the end, because deleting one server's data earlier would
     // disturb the measurement of another server.

@@ -64,7 +64,8 @@ impl BenchResults {
         let mut sorted = runs.clone();
         sorted.sort_by(f64::total_cmp);
         let load = samples.iter().filter_map(|sample| sample.load).reduce(Load::worse);
-        let (least, most) = (*sorted.first()?, *sorted.last()?);
+        let least = *sorted.first()?;
+        let most = *sorted.last()?;
         Some(Spread { runs, least, median: median(&sorted)?, most, load })
     }
 
@@ -88,8 +89,8 @@ impl BenchResults {
 
     /// Divides Sterna's median by the baseline's median.
     pub(crate) fn ratio_to_baseline(&self, figure: &Figure) -> Option<f64> {
-        let (own, baseline) =
-            (self.spread(figure.key, OWN)?.median, self.spread(figure.key, BASELINE)?.median);
+        let own = self.spread(figure.key, OWN)?.median;
+        let baseline = self.spread(figure.key, BASELINE)?.median;
         (baseline > 0.0).then_some(own / baseline)
     }
 

@@ -136,7 +136,8 @@ impl Database {
         let control = Control::parse(&text)?;
         let cluster = CLUSTERS.lock().entry(control.database.clone()).or_default().clone();
         let control = Mutex::new((text, control));
-        let (options, transactions) = (Mutex::default(), AtomicUsize::new(0));
+        let options = Mutex::default();
+        let transactions = AtomicUsize::new(0);
         Ok(Arc::new(Self { cluster, options, transactions, file, control }))
     }
 

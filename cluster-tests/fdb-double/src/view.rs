@@ -125,7 +125,9 @@ impl View<'_> {
         limits: Limits,
         reverse: bool,
     ) -> Result<(Pairs, bool), Code> {
-        let (mut pairs, mut octets, mut more) = (Vec::new(), 0, false);
+        let mut pairs = Vec::new();
+        let mut octets = 0;
+        let mut more = false;
         self.scan(range, reverse, |key, value| {
             octets += key.len() + value.len();
             pairs.push((key.to_vec(), value));

@@ -18,7 +18,8 @@ use super::volume::{Inode, ROOT, Volume};
 impl Volume {
     /// Cuts the power. Everything that survives the cut becomes durable.
     pub(super) fn lose_power(&mut self, random: &mut StdRng) {
-        let (names_in_order, loss) = (random.random_bool(0.5), PowerLoss::random(random));
+        let names_in_order = random.random_bool(0.5);
+        let loss = PowerLoss::random(random);
         self.lose_names(names_in_order, &loss, random);
         self.files.values_mut().for_each(|file| file.lose_power(&loss, random));
         self.folders.values_mut().for_each(|folder| folder.now.clone_from(&folder.durable));
@@ -51,7 +52,8 @@ impl Volume {
 
     /// Returns the files and folders that have a name, or that could get a name back through a power loss.
     pub(super) fn named(&self) -> BTreeSet<Inode> {
-        let (mut reached, mut ahead) = (BTreeSet::new(), vec![ROOT]);
+        let mut reached = BTreeSet::new();
+        let mut ahead = vec![ROOT];
         while let Some(number) = ahead.pop() {
             if reached.insert(number)
                 && let Ok(folder) = self.folder(number)

@@ -71,7 +71,8 @@ impl NameChange {
 impl Volume {
     pub(super) fn new() -> Self {
         let folders = BTreeMap::from([(ROOT, Folder::default())]);
-        let (files, unsynced_names) = (BTreeMap::new(), Vec::new());
+        let files = BTreeMap::new();
+        let unsynced_names = Vec::new();
         Self { files, folders, unsynced_names, capacity: None, known: BTreeMap::new(), next: ROOT + 1 }
     }
 
@@ -156,7 +157,8 @@ impl Volume {
         self.folder(to.0)?;
         self.folder_mut(from.0)?.now.remove(from.1);
         self.folder_mut(to.0)?.now.insert(to.1.to_owned(), number);
-        let (from, to) = ((from.0, from.1.to_owned()), (to.0, to.1.to_owned()));
+        let from = (from.0, from.1.to_owned());
+        let to = (to.0, to.1.to_owned());
         self.unsynced_names.push(NameChange::Rename(from, to, number));
         Ok(())
     }

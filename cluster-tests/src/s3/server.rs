@@ -68,7 +68,8 @@ impl S3Server {
     pub fn start_at(address: Ipv4Addr, buckets: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         buckets.iter().for_each(|name| std::fs::create_dir(folder.path().join(name)).expect("a folder"));
-        let (plan, uploads) = (Arc::<S3Faults>::default(), Arc::<Mutex<BTreeSet<String>>>::default());
+        let plan = Arc::<S3Faults>::default();
+        let uploads = Arc::<Mutex<BTreeSet<String>>>::default();
         let store = Store::new(folder.path().to_owned(), plan.clone(), uploads.clone());
         let mut service = S3ServiceBuilder::new(store);
         service.set_auth(SimpleAuth::from_single(ACCESS_KEY, SECRET_KEY));
@@ -117,7 +118,8 @@ async fn accept(listener: TcpListener, service: S3Service, plan: Arc<S3Faults>) 
         if set_up(&stream).is_err() || plan.is_away() {
             continue;
         }
-        let (service, plan) = (service.clone(), plan.clone());
+        let service = service.clone();
+        let plan = plan.clone();
         tokio::spawn(async move {
             let answer = service_fn(move |request| answer(service.clone(), plan.clone(), request));
             // An injected fault ends the connection with an error.

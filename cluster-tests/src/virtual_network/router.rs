@@ -149,7 +149,8 @@ impl Ways {
 
     async fn deliver_later(self: Arc<Self>, mut arriving: mpsc::UnboundedReceiver<Packet>) {
         // The sequence number in the key keeps packets with the same due time in order.
-        let (mut waiting, mut number) = (BTreeMap::<(Instant, u64), Packet>::new(), 0_u64);
+        let mut waiting = BTreeMap::<(Instant, u64), Packet>::new();
+        let mut number = 0_u64;
         loop {
             let next = waiting.first_key_value().map(|((due, _), _)| *due);
             let due = async {

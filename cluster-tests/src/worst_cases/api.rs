@@ -94,7 +94,8 @@ fn longest_query(server: &TestServer) -> String {
 /// Stores aliases whose targets fill their records, more than fit on one page.
 fn store_aliases(server: &TestServer) {
     appoint(server);
-    let (token, domain) = (ApiCaller::token(server), format!("{}.test", "d".repeat(55)));
+    let token = ApiCaller::token(server);
+    let domain = format!("{}.test", "d".repeat(55));
     let targets: Vec<String> = (0..500).map(|number| format!("{number:060}@{domain}")).collect();
     for number in 0..40 {
         token.ok(

@@ -50,7 +50,8 @@ fn outsiders(name: &str, count: usize) -> Vec<String> {
 }
 
 fn add_group(server: &TestServer, name: &str, members: &[String], flags: &[&str]) {
-    let (group, owner) = (address(name), address(SENDER));
+    let group = address(name);
+    let owner = address(SENDER);
     server.cli(&[&["group", "add", &group, "--owner", &owner], flags].concat());
     let file = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(&file, members.join("\n")).expect("written");
@@ -62,7 +63,8 @@ fn add_group(server: &TestServer, name: &str, members: &[String], flags: &[&str]
 /// Creates aliases with 500 targets each, and returns their addresses.
 fn large_aliases(server: &TestServer, count: usize) -> Vec<String> {
     let add = |number| {
-        let (alias, targets) = (address(&format!("alias{number}")), outsiders(&format!("a{number}-"), 500));
+        let alias = address(&format!("alias{number}"));
+        let targets = outsiders(&format!("a{number}-"), 500);
         run_with(server.command(&["alias", "add", &alias]).args(targets), b"").succeeded();
         alias
     };

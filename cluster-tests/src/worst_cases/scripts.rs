@@ -243,7 +243,8 @@ pub fn deliver(server: &TestServer, message: &str) -> String {
             break line[..3].to_owned();
         }
     };
-    let (recipient, data) = (format!("RCPT TO:<{}>", address(SENDER)), format!("{message}."));
+    let recipient = format!("RCPT TO:<{}>", address(SENDER));
+    let data = format!("{message}.");
     let mut code = reply(&mut wire);
     for line in ["EHLO elsewhere.test", "MAIL FROM:<someone@elsewhere.test>", &recipient, "DATA", &data] {
         if code.starts_with(['4', '5']) {

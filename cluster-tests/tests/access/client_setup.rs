@@ -12,7 +12,8 @@ fn mail_programs_find_settings_and_log_in() {
     require!(needs::program("openssl"), needs::program("python3"));
     let mut server = TestServer::start(&["ann"]);
     server.kill();
-    let (https, http) = (free_port(), free_port());
+    let https = free_port();
+    let http = free_port();
     let settings = format!(
         "[public]\nhttps = [\"127.0.0.1:{https}\"]\nhttp = [\"127.0.0.1:{http}\"]\nhost_name = \"localhost\"\n\
          calendar_host = \"calendar.{DOMAIN}\"\nimaps_port = {}\nsubmissions_port = {}\n",

@@ -24,7 +24,8 @@ struct PushService {
 
 impl PushService {
     fn prepare() -> Self {
-        let (names, folder) = (NameServer::start(), tempfile::tempdir().expect("a folder"));
+        let names = NameServer::start();
+        let folder = tempfile::tempdir().expect("a folder");
         names.add_address("push.test", Ipv4Addr::LOCALHOST);
         let certificates = certificates::generate(folder.path(), &["push.test"]);
         Self { names, port: free_port(), certificates, folder }
@@ -32,7 +33,8 @@ impl PushService {
 
     /// Returns options with these lines in `[push]`.
     fn options(&self, settings: &str) -> Options {
-        let (bodies, authority) = (self.folder.path().join("bodies"), &self.certificates.authority);
+        let bodies = self.folder.path().join("bodies");
+        let authority = &self.certificates.authority;
         let settings =
             format!("[bodies]\nfolder = {bodies:?}\n[push]\nauthority = {authority:?}\n{settings}");
         Options { name_server: Some(self.names.address()), settings, ..Options::default() }

@@ -165,7 +165,8 @@ fn unpacks_to_much() -> Vec<u8> {
 #[test]
 fn slow_documents_do_not_delay_other_mailboxes() {
     let server = TestServer::start(&["ann", "bob"]);
-    let (slow, quick) = (slow_documents(), with_documents(&[b"{\\rtf1 hare}"]));
+    let slow = slow_documents();
+    let quick = with_documents(&[b"{\\rtf1 hare}"]);
     let [mut ann, mut bob] = [("ann", &slow, 4), ("bob", &quick, 1)].map(|(account, message, count)| {
         let mut wire = mail::log_in(&server, account);
         let literal = format!(" {{{}+}}\r\n{message}", message.len());

@@ -61,7 +61,8 @@ fn wait_for_certificate(server: &TestServer, name: &str, root: &Path) -> String 
 #[test]
 fn failed_order_is_reported_and_repeated() {
     require!(needs::pebble(), needs::program("openssl"));
-    let (names, [wrong, reached]) = (name_server(), [free_port(), free_port()]);
+    let names = name_server();
+    let [wrong, reached] = [free_port(), free_port()];
     let pebble = Pebble::start(&PebbleOptions { http_port: reached, ..authority(names.address()) });
     let public = |port: u16| format!("[public]\nhttp = [\"127.0.0.1:{port}\"]\n");
     let settings = format!("{}[acme]\nenabled = true\n{}", public(wrong), pebble.settings());
@@ -93,7 +94,8 @@ fn failed_order_is_reported_and_repeated() {
 #[test]
 fn cluster_shares_certificate_and_challenges() {
     require!(needs::pebble(), needs::program("openssl"));
-    let (names, bodies) = (name_server(), tempfile::tempdir().expect("a temporary folder"));
+    let names = name_server();
+    let bodies = tempfile::tempdir().expect("a temporary folder");
     let ports = [(); 3].map(|()| free_port());
     // The authority reaches only the last node, as can happen behind a load balancer.
     let pebble = Pebble::start(&PebbleOptions { http_port: ports[2], ..authority(names.address()) });
@@ -122,7 +124,8 @@ fn cluster_shares_certificate_and_challenges() {
 #[test]
 fn certificate_is_renewed_and_survives_restart() {
     require!(needs::pebble(), needs::program("openssl"));
-    let (names, https) = (name_server(), free_port());
+    let names = name_server();
+    let https = free_port();
     let options = PebbleOptions { tls_port: https, lifetime_seconds: 30, ..authority(names.address()) };
     let pebble = Pebble::start(&options);
     let settings = format!(

@@ -305,7 +305,8 @@ fn administrator_clicks_through_console() {
     names.add_mx(DOMAIN, 10, HOST_NAME);
     names.add_address("far.test", Ipv4Addr::LOCALHOST);
     let settings = format!("[public]\nhttps = [\"127.0.0.1:{}\"]\n", free_port());
-    let (name_server, outbound_port) = (Some(names.address()), Some(free_port()));
+    let name_server = Some(names.address());
+    let outbound_port = Some(free_port());
     let options = Options { name_server, outbound_port, settings, ..Options::default() };
     let server = TestServer::start_with(&["ann", "bob"], &options);
     server.cli(&["account", "role", &address("ann"), "--whole-server"]).succeeded();
@@ -345,10 +346,12 @@ fn administrator_clicks_through_console() {
 #[test]
 fn console_of_backup_node_shows_regions() {
     require!(needs::browser());
-    let (bodies, names) = (tempfile::tempdir().expect("a temporary folder"), NameServer::start());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let names = NameServer::start();
     let prepare =
         |region| node(&Options { name_server: Some(names.address()), ..in_region(region, &bodies) });
-    let (mut primary, mut backup) = (prepare("south"), prepare("north"));
+    let mut primary = prepare("south");
+    let mut backup = prepare("north");
     found(&mut primary);
     join(&mut backup, &primary);
     primary.cli(&["account", "role", &address("ann"), "--whole-server"]);

@@ -16,7 +16,8 @@ fn json(server: &TestServer, arguments: &[&str]) -> Value {
 
 #[test]
 fn deleted_messages_and_folders_come_back() {
-    let (server, ann) = (TestServer::start(&["ann"]), address("ann"));
+    let server = TestServer::start(&["ann"]);
+    let ann = address("ann");
     for subject in ["=?utf-8?q?Gr=C3=BC=C3=9Fe?=", "second", "third"] {
         mail::deliver(&server, "ann", subject);
     }
@@ -67,7 +68,8 @@ fn deleted_messages_and_folders_come_back() {
 
 #[test]
 fn legal_hold_keeps_account_and_its_deleted_mail() {
-    let (server, ann) = (TestServer::start(&["adam", "ann"]), address("ann"));
+    let server = TestServer::start(&["adam", "ann"]);
+    let ann = address("ann");
     for subject in ["first", "second"] {
         mail::deliver(&server, "ann", subject);
     }

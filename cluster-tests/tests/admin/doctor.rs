@@ -31,7 +31,8 @@ fn finding(findings: &Value, check: &str) -> Value {
 #[test]
 fn one_node_runs_doctor_at_two_and_alerts() {
     require!(needs::faketime());
-    let (names, clock) = (NameServer::start(), FakeClock::default());
+    let names = NameServer::start();
+    let clock = FakeClock::default();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs().cast_signed();
     // Set the clock forward to the next 01:00 UTC.
     let offset = (3600 - now).rem_euclid(86_400);
@@ -148,12 +149,14 @@ fn publish_changes_only_own_records() {
         let answer = run(kdig.arg(format!("{label}{DOMAIN}")).arg(kind)).succeeded().stdout;
         answer.split_whitespace().collect::<Vec<_>>().join(" ")
     };
-    let (address, key) = (knot.address().to_string(), server.data().join("key"));
+    let address = knot.address().to_string();
+    let key = server.data().join("key");
     let publish = |domain: &str, flags: &[&str]| {
         let mut command = server.command(&["domain", "publish", domain, "--name-server", &address]);
         run(command.arg("--key-file").arg(&key).args(flags))
     };
-    let (soa, servers) = (dig("", "SOA"), dig("", "NS"));
+    let soa = dig("", "SOA");
+    let servers = dig("", "NS");
     fs::write(&key, "hmac-sha256:sterna:d3Jvbmc=").expect("written");
     assert!(publish(DOMAIN, &["--yes"]).failed().stderr.contains("refused an update"));
     // Convert the key file to CRLF, as Notepad saves it.

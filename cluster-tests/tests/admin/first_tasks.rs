@@ -19,7 +19,8 @@ use crate::support::mail;
 #[test]
 fn addresses_that_lead_nowhere_are_reported() {
     let server = TestServer::start(&["ann"]);
-    let (sales, lost) = (address("sales"), address("lost"));
+    let sales = address("sales");
+    let lost = address("lost");
     let added = server.cli(&["alias", "add", &sales, &format!("{},{lost}", address("ann"))]);
     assert!(added.stderr.contains(&format!("{lost} does not exist")), "{}", added.stderr);
     let shown: Value =

@@ -20,7 +20,8 @@ const HALF_A_HELLO: &[u8] = &[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0x
 fn slow_logins_and_half_open_handshakes_time_out() {
     let settings = "[limits]\ncommand_timeout_seconds = 15\nlogin_timeout_seconds = 15\n";
     let fixture = AttackFixture::begin("slow clients", settings);
-    let (port, sources) = (|service| fixture.server.port(service), 0..50);
+    let port = |service| fixture.server.port(service);
+    let sources = 0..50;
     let mut slow = ManyConnections::default();
     for (service, count) in
         [(Service::Mx, 1_500), (Service::Submission, 500), (Service::Imap, 2_000), (Service::Pop3, 1_000)]
@@ -49,9 +50,9 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
     let fixture = AttackFixture::begin("one source", "");
     let before = fixture.process.descriptors();
     let mut crowd = ManyConnections::default();
-    crowd.join(fixture.server.port(Service::Imap), (4_000, 0..1), true, &[]);
-    crowd.join(fixture.server.port(Service::Mx), (700, 0..1), true, &[]);
-    crowd.join(fixture.server.port(Service::Pop3), (300, 0..1), true, &[]);
+    crowd.join(fixture.server.port(Service::Imap), 4_000, 0..1, true, &[]);
+    crowd.join(fixture.server.port(Service::Mx), 700, 0..1, true, &[]);
+    crowd.join(fixture.server.port(Service::Pop3), 300, 0..1, true, &[]);
     assert_eq!((crowd.greeted_with("* OK"), crowd.greeted_with("* BYE [UNAVAILABLE]")), (500, 3_500));
     assert_eq!((crowd.greeted_with("220 "), crowd.greeted_with("421 4.3.2")), (100, 600));
     assert_eq!((crowd.greeted_with("+OK"), crowd.greeted_with("-ERR [SYS/TEMP]")), (100, 200));
@@ -59,7 +60,7 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
     // Open connections and close them immediately.
     for service in [Service::Mx, Service::Submissions, Service::Imap, Service::Imaps, Service::Pop3s] {
         let mut crowd = ManyConnections::default();
-        crowd.join(fixture.server.port(service), (400, 0..40), false, &[]);
+        crowd.join(fixture.server.port(service), 400, 0..40, false, &[]);
     }
     // The margin of 16 allows for descriptors that the server uses for the probe client and for storage.
     wait_for("the server to close descriptors", || {
@@ -78,7 +79,7 @@ fn thousands_of_idle_clients_receive_updates() {
     let words: &[&[u8]] =
         &[b"a LOGIN ann@example.test \"correct horse battery\"\r\n", b"b SELECT INBOX\r\n", b"c IDLE\r\n"];
     let without = fixture.process.resident_octets();
-    crowd.join(fixture.server.port(Service::Imap), (2_000, 0..40), true, words);
+    crowd.join(fixture.server.port(Service::Imap), 2_000, 0..40, true, words);
     let each = fixture.process.resident_octets().saturating_sub(without) / 2_000;
     fixture.print(&format!("{each} octets resident per connection"));
     mail::deliver(&fixture.server, "ann", "to all of them");

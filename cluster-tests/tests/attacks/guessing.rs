@@ -88,7 +88,8 @@ fn password_guessing_does_not_block_other_logins() {
     let begin = Instant::now();
     std::thread::scope(|scope| {
         for thread in 0..THREADS {
-            let (fixture, running) = (&fixture, &running);
+            let fixture = &fixture;
+            let running = &running;
             scope.spawn(move || {
                 let services = [Service::Imap, Service::Pop3, Service::Imap, Service::Submissions];
                 let service = services[thread % services.len()];
@@ -105,7 +106,8 @@ fn password_guessing_does_not_block_other_logins() {
         }
         // `ACCOUNTS` includes the attacked account. Every account must still be able to log in, both from its
         // usual IP address and from a new one.
-        let (mut at_home, mut elsewhere) = (Vec::new(), Vec::new());
+        let mut at_home = Vec::new();
+        let mut elsewhere = Vec::new();
         while running.load(Ordering::Relaxed) > 0 {
             for (home, account) in ACCOUNTS.into_iter().enumerate() {
                 at_home.push(log_in(&fixture, account, home));

@@ -26,7 +26,8 @@ fn many_small_networks_do_not_close_port() {
         (wire, is_served)
     };
     // Each /48 may have 160 connections, so two /48 networks use up the port's connection limit.
-    let (mut crowd, mut served) = (Vec::new(), 0);
+    let mut crowd = Vec::new();
+    let mut served = 0;
     for number in 0..600 {
         let (wire, is_served) =
             connect(&format!("2001:db8:{:x}:{:x}::1", number % 2, number / 2 % 256 * 256));

@@ -33,7 +33,8 @@ fn start_slow_host(address: Ipv4Addr, port: u16) {
 #[test]
 fn slow_mail_hosts_do_not_delay_other_mail() {
     require!(needs::program("smtp-sink"));
-    let (names, port) = (NameServer::start(), free_port());
+    let names = NameServer::start();
+    let port = free_port();
     let hosts = ["slow.test", "silent.test", "quick.test"].map(|domain| {
         let host = loopback_address();
         names.add_mx(domain, 10, &format!("mx.{domain}"));

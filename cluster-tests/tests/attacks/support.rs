@@ -46,7 +46,8 @@ impl AttackFixture {
     #[track_caller]
     pub(super) fn finish(mut self) {
         let served = self.neighbour.take().expect("the probe client is running").stop();
-        let (now, peak) = (self.process.resident_octets() >> 20, self.process.peak_octets() >> 20);
+        let now = self.process.resident_octets() >> 20;
+        let peak = self.process.peak_octets() >> 20;
         self.print(&format!(
             "{:?} in total, {} rounds served, longest wait {:?}, resident {now} MiB, peak {peak} MiB",
             self.begin.elapsed(),

@@ -27,7 +27,8 @@ pub(super) async fn refusal(config: &BucketConfig) -> String {
 
 #[tokio::test]
 async fn bucket_check_names_cause_of_failure() {
-    let (server, folder) = (S3Server::start(&[BUCKET]), tempfile::tempdir().expect("a folder"));
+    let server = S3Server::start(&[BUCKET]);
+    let folder = tempfile::tempdir().expect("a folder");
     let right = bucket_config(&server, folder.path());
     let missing = refusal(&BucketConfig { bucket: "elsewhere".into(), ..right.clone() }).await;
     assert_eq!(missing, "S3 bucket \"elsewhere\" does not exist");
@@ -48,7 +49,8 @@ async fn bucket_check_names_cause_of_failure() {
 
 #[tokio::test]
 async fn bucket_check_names_rejected_setting() {
-    let (server, folder) = (S3Server::start(&[BUCKET]), tempfile::tempdir().expect("a folder"));
+    let server = S3Server::start(&[BUCKET]);
+    let folder = tempfile::tempdir().expect("a folder");
     let config = bucket_config(&server, folder.path());
     let rejections = [
         (400, "AuthorizationHeaderMalformed", "bodies.region must be \"garage\""),
@@ -64,7 +66,8 @@ async fn bucket_check_names_rejected_setting() {
 
 #[tokio::test]
 async fn bucket_check_reports_conditional_write_support() {
-    let (server, folder) = (S3Server::start(&[BUCKET]), tempfile::tempdir().expect("a folder"));
+    let server = S3Server::start(&[BUCKET]);
+    let folder = tempfile::tempdir().expect("a folder");
     let config = bucket_config(&server, folder.path());
     let bodies = open(&Database::new(MemoryEngine::new()), &config, settings()).await;
     let report = async || bodies.check_bucket().await.expect("the check passes").expect("a bucket");
@@ -80,7 +83,8 @@ async fn bucket_check_reports_conditional_write_support() {
 
 #[tokio::test]
 async fn bucket_check_succeeds_once_bucket_answers() {
-    let (server, folder) = (S3Server::start(&[BUCKET]), tempfile::tempdir().expect("a folder"));
+    let server = S3Server::start(&[BUCKET]);
+    let folder = tempfile::tempdir().expect("a folder");
     let config = bucket_config(&server, folder.path());
     let patient = open(&Database::new(MemoryEngine::new()), &config, settings()).await;
     for kind in RequestKind::ALL {

@@ -20,7 +20,8 @@ async fn bucket_requests_survive_every_fault() {
     let fixture = BucketFixture::new(settings()).await;
     let plan = fixture.server.plan();
     for (seed, fault) in (0..).zip(Fault::ALL) {
-        let (short, long) = (noise(seed, 30_000), noise(seed + 100, LONG));
+        let short = noise(seed, 30_000);
+        let long = noise(seed + 100, LONG);
         let met = |kind: RequestKind| assert_eq!(plan.left(), 0, "no {kind:?} request got {fault:?}");
 
         plan.next(RequestKind::Put, fault);
@@ -185,7 +186,8 @@ async fn request_metrics_match_requests_received() {
         assert_eq!(meter.traffic(kind).requests, fixture.server.plan().asked(kind), "{kind:?}");
     }
     assert_eq!(meter.traffic(RequestKind::Put).faults, 1);
-    let (sent, received) = (meter.traffic(RequestKind::Part), meter.traffic(RequestKind::Get));
+    let sent = meter.traffic(RequestKind::Part);
+    let received = meter.traffic(RequestKind::Get);
     assert!(sent.sent_octets > LONG as u64 + (5 << 20), "a retried part must count twice: {sent:?}");
     assert!(received.received_octets > LONG as u64, "{received:?}");
     assert!(meter.cost_microdollars() > 0);

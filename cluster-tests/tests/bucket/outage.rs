@@ -61,7 +61,8 @@ fn cluster_packs_all_mail_after_bucket_outage() {
 fn deliver(trio: &TestCluster, numbers: std::ops::Range<usize>) {
     thread::scope(|scope| {
         for sender in 0..SENDERS {
-            let (node, mine) = (&trio.nodes[sender % 3], numbers.clone().skip(sender).step_by(SENDERS));
+            let node = &trio.nodes[sender % 3];
+            let mine = numbers.clone().skip(sender).step_by(SENDERS);
             scope.spawn(move || {
                 let mut wire = mail::greet(node);
                 for number in mine {

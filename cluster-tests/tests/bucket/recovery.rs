@@ -17,7 +17,8 @@ const MESSAGES: usize = 40;
 fn mail_of_lost_machines_is_recovered_from_bucket() {
     let s3 = S3Server::start(&[BUCKET]);
     let folder = tempfile::tempdir().expect("a folder");
-    let (key, maildirs) = (folder.path().join("cluster.key"), folder.path().join("mail"));
+    let key = folder.path().join("cluster.key");
+    let maildirs = folder.path().join("mail");
     let options = options(&s3, "");
     let lost = TestServer::start_with(&["ann", "bob"], &options);
     deliver(&lost, 0..MESSAGES, 6_000);
@@ -27,7 +28,8 @@ fn mail_of_lost_machines_is_recovered_from_bucket() {
     drop(lost);
 
     let server = TestServer::prepare(&options);
-    let (folder, key) = (maildirs.to_str().expect("a path"), key.to_str().expect("a path"));
+    let folder = maildirs.to_str().expect("a path");
+    let key = key.to_str().expect("a path");
     let recover = || -> Value {
         let mut command = server.command(&["--json", "bodies", "recover", folder, "--cluster-key", key]);
         let shown = run(command.envs(options.environment.iter().copied())).succeeded().stdout;
@@ -55,7 +57,8 @@ fn mail_of_lost_machines_is_recovered_from_bucket() {
 
 /// Returns the names of all messages below a folder, sorted.
 fn maildir_files(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
-    let (mut folders, mut files) = (vec![folder.to_owned()], Vec::new());
+    let mut folders = vec![folder.to_owned()];
+    let mut files = Vec::new();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).expect("a folder") {
             let path = entry.expect("an entry").path();

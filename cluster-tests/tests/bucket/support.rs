@@ -64,7 +64,8 @@ pub(crate) struct BucketFixture {
 
 impl BucketFixture {
     pub(crate) async fn new(settings: BodyStoreConfig) -> Self {
-        let (server, folder) = (S3Server::start(&[BUCKET]), tempfile::tempdir().expect("a folder"));
+        let server = S3Server::start(&[BUCKET]);
+        let folder = tempfile::tempdir().expect("a folder");
         let config = bucket_config(&server, folder.path());
         let database = Database::new(MemoryEngine::new());
         let bodies = open(&database, &config, settings).await;

@@ -28,7 +28,8 @@ fn mail_survives_loss_of_any_node() {
     };
     send(&cluster, 0, 1, "first".into());
     for killed in 0..3 {
-        let (one, other) = ((killed + 1) % 3, (killed + 2) % 3);
+        let one = (killed + 1) % 3;
+        let other = (killed + 2) % 3;
         cluster.nodes[killed].kill();
         send(&cluster, one, other, format!("without node {}", killed + 1));
         cluster.nodes[killed].run();
@@ -43,7 +44,9 @@ fn mail_survives_loss_of_any_node() {
 #[test]
 fn killed_node_leaves_its_delivery_to_another() {
     require!(needs::program("smtp-sink"));
-    let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
     names.add_address("far.test", remote);
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let options = Options {
@@ -131,7 +134,8 @@ fn sigterm_stops_start_without_quorum() {
 fn stopping_leader_transfers_leadership() {
     let mut cluster = TestCluster::start(&["ann"]);
     let leader = cluster.leader("mail", 0);
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.nodes[leader].terminate();
     assert_eq!(cluster.nodes[leader].wait().code(), Some(0));
     assert_ne!(cluster.leader("mail", one), leader);

@@ -222,7 +222,8 @@ fn loss_of_all_disks_creates_no_cluster() {
 #[test]
 fn node_with_other_secret_stays_outside() {
     let mut cluster = TestCluster::of_voters();
-    let (secret, other) = (cluster.shared_folder().join("secret"), cluster.shared_folder().join("other"));
+    let secret = cluster.shared_folder().join("secret");
+    let other = cluster.shared_folder().join("other");
     fs::write(&other, "a secret that only one knows").expect("written");
     let path = cluster.nodes[2].configuration();
     let right = fs::read_to_string(&path).expect("a configuration");

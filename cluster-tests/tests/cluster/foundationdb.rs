@@ -22,13 +22,15 @@ fn library() -> PathBuf {
 /// Writes `faults` to FoundationDB's cluster file. The test double reads this file to learn which faults to
 /// inject.
 fn say(folder: &Path, faults: &str) {
-    let (new, file) = (folder.join("new"), folder.join("fdb.cluster"));
+    let new = folder.join("new");
+    let file = folder.join("fdb.cluster");
     let text = format!("# double: {faults}\nmail:test@127.0.0.1:4500\n");
     std::fs::write(&new, text).and_then(|()| std::fs::rename(new, file)).expect("written");
 }
 
 fn start(folder: &Path, accounts: &[&str]) -> TestServer {
-    let (library, file) = (library(), folder.join("fdb.cluster"));
+    let library = library();
+    let file = folder.join("fdb.cluster");
     let metadata =
         format!("engine = \"foundationdb\"\ncluster_file = {file:?}\nclient_library = {library:?}\n");
     let settings = format!("[metadata]\n{metadata}[bodies]\nfolder = {:?}\n", folder.join("bodies"));

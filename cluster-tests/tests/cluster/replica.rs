@@ -100,7 +100,8 @@ fn learner_accepts_mail_without_quorum() {
 #[test]
 fn removed_node_is_no_longer_learner() {
     let (options, _bodies) = shared_bodies();
-    let (mut founder, mut other) = (node(&options), node(&options));
+    let mut founder = node(&options);
+    let mut other = node(&options);
     founder.cli(&["cluster", "init"]);
     founder.run();
     other.cli(&join_command(&founder, 1).iter().map(String::as_str).collect::<Vec<_>>());

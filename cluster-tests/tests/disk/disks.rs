@@ -25,7 +25,8 @@ pub(crate) fn on_each(
     numbers: impl Iterator<Item = u64> + Send,
     work: impl Fn(&Disk, u64) + Sync,
 ) {
-    let (numbers, work) = (&Mutex::new(numbers), &work);
+    let numbers = &Mutex::new(numbers);
+    let work = &work;
     std::thread::scope(|scope| {
         for disk in disks {
             scope.spawn(move || {

@@ -143,11 +143,13 @@ fn befall(kind: &Kind, work: Work) {
     let first = &disks[0];
     let thread = std::thread::current();
     let test = thread.name().unwrap_or_default();
-    let (count, begun) = (count(first, work, &kind.actions), Instant::now());
+    let count = count(first, work, &kind.actions);
+    let begun = Instant::now();
     let places =
         spread(setting("STERNA_DISK_FAULTS").unwrap_or(FAULTS), count, setting("STERNA_DISK_FAULT_AT"));
     let faults = places.len();
-    let (came, failures) = (AtomicU64::new(0), Mutex::new(Vec::new()));
+    let came = AtomicU64::new(0);
+    let failures = Mutex::new(Vec::new());
     on_each(&disks, places.into_iter(), |disk, at| match Trial::new(disk, work).bear(kind, at) {
         Ok(failed) => drop(came.fetch_add(u64::from(failed.is_some()), Ordering::Relaxed)),
         Err(error) => {
@@ -156,7 +158,8 @@ fn befall(kind: &Kind, work: Work) {
         }
     });
     let failures = failures.into_inner().expect("not poisoned");
-    let (came, seconds) = (came.into_inner(), begun.elapsed().as_secs());
+    let came = came.into_inner();
+    let seconds = begun.elapsed().as_secs();
     let said = format!("{test}: tried {faults} of {count} fault points, {came} faults occurred, {seconds} s");
     print_uncaptured(&said);
     assert!(failures.is_empty(), "{said}; {} trials failed:\n{}", failures.len(), failures.join("\n"));

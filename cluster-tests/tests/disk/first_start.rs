@@ -30,7 +30,8 @@ struct Server<'a> {
 
 impl<'a> Server<'a> {
     fn new(disk: &'a Disk) -> Self {
-        let (folder, port) = (tempfile::tempdir().expect("a temporary folder"), free_port());
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let port = free_port();
         let nowhere =
             |keys: &[&str]| keys.iter().map(|key| format!("{key} = []\n")).collect::<Vec<_>>().concat();
         let text = [
@@ -99,7 +100,8 @@ fn interrupted_first_start_succeeds_when_repeated() {
     disk.keep_power();
     let points =
         spread(setting("STERNA_START_CUTS").unwrap_or(CUTS), actions, setting("STERNA_START_CUT_AT"));
-    let (count, cut) = (points.len(), points.into_iter().filter(|at| server.start_twice(*at)).count());
+    let count = points.len();
+    let cut = points.into_iter().filter(|at| server.start_twice(*at)).count();
     print_uncaptured(&format!(
         "tried {count} of {actions} interruption points, {cut} starts were interrupted"
     ));

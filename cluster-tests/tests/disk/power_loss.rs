@@ -48,7 +48,8 @@ struct Figures {
 impl<'a> History<'a> {
     fn new(disk: &'a Disk, seed: u64, acks_early: bool) -> Self {
         disk.format();
-        let (random, ledger) = (StdRng::seed_from_u64(seed), ExpectedState::default());
+        let random = StdRng::seed_from_u64(seed);
+        let ledger = ExpectedState::default();
         Self { disk, seed, random, acks_early, ledger, tally: Figures::default() }
     }
 
@@ -121,7 +122,8 @@ fn run_seeds(
 #[test]
 fn acknowledgement_before_sync_is_detected() {
     require!(needs::fuse());
-    let (seeds, caught) = (MAIL_EVERY + 1..2 * MAIL_EVERY, AtomicU64::new(0));
+    let seeds = MAIL_EVERY + 1..2 * MAIL_EVERY;
+    let caught = AtomicU64::new(0);
     let told = |_, outcome: Result<Figures, String>| {
         let is_caught = outcome.is_err_and(|error| error.contains("lost: "));
         caught.fetch_add(u64::from(is_caught), Ordering::Relaxed);
@@ -165,7 +167,8 @@ fn check_quarter(quarter: u64) {
     let first = setting("STERNA_POWER_LOSS_FIRST").unwrap_or(0);
     let seeds = setting("STERNA_POWER_LOSS_SEEDS").unwrap_or(SEEDS);
     let begun = Instant::now();
-    let (figures, failures) = (Mutex::new(Figures::default()), Mutex::new(Vec::new()));
+    let figures = Mutex::new(Figures::default());
+    let failures = Mutex::new(Vec::new());
     let own = first + seeds * quarter / 4..first + seeds * (quarter + 1) / 4;
     run_seeds(own, false, |seed, outcome| match outcome {
         Ok(one) => figures.lock().expect("not poisoned").add(&one),

@@ -66,7 +66,8 @@ impl<'w> Appender<'w> {
     fn append(&mut self, imap: &mut Imap<'_, '_>) -> io::Result<()> {
         let flags = if self.random.random_bool(0.3) { Flags::from(["\\Seen".into()]) } else { Flags::new() };
         self.name.attempt += 1;
-        let (ledger, name) = (&self.world.ledger, &self.name);
+        let ledger = &self.world.ledger;
+        let name = &self.name;
         ledger.begin(name, &[self.place], false);
         let floor = ledger.lower_bounds(self.place);
         let (uid_validity, uid) = imap.append(self.place, &flags, name, true)?;

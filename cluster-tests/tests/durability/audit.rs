@@ -37,7 +37,8 @@ pub(super) struct Counts {
 /// Reads a whole mailbox and checks its UIDs, MODSEQs, counters and texts.
 fn mailbox(imap: &mut Imap<'_, '_>, ledger: &Ledger, place: Mailbox) -> io::Result<Found> {
     let status = imap.status(place)?;
-    let (mut found, mut octets) = (BTreeMap::new(), 0);
+    let mut found = BTreeMap::new();
+    let mut octets = 0;
     let look = |message: Fetched| {
         let Fetched { uid, modseq, size_octets, .. } = message;
         let last = found.last_key_value().map_or(0, |(last, _)| *last);
@@ -163,16 +164,16 @@ pub(super) fn far(sink: &Sink) -> HashSet<Name> {
 }
 
 /// Checks that each account's usage equals the size of its messages.
-pub(super) fn quotas(server: (usize, &TestServer), world: &SharedState, found: &HashMap<Mailbox, Found>) {
+pub(super) fn quotas(at: usize, server: &TestServer, world: &SharedState, found: &HashMap<Mailbox, Found>) {
     for account in 0..ACCOUNTS.len() {
         let of_account = found.iter().filter(|(place, _)| place.account == account);
-        quota(server, world, account, of_account.map(|(_, found)| found.octets).sum());
+        quota(at, server, world, account, of_account.map(|(_, found)| found.octets).sum());
     }
 }
 
 /// Checks that the account's usage is exactly `octets`: a further message must be accepted if the quota
 /// leaves exactly enough space for it, and rejected if the quota is one octet smaller.
-fn quota((at, server): (usize, &TestServer), world: &SharedState, account: usize, octets: u64) {
+fn quota(at: usize, server: &TestServer, world: &SharedState, account: usize, octets: u64) {
     let name = Name { kind: "append", account, client: 99, number: 1, attempt: 1, octets: 100, addresses: 0 };
     let whole = octets + name.text().len() as u64;
     let place = Mailbox { account, mailbox: MAILBOXES[1] };

@@ -46,7 +46,9 @@ fn options(names: &NameServer, port: u16, clock: &FakeClock, settings: &str) -> 
 #[test]
 fn queue_survives_wall_clock_jumps() {
     require!(needs::program("smtp-sink"), needs::faketime());
-    let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", remote);
     let clock = FakeClock::default();
@@ -79,7 +81,9 @@ fn queue_survives_wall_clock_jumps() {
 #[test]
 fn queue_survives_clock_jumps_of_one_node() {
     require!(needs::program("smtp-sink"), needs::faketime());
-    let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", remote);
     let bodies = tempfile::tempdir().expect("a temporary folder");

@@ -41,7 +41,9 @@ fn cluster_faults_lose_no_acknowledged_mail() {
     let seed = setting("STERNA_ZERO_LOSS_SEED").unwrap_or(SEED);
     let length = seconds.map(|seconds| format!(" STERNA_ZERO_LOSS_SECONDS={seconds}")).unwrap_or_default();
     say(&format!("STERNA_ZERO_LOSS_SEED={seed}{length}"));
-    let (far, s3, network) = (Far::start(), S3Server::start(&[support::BUCKET]), Network::default());
+    let far = Far::start();
+    let s3 = S3Server::start(&[support::BUCKET]);
+    let network = Network::default();
     let has_disks = !skips("the power losses of cluster_faults_lose_no_acknowledged_mail", needs::fuse());
     let disks = if has_disks { disks::disks() } else { Vec::new() };
     let clocks = <[FakeClock; 3]>::default();
@@ -72,7 +74,7 @@ fn cluster_faults_lose_no_acknowledged_mail() {
         let verified = programs::run(&mut nodes[1].command(&["bodies", "verify"]));
         verified.status.success().then_some(())
     });
-    audit::quotas((2, &nodes[2]), &world, &found);
+    audit::quotas(2, &nodes[2], &world, &found);
     report(&world, &struck, &counts);
     say(&editor::report(editors.values()));
 }
@@ -102,7 +104,8 @@ fn strike_again_and_again(
     long: Option<Duration>,
 ) -> Struck {
     let mut random = StdRng::seed_from_u64(world.seed);
-    let (begin, mut struck) = (Instant::now(), Struck::new());
+    let begin = Instant::now();
+    let mut struck = Struck::new();
     let kinds = kinds();
     for fault in faults::without_end(kinds, StdRng::seed_from_u64(world.seed), !injector.disks.is_empty()) {
         world.after_steps(random.random_range(STEPS));

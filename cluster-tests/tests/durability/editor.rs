@@ -246,7 +246,8 @@ impl<'w> Editor<'w> {
     fn own(&mut self, octets: usize, addresses: usize) -> Own {
         self.number += 1;
         let account = self.places[0].account;
-        let (kind, number) = (self.kind, self.number);
+        let kind = self.kind;
+        let number = self.number;
         let name = Name { kind, account, client: account, number, attempt: 1, octets, addresses };
         let flags = if addresses > 0 { Flags::new() } else { self.some_flags() };
         Own { name, flags }

@@ -40,8 +40,8 @@ struct Deaths {
 #[test]
 fn repeated_kills_lose_no_acknowledged_mail() {
     require!(needs::program("smtp-sink"));
-    let (kills, seed) =
-        (setting("STERNA_KILLS").unwrap_or(KILLS), setting("STERNA_KILL_SEED").unwrap_or(SEED));
+    let kills = setting("STERNA_KILLS").unwrap_or(KILLS);
+    let seed = setting("STERNA_KILL_SEED").unwrap_or(SEED);
     say(&format!("STERNA_KILL_SEED={seed} STERNA_KILLS={kills}"));
     let begin = Instant::now();
     let far = Far::start();
@@ -53,14 +53,15 @@ fn repeated_kills_lose_no_acknowledged_mail() {
     let found = audit::mailboxes(&world, 0);
     let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), &editors);
     server.cli(&["bodies", "verify", "--read"]);
-    audit::quotas((0, &server), &world, &found);
-    report(&world, &deaths, &counts, (loaded, begin.elapsed()));
+    audit::quotas(0, &server, &world, &found);
+    report(&world, &deaths, &counts, loaded, begin.elapsed());
     say(&editor::report(editors.values()));
 }
 
 fn kill_again_and_again(server: &mut TestServer, world: &SharedState, kills: u64) -> Deaths {
     let mut random = StdRng::seed_from_u64(world.seed);
-    let (mut deaths, mut longest) = (Deaths::default(), Duration::from_millis(500));
+    let mut deaths = Deaths::default();
+    let mut longest = Duration::from_millis(500);
     while deaths.kills < kills {
         world.after_steps(random.random_range(STEPS));
         world.fault_started("a kill");
@@ -83,7 +84,7 @@ fn kill_again_and_again(server: &mut TestServer, world: &SharedState, kills: u64
     deaths
 }
 
-fn report(world: &SharedState, deaths: &Deaths, counts: &Counts, (loaded, all): (Duration, Duration)) {
+fn report(world: &SharedState, deaths: &Deaths, counts: &Counts, loaded: Duration, all: Duration) {
     let Deaths { kills, while_starting, restarts } = deaths;
     let longest = restarts.iter().max().copied().unwrap_or_default();
     let sum: Duration = restarts.iter().sum();

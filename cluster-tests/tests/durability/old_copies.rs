@@ -45,7 +45,8 @@ fn copy_of_running_node_loses_no_mail() {
 #[test]
 fn going_back_to_copies_one_by_one_loses_no_mail() {
     require!(needs::program("smtp-sink"));
-    let (old, new) = (binary::sterna(), binary::other_release());
+    let old = binary::sterna();
+    let new = binary::other_release();
     keeps_all_mail(old, |trio, world| {
         let copies = [0, 1, 2].map(|place| {
             world.fault_started("an upgrade");

@@ -68,7 +68,8 @@ fn released_cluster_node_opens_unchanged() {
     require!(needs::program("python3"));
     for version in versions() {
         assert_opens(&version, "raft", |folder| {
-            let (port, bodies) = (free_port(), folder.join("bodies"));
+            let port = free_port();
+            let bodies = folder.join("bodies");
             format!(
                 "[metadata]\nengine = \"raft\"\n[cluster]\nlisten = [\"127.0.0.1:{port}\"]\n\
                  address = \"127.0.0.1:{port}\"\n[bodies]\nfolder = {bodies:?}\n"

@@ -126,7 +126,8 @@ impl SharedState {
     pub(super) fn after_steps(&self, count: u64) {
         let due = self.steps() + count;
         self.due.store(due, Ordering::SeqCst);
-        let (mut seen, mut moved) = (0, Instant::now());
+        let mut seen = 0;
+        let mut moved = Instant::now();
         loop {
             self.check();
             let steps = self.steps();

@@ -26,7 +26,8 @@ const PACE: Duration = Duration::from_millis(300);
 /// Starts a cluster with this binary, runs `meanwhile` while clients work, and checks that every acknowledged
 /// message is there.
 pub(super) fn keeps_all_mail(binary: &Path, meanwhile: impl FnOnce(&mut TestCluster, &SharedState)) {
-    let (far, bodies) = (Far::start(), tempfile::tempdir().expect("a temporary folder"));
+    let far = Far::start();
+    let bodies = tempfile::tempdir().expect("a temporary folder");
     let options = far.options();
     let settings =
         options.settings.replace("[bodies]\n", &format!("[bodies]\nfolder = {:?}\n", bodies.path()));

@@ -73,7 +73,8 @@ pub(super) struct Far {
 impl Far {
     pub(super) fn start() -> Self {
         let names = NameServer::start();
-        let (remote, port) = (loopback_address(), free_port());
+        let remote = loopback_address();
+        let port = free_port();
         names.add_mx(FAR, 10, "mx.far.test");
         names.add_address("mx.far.test", remote);
         Self { sink: Sink::accepting(remote, port), names, port }

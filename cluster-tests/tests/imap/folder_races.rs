@@ -18,7 +18,8 @@ fn concurrent_rename_delete_and_append_take_turns() {
     let cluster = TestCluster::start(&["ann"]);
     cluster.nodes[0].cli(&["account", "set", "ann@example.test", "--quota", "1MB"]);
     let mut clients = cluster.nodes.each_ref().map(|node| mail::log_in(node, "ann"));
-    let (mut last_validity, mut outcomes) = (0, BTreeMap::<_, u32>::new());
+    let mut last_validity = 0;
+    let mut outcomes = BTreeMap::<_, u32>::new();
     for round in 0..60 {
         mail::command(&mut clients[0], "CREATE Old");
         let validity = status(&mut clients[1], "Old", "UIDVALIDITY").expect("just created");

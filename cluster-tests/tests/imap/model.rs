@@ -39,7 +39,9 @@ fn random_commands_match_naive_account() {
     let cluster = TestCluster::start(&["ann"]);
     let mut rng = StdRng::seed_from_u64(seed);
     let mut clients = CLIENTS.map(|(extensions, mailbox)| SynchronizingClient::new(extensions, mailbox));
-    let (mut account, mut rounds, mut connects) = (NaiveAccount::default(), 0, 0);
+    let mut account = NaiveAccount::default();
+    let mut rounds = 0;
+    let mut connects = 0;
     let mut readers = cluster.nodes.each_ref().map(|node| {
         let mut reader = SynchronizingClient::new("", 0);
         reader.connect(node, false);
@@ -120,7 +122,8 @@ fn can_lead_to(before: &NaiveAccount, changes: &[(usize, Change)], after: &Naive
         return before == after;
     }
     (0..changes.len()).any(|first| {
-        let (mut account, mut rest) = (before.clone(), changes.to_vec());
+        let mut account = before.clone();
+        let mut rest = changes.to_vec();
         let (selected, change) = rest.remove(first);
         change.apply(&mut account, selected);
         can_lead_to(&account, &rest, after)

@@ -45,7 +45,8 @@ fn transcripts_pass_on_three_nodes() {
 }
 
 fn play_all(nodes: &[TestServer]) {
-    let (files, next) = (files(), AtomicUsize::new(0));
+    let files = files();
+    let next = AtomicUsize::new(0);
     nodes[0].cli(&["domain", "add", DOMAIN]);
     create_account(&nodes[0], &format!("ann@{DOMAIN}"), None);
     let play_next = || {
@@ -208,7 +209,8 @@ impl<'t> Player<'t> {
             self.connections.insert(number, wire.start_tls(self.node(number).authority()));
             return Ok(());
         }
-        let (wire, mut octets) = (self.connection(number), Vec::new());
+        let wire = self.connection(number);
+        let mut octets = Vec::new();
         let line = loop {
             match wire.try_octets(1) {
                 Ok(octet) => octets.extend(octet),

@@ -201,7 +201,8 @@ fn killed_maildir_import_continues_without_duplicates() {
 #[test]
 fn repeated_import_leaves_deleted_empty_folder_deleted() {
     require!(needs::program("python3"));
-    let (server, folder) = (TestServer::start(&["ann"]), tempfile::tempdir().expect("a temporary folder"));
+    let server = TestServer::start(&["ann"]);
+    let folder = tempfile::tempdir().expect("a temporary folder");
     let add = |name: &str| std::fs::create_dir_all(folder.path().join(name)).expect("a writable folder");
     let import = || {
         server.cli(&["import", "maildir", &address("ann"), folder.path().to_str().expect("UTF-8")]);
@@ -225,8 +226,10 @@ fn repeated_import_leaves_deleted_empty_folder_deleted() {
 #[test]
 fn links_in_maildir_copy_no_foreign_file() {
     require!(needs::root(), needs::program("python3"));
-    let (server, folder) = (TestServer::start(&["ann"]), tempfile::tempdir().expect("a temporary folder"));
-    let (maildir, private) = (folder.path().join("Maildir"), folder.path().join("private"));
+    let server = TestServer::start(&["ann"]);
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let maildir = folder.path().join("Maildir");
+    let private = folder.path().join("private");
     for (path, name) in [(maildir.join("cur"), "1.own"), (private.clone(), "secret")] {
         std::fs::create_dir_all(&path).expect("a writable folder");
         std::fs::write(path.join(name), format!("Subject: {name}\n\n")).expect("written");
@@ -269,7 +272,8 @@ fn import_logs_in_with_token() {
 #[test]
 fn hmailserver_backup_moves_in_after_killed_import() {
     require!(needs::program("python3"));
-    let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
+    let server = TestServer::start(&[]);
+    let folder = tempfile::tempdir().expect("a folder");
     // Use enough messages that each folder takes several batches.
     let count = setting("STERNA_IMPORT_MESSAGES").unwrap_or(1200).to_string();
     let written = run(python("hmailserver_backup.py").arg(folder.path()).arg(count)).succeeded();
@@ -325,7 +329,8 @@ fn hmailserver_backup_moves_in_after_killed_import() {
 
     assert_eq!((&ann()["name"], &ann()["quota_octets"]), (&"Ann M\u{fc}ller".into(), &(500 << 20).into()));
     let directory = json(server.cli(&["export", "--directory", "--json"]));
-    let (bob, team) = (&directory["accounts"]["bob@old.test"], &directory["groups"]["team@old.test"]);
+    let bob = &directory["accounts"]["bob@old.test"];
+    let team = &directory["groups"]["team@old.test"];
     assert_eq!((&bob["forward"][0], &bob["keep_copy"]), (&"ann@old.test".into(), &false.into()));
     assert_eq!(
         (&team["senders"], &team["members"][1]),
@@ -477,7 +482,8 @@ fn import_into_cluster_survives_loss_of_leader() {
         std::fs::write(current.join(format!("{}.x:2,S", 1_700_000_000 + number)), text).expect("written");
     }
     let leader = cluster.leader("mail", 0);
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     let path = folder.path().to_str().expect("UTF-8");
     let mut import = cluster.nodes[one].command(&["import", "maildir", &address("ann"), path]);
     let mut import = import.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs");

@@ -60,7 +60,8 @@ fn import(server: &TestServer, folder: &Path, schema: &str) -> Run {
 #[test]
 fn four_sql_schemas_give_the_same_directory() {
     require!(needs::mariadb());
-    let (server, folder) = (TestServer::start(&[]), tempfile::tempdir().expect("a folder"));
+    let server = TestServer::start(&[]);
+    let folder = tempfile::tempdir().expect("a folder");
     let _database = start_database(folder.path());
     let json =
         |arguments: &[&str]| serde_json::from_str::<Value>(&server.cli(arguments).stdout).expect("JSON");
@@ -82,7 +83,8 @@ fn four_sql_schemas_give_the_same_directory() {
             );
         }
         let directory = json(&["export", "--directory", "--json"]);
-        let (accounts, far) = (&directory["accounts"], json!(["far@elsewhere.test"]));
+        let accounts = &directory["accounts"];
+        let far = json!(["far@elsewhere.test"]);
         let name = if schema == "ISPmail" { "" } else { "M\u{fc}ller, \"Ann\" \\ \u{5b89}" };
         assert_eq!(
             (&accounts[&ann]["name"], &accounts[&ann]["quota_octets"]),

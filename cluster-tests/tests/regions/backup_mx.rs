@@ -80,7 +80,8 @@ fn delay_link(network: &Network, cluster: &TestCluster, backup: &TestServer) {
 #[test]
 fn mail_arrives_once_after_loss_of_primary_region() {
     require!(needs::postfix());
-    let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let network = Network::default();
     let mut cluster = TestCluster::start_over(&network, &["ann"], |_| in_region("south", &bodies));
     let mut backup = node_behind(&in_region("north", &bodies), |port| network.add_proxy(BACKUP, port));
     join(&mut backup, &cluster.nodes[0]);
@@ -116,7 +117,8 @@ fn mail_arrives_once_after_loss_of_primary_region() {
         (status(&backup)["backup"]["messages"]["entries"] == 0).then_some(())
     });
     wait_for("an empty queue", || mail::queue(&cluster.nodes[0]).is_empty().then_some(()));
-    let (arrived, log) = (subjects(&cluster.nodes[1]), sender.log());
+    let arrived = subjects(&cluster.nodes[1]);
+    let log = sender.log();
     let missing = (0..count).find(|number| !arrived.contains_key(&subject(*number)));
     assert_eq!((missing, arrived.len()), (None, count));
     // Postfix sends a message again if a node was killed before it replied.
@@ -158,7 +160,8 @@ fn send_forged(node: &TestServer) {
 
 #[test]
 fn both_regions_judge_spam_alike() {
-    let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let network = Network::default();
     let names = NameServer::start();
     names.add_text("bank.test", "v=spf1 -all");
     names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
@@ -190,7 +193,8 @@ fn both_regions_judge_spam_alike() {
 
 #[test]
 fn held_mail_keeps_its_facts_and_causes_no_report() {
-    let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let network = Network::default();
     let names = NameServer::start();
     names.add_address("far.test", Ipv4Addr::LOCALHOST);
     let (primary, backup) = two_regions(&network, |region| Options {
@@ -247,8 +251,11 @@ fn held_mail_keeps_its_facts_and_causes_no_report() {
 #[test]
 fn backup_mail_is_archived_and_forwarded_with_srs() {
     require!(needs::program("smtp-sink"));
-    let (bodies, network) = (tempfile::tempdir().expect("a temporary folder"), Network::default());
-    let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let network = Network::default();
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
     names.add_address("far.test", remote);
     let sink = Sink::accepting(remote, port);
     let (primary, backup) = two_regions(&network, |region| Options {
@@ -304,7 +311,8 @@ fn standby_takes_over_after_loss_of_primary_region() {
     let mut wire = mail::log_in(&primary, "ann");
     mail::command(&mut wire, "SELECT INBOX");
     mail::command(&mut wire, "STORE 2 +FLAGS (\\Flagged)");
-    let (before, changed) = (uids_and_flags(&primary), Instant::now());
+    let before = uids_and_flags(&primary);
+    let changed = Instant::now();
     wait_for("a complete copy", || {
         let age = status(&standby)["backup"]["copy_age_seconds"].as_u64()?;
         (age + 1 < changed.elapsed().as_secs()).then_some(())

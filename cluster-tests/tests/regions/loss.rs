@@ -107,7 +107,8 @@ fn drill(standby: &TestServer, primary: &TestServer) -> u64 {
 
 #[test]
 fn destroyed_region_loses_no_mail_older_than_lag() {
-    let (south, north) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
+    let south = tempfile::tempdir().expect("a folder");
+    let north = tempfile::tempdir().expect("a folder");
     let network = Network::default();
     let mut options = in_region("south", &south);
     options.server = format!("public_names = [{HOST_NAME:?}]\n");

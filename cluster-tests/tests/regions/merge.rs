@@ -27,7 +27,8 @@ fn subjects(node: &TestServer) -> Vec<String> {
 #[test]
 fn mail_of_former_primary_region_is_merged_once() {
     let [south, north] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
-    let (network, zone) = (Network::default(), NameServer::start());
+    let network = Network::default();
+    let zone = NameServer::start();
     zone.add_address("elsewhere.test", std::net::Ipv4Addr::LOCALHOST);
     let mut options = in_region("south", &south);
     // Nothing listens at the outbound port, so mail to other domains waits in the queue.

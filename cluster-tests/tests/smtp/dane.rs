@@ -18,7 +18,8 @@ fn mail_goes_only_to_hosts_with_matching_certificate() {
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
     let postfix = RelayHost::start_sender(sink_port, sink_port);
     let digest = certificates::digest(postfix.certificate());
-    let (port, wrong) = (postfix.starttls_port, "00".repeat(32));
+    let port = postfix.starttls_port;
+    let wrong = "00".repeat(32);
     let names = SignedDns::start(&format!(
         "good.test. 60 MX 10 mx.good.test.\nmx.good.test. 60 A 127.0.0.1\n\
          _{port}._tcp.mx.good.test. 60 TLSA 3 0 1 {digest}\n\

@@ -30,7 +30,9 @@ struct Forwarder {
 
 impl Forwarder {
     fn start(policy: &str) -> Self {
-        let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+        let names = NameServer::start();
+        let remote = loopback_address();
+        let port = free_port();
         // `bank.test` also resolves to the sink, so the sink would get any report to the forged sender.
         for domain in ["far.test", "bank.test"] {
             names.add_address(domain, remote);
@@ -40,7 +42,8 @@ impl Forwarder {
             names.add_text(&format!("_dmarc.{domain}"), "v=DMARC1; p=reject");
         }
         let settings = format!("[policy]\nunchecked_networks = []\n{policy}");
-        let (name_server, outbound_port) = (Some(names.address()), Some(port));
+        let name_server = Some(names.address());
+        let outbound_port = Some(port);
         let options = Options { name_server, outbound_port, settings, ..Options::default() };
         let server = TestServer::start_with(&["ann", "bob", "eve"], &options);
         server.cli(&["account", "set", &address("ann"), "--forward", "ann@far.test", "--no-copy"]);
@@ -141,7 +144,8 @@ fn clean_forward_is_not_held_with_junk() {
     // Each message has two recipients that forward to the same address. The first recipient is an alias in
     // `picky.test`, for which the message is junk. The second recipient is an alias in the first message, an
     // account with a script in the second, and a group in the third.
-    let (names, mut wire) = (["away", "bob", "club"], mail::greet(server));
+    let names = ["away", "bob", "club"];
+    let mut wire = mail::greet(server);
     for name in names {
         server.cli(&["alias", "add", &format!("{name}@picky.test"), &format!("{name}@far.test")]);
         wire.ask(&format!("MAIL FROM:<{PLAIN}>"), "250");

@@ -10,7 +10,7 @@ use sterna_cluster_tests::{needs, require};
 use crate::support::mail;
 
 /// Sends a message to the MX. Returns the last reply.
-fn send(server: &TestServer, (from, to): (&str, &str), message: &str) -> String {
+fn send(server: &TestServer, from: &str, to: &str, message: &str) -> String {
     let mut wire = mail::greet(server);
     wire.ask(&format!("MAIL FROM:<{from}>"), "250");
     wire.ask(&format!("RCPT TO:<{to}>"), "250");
@@ -28,7 +28,10 @@ fn value<'a>(message: &'a str, name: &str) -> &'a str {
 #[test]
 fn mailing_list_reaches_members_and_counts_bounces() {
     require!(needs::program("smtp-sink"), needs::program("curl"));
-    let (names, remote, port, https) = (NameServer::start(), loopback_address(), free_port(), free_port());
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
+    let https = free_port();
     names.add_mx("away.test", 10, "mx.away.test");
     names.add_address("mx.away.test", remote);
     let settings = format!("[public]\nhttps = [\"127.0.0.1:{https}\"]\nhost_name = \"localhost\"\n");
@@ -39,7 +42,8 @@ fn mailing_list_reaches_members_and_counts_bounces() {
         ..Options::default()
     };
     let server = TestServer::start_with(&["ann", "bob"], &options);
-    let (list, friend) = (address("dev"), "friend@away.test");
+    let list = address("dev");
+    let friend = "friend@away.test";
     let members = format!("{},{friend}", address("bob"));
     server
         .cli(&["group", "add", &list, "--list", "--owner", &address("ann"), "--member", &members])
@@ -60,19 +64,19 @@ fn mailing_list_reaches_members_and_counts_bounces() {
     assert!(path.starts_with("dev-owner+"), "{path}");
     let report = "Content-Type: multipart/report; boundary=b\r\nSubject: failed\r\n\r\n--b\r\n\r\nAction: failed\r\n--b--";
     let away = "Auto-Submitted: auto-replied\r\nSubject: away\r\n\r\nI am away.";
-    assert!(send(&server, ("", path), away).starts_with("550"), "owners must get no automatic replies");
-    assert!(send(&server, ("", path), report).starts_with("250"));
+    assert!(send(&server, "", path, away).starts_with("550"), "owners must get no automatic replies");
+    assert!(send(&server, "", path, report).starts_with("250"));
     assert!(mail::wait_for_messages(&server, "ann", 1)[0].contains("Subject: failed"));
     let listed = server.cli(&["group", "members", &list]).succeeded().stdout;
     assert!(listed.lines().any(|line| line.split_whitespace().eq([friend, "1", "no"])), "{listed}");
 
     assert!(
-        send(&server, ("x@else.test", &list), "From: x@else.test\r\n\r\nHi").starts_with("550"),
+        send(&server, "x@else.test", &list, "From: x@else.test\r\n\r\nHi").starts_with("550"),
         "mail from a non-member must be refused"
     );
-    assert!(send(&server, (friend, &list), &format!("From: {friend}\r\n{away}")).starts_with("550"));
+    assert!(send(&server, friend, &list, &format!("From: {friend}\r\n{away}")).starts_with("550"));
     let again = format!("From: {friend}\r\nList-Id: <dev.example.test>\r\n\r\nHi");
-    assert!(send(&server, (friend, &list), &again).starts_with("554"), "a mail loop must be refused");
+    assert!(send(&server, friend, &list, &again).starts_with("554"), "a mail loop must be refused");
 
     let link = value(&there, "List-Unsubscribe").trim_matches(['<', '>']);
     let link = link.replace("https://localhost/", &format!("https://localhost:{https}/"));
@@ -88,7 +92,7 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
     let team = address("team");
     server.cli(&["group", "add", &team, "--owner", &address("ann"), "--member", &address("bob")]).succeeded();
     let hello = "From: x@else.test\r\nSubject: hello\r\n\r\nHi";
-    assert!(send(&server, ("x@else.test", &team), hello).starts_with("250"));
+    assert!(send(&server, "x@else.test", &team, hello).starts_with("250"));
     let received = mail::wait_for_messages(&server, "bob", 1);
     assert!(received[0].contains("Return-Path: <x@else.test>"), "{}", received[0]);
 
@@ -100,7 +104,7 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
     assert!(send_as_team().starts_with("550"));
     server.cli(&["group", "set", &team, "--senders", "domain", "--send-as", "members"]).succeeded();
     wait_for("the right to send", || send_as_team().starts_with("250").then_some(()));
-    assert!(send(&server, ("x@else.test", &team), hello).starts_with("550"));
+    assert!(send(&server, "x@else.test", &team, hello).starts_with("550"));
 
     // If the message has other recipients, RCPT for the group gets `452`. The group needs a transaction of
     // its own, because the reply to DATA cannot refuse the message for one recipient only.
@@ -115,7 +119,9 @@ fn group_restricts_senders_and_lets_members_send_as_it() {
 #[test]
 fn restricted_group_checks_resender_instead_of_from() {
     let server = TestServer::start(&["ann", "bob"]);
-    let (list, ann, bob) = (address("dev"), address("ann"), address("bob"));
+    let list = address("dev");
+    let ann = address("ann");
+    let bob = address("bob");
     server.cli(&["group", "add", &list, "--list", "--owner", &ann, "--member", &ann]).succeeded();
     for (resender, author, code) in [("bob", &ann, "550"), ("ann", &bob, "250")] {
         let mut wire = mail::log_in_to_submit(&server, resender);

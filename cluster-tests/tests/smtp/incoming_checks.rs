@@ -146,7 +146,8 @@ fn rules_of_domain_decide_in_order() {
 
 #[test]
 fn allow_list_and_rate_limit_are_reported() {
-    let (names, client) = (NameServer::start(), Ipv4Addr::new(127, 0, 0, 2));
+    let names = NameServer::start();
+    let client = Ipv4Addr::new(127, 0, 0, 2);
     names.add_text("bank.test", "v=spf1 -all");
     names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
     names.add_address("2.0.0.127.good.test", client);
@@ -195,7 +196,8 @@ fn mail_is_accepted_without_name_server() {
 
 #[test]
 fn key_of_block_list_is_never_shown() {
-    let (names, client) = (NameServer::start(), Ipv4Addr::new(127, 0, 0, 2));
+    let names = NameServer::start();
+    let client = Ipv4Addr::new(127, 0, 0, 2);
     names.add_address("2.0.0.127.secretkey.zen.list.test", client);
     let list =
         |kind, zone| format!("[[policy.{kind}]]\nzone = \"{zone}\"\nlisted = [\"{client}\"]\nscore = 4\n");

@@ -13,7 +13,8 @@ use crate::support::mail;
 fn archive_gets_all_mail_with_blind_copies() {
     require!(needs::program("smtp-sink"));
     let dns = NameServer::start();
-    let (remote, port) = (loopback_address(), free_port());
+    let remote = loopback_address();
+    let port = free_port();
     dns.add_mx("far.test", 10, "mx.far.test");
     dns.add_address("mx.far.test", remote);
     let sink = Sink::accepting(remote, port);

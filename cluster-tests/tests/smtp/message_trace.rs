@@ -31,7 +31,8 @@ fn names(steps: &[Value]) -> Vec<&str> {
 fn trace_shows_accepted_refused_and_relayed_mail() {
     require!(needs::program("smtp-sink"));
     let dns = NameServer::start();
-    let (remote, port) = (loopback_address(), free_port());
+    let remote = loopback_address();
+    let port = free_port();
     dns.add_mx("far.test", 10, "mx.far.test");
     dns.add_address("mx.far.test", remote);
     dns.add_mx("null.test", 0, ".");

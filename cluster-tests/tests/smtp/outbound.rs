@@ -23,7 +23,8 @@ fn unavailable_mx_falls_back_to_next() {
     let names = NameServer::start();
     let port = free_port();
     for (domain, is_busy) in [("closed.test", false), ("busy.test", true)] {
-        let (first, second) = (loopback_address(), loopback_address());
+        let first = loopback_address();
+        let second = loopback_address();
         names.add_mx(domain, 20, &format!("mx20.{domain}"));
         names.add_mx(domain, 10, &format!("mx10.{domain}"));
         names.add_address(&format!("mx10.{domain}"), first);
@@ -60,7 +61,8 @@ fn null_mx_bounces_immediately() {
 fn queued_mail_is_delivered_when_remote_returns() {
     require!(needs::program("smtp-sink"));
     let names = NameServer::start();
-    let (remote, port) = (loopback_address(), free_port());
+    let remote = loopback_address();
+    let port = free_port();
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", remote);
     let mut server = server(&names, port);
@@ -83,7 +85,8 @@ fn queued_mail_is_delivered_when_remote_returns() {
 fn rejected_recipient_causes_delivery_status_report() {
     require!(needs::program("smtp-sink"));
     let names = NameServer::start();
-    let (remote, port) = (loopback_address(), free_port());
+    let remote = loopback_address();
+    let port = free_port();
     names.add_mx("strict.test", 10, "mx.strict.test");
     names.add_address("mx.strict.test", remote);
     let _sink = Sink::rejecting(remote, port, "RCPT");
@@ -111,7 +114,8 @@ fn rejected_recipient_causes_delivery_status_report() {
 fn message_reaches_local_and_remote_recipients() {
     require!(needs::program("smtp-sink"));
     let names = NameServer::start();
-    let (remote, port) = (loopback_address(), free_port());
+    let remote = loopback_address();
+    let port = free_port();
     // Without an MX record the domain's own address is used (RFC 5321 §5.1).
     names.add_address("bare.test", remote);
     let sink = Sink::accepting(remote, port);
@@ -133,7 +137,8 @@ fn message_reaches_local_and_remote_recipients() {
 fn old_server_gets_mail_in_ascii() {
     require!(needs::program("smtp-sink"));
     let names = NameServer::start();
-    let (remote, port) = (loopback_address(), free_port());
+    let remote = loopback_address();
+    let port = free_port();
     names.add_address("old.test", remote);
     let sink = Sink::without_eight_bit(remote, port);
     let server = server(&names, port);
@@ -155,7 +160,9 @@ fn old_server_gets_mail_in_ascii() {
 #[test]
 fn redirected_messages_reach_their_new_recipients() {
     require!(needs::program("smtp-sink"));
-    let (names, port, remote) = (NameServer::start(), free_port(), loopback_address());
+    let names = NameServer::start();
+    let port = free_port();
+    let remote = loopback_address();
     let server = server(&names, port);
     names.add_address("wrong.test", loopback_address());
     names.add_address("right.test", remote);

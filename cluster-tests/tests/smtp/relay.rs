@@ -21,7 +21,8 @@ fn route(domain: &str, host: &str, port: u16, more: &str) -> String {
 #[test]
 fn mail_leaves_through_relay_or_waits() {
     require!(needs::program("smtp-sink"), needs::postfix());
-    let (sink_port, names) = (free_port(), NameServer::start());
+    let sink_port = free_port();
+    let names = NameServer::start();
     let sink = Sink::accepting(std::net::Ipv4Addr::LOCALHOST, sink_port);
     let relay = RelayHost::start(sink_port);
     for name in [RELAY_NAME, "other.test"] {
@@ -33,8 +34,10 @@ fn mail_leaves_through_relay_or_waits() {
         format!("login = \"{LOGIN}\"\npassword_file = {:?}\n", folder.path().join(name))
     };
     let trusted = format!("authority = {:?}\n", relay.authority());
-    let (right, wrong) = (file("right", PASSWORD), file("wrong", "guess"));
-    let (starttls, implicit) = (relay.starttls_port, relay.implicit_port);
+    let right = file("right", PASSWORD);
+    let wrong = file("wrong", "guess");
+    let starttls = relay.starttls_port;
+    let implicit = relay.implicit_port;
     let settings = [
         route("*", RELAY_NAME, starttls, &(right.clone() + &trusted)),
         route("implicit.test", RELAY_NAME, implicit, &format!("tls = \"implicit\"\n{right}{trusted}")),

@@ -33,7 +33,8 @@ fn send(server: &TestServer, recipients: &[&str], subject: &str) -> Vec<String> 
 #[test]
 fn relay_domain_waits_for_its_server() {
     require!(needs::program("smtp-sink"), needs::postfix());
-    let (sink_port, names) = (free_port(), NameServer::start());
+    let sink_port = free_port();
+    let names = NameServer::start();
     let sink = Sink::accepting(Ipv4Addr::LOCALHOST, sink_port);
     // The sender's domain has an address record, so a delivery report could reach the sender.
     names.add_address("elsewhere.test", Ipv4Addr::LOCALHOST);

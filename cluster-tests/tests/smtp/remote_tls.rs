@@ -77,11 +77,15 @@ fn certificates_of_remote_hosts_count_where_policies_require_them() {
         needs::signed_dns(),
         needs::program("openssl")
     );
-    let (authority, folder) = (Authority::default(), tempfile::tempdir().expect("a temporary folder"));
+    let authority = Authority::default();
+    let folder = tempfile::tempdir().expect("a temporary folder");
     // Exim runs as a different user, which must be able to read the files.
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("our own folder");
-    let (port, policy_address) = (free_port(), loopback_address());
-    let (mut records, mut hosts, mut policy_hosts) = (String::new(), Vec::new(), Vec::new());
+    let port = free_port();
+    let policy_address = loopback_address();
+    let mut records = String::new();
+    let mut hosts = Vec::new();
+    let mut policy_hosts = Vec::new();
     let mut policy = "version: STSv1\nmode: enforce\nmax_age: 86400\n".to_owned();
     for program in ["postfix", "exim"] {
         let mut group = Vec::new();
@@ -94,7 +98,8 @@ fn certificates_of_remote_hosts_count_where_policies_require_them() {
                 let domain = name.trim_start_matches("mx.");
                 records += &format!("{domain}. 60 MX 10 {name}.\n{name}. 60 A {address}\n");
             }
-            let (sts, dane) = (&names[1], &names[2]);
+            let sts = &names[1];
+            let dane = &names[2];
             let domain = sts.trim_start_matches("mx.");
             records += &format!(
                 "_mta-sts.{domain}. 60 TXT \"v=STSv1; id=1\"\nmta-sts.{domain}. 60 A {policy_address}\n"
@@ -151,7 +156,8 @@ fn required_tls_is_kept_by_dane_and_relay_hosts() {
     let remote = TestServer::start_with(&["ann"], &options);
     remote.cli(&["domain", "add", "far.test"]);
     remote.cli(&["alias", "add", "friend@far.test", &address("ann")]);
-    let (mx, submission) = (remote.port(Service::Mx), remote.port(Service::Submission));
+    let mx = remote.port(Service::Mx);
+    let submission = remote.port(Service::Submission);
     let names = SignedDns::start(&format!(
         "far.test. 60 MX 10 mx.far.test.\nmx.far.test. 60 A 127.0.0.1\nmx.example.test. 60 A 127.0.0.1\n\
          _{mx}._tcp.mx.far.test. 60 TLSA 3 0 1 {}\nplain.test. 60 A 127.0.0.1\n",

@@ -32,8 +32,10 @@ impl Load {
 
     /// As [`Self::start`], with this pause between two messages.
     pub(crate) fn start_with_pace(port: u16, pace: Duration) -> Self {
-        let (is_stopped, sent) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Vec<Instant>>>::default());
-        let (stop, times) = (is_stopped.clone(), sent.clone());
+        let is_stopped = Arc::<AtomicBool>::default();
+        let sent = Arc::<Mutex<Vec<Instant>>>::default();
+        let stop = is_stopped.clone();
+        let times = sent.clone();
         let thread = thread::spawn(move || {
             while !stop.load(Ordering::Relaxed) {
                 let subject = subject(times.lock().len());

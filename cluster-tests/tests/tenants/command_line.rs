@@ -31,7 +31,8 @@ fn output_escapes_control_characters() {
 
     server.cli(&["account", "set", &ann, "--name", NAME]);
     for command in [&["account", "show", &ann][..], &["account", "list"], &["export", "--directory"]] {
-        let (text, json) = (server.cli(command).all(), server.cli(&[command, &["--json"]].concat()).stdout);
+        let text = server.cli(command).all();
+        let json = server.cli(&[command, &["--json"]].concat()).stdout;
         assert_printable(&(text.clone() + &json));
         assert!(text.contains("Ann\\u202enimda"), "{text}");
         assert!(serde_json::from_str::<Value>(&json).expect("JSON").to_string().contains(NAME), "{json}");

@@ -17,11 +17,13 @@ fn log_in(server: &TestServer, name: &str) -> JmapClient {
 #[test]
 fn blob_id_reaches_no_deleted_or_foreign_mail() {
     let server = TestServer::start(&["ann", "bob"]);
-    let (ann, bob) = (log_in(&server, "ann"), log_in(&server, "bob"));
+    let ann = log_in(&server, "ann");
+    let bob = log_in(&server, "bob");
     mail::deliver(&server, "ann", "deleted");
     let deleted = ann.call("Email/query", json!({})).expect("a list")["ids"][0].clone();
     let kept = ann.import(b"Subject: kept\r\n\r\n").expect("stored");
-    let (kept, upload) = (kept["blobId"].as_str().expect("an id"), ann.upload(b"upload").expect("stored"));
+    let kept = kept["blobId"].as_str().expect("an id");
+    let upload = ann.upload(b"upload").expect("stored");
     ann.call("Email/set", json!({"destroy": [deleted]})).expect("destroyed");
     assert_eq!((ann.download(&upload), ann.download(kept).0), ((200, b"upload".to_vec()), 200));
 
@@ -76,8 +78,8 @@ fn streams_report_nothing_after_session_ends() {
     let ann = log_in(&server, "ann");
     let mut events = ann.send("GET /jmap/eventsource?types=*&ping=10", "", b"");
     assert_eq!(events.status(), 200);
-    let (mut pushed, mut asking) =
-        (ann.open_socket().expect("a socket"), ann.open_socket().expect("a socket"));
+    let mut pushed = ann.open_socket().expect("a socket");
+    let mut asking = ann.open_socket().expect("a socket");
     pushed.send(r#"{"@type":"WebSocketPushEnable"}"#);
     pushed.request(&request_text(&[])).expect("push is enabled before this response");
     let mut next_change = || std::iter::from_fn(|| events.line()).find(|line| line == "event: state");

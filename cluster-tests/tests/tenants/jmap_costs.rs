@@ -98,7 +98,8 @@ fn costly_request_does_not_delay_noop() {
         "bodyProperties": (0..256).map(|number| format!("header:{number}")).collect::<Vec<_>>(),
     });
     let mut bob = mail::log_in(&server, "bob");
-    let (before, text) = (ticks(&server), request_text(&[("Email/parse", arguments)]));
+    let before = ticks(&server);
+    let text = request_text(&[("Email/parse", arguments)]);
     let requests: Vec<_> = (0..4).map(|_| ann.begin(&text)).collect();
     wait_for("the requests to run", || (ticks(&server) > before + 50).then_some(()));
     for _ in 0..20 {

@@ -25,7 +25,8 @@ fn assert_outcomes(expected: &[(&str, &str, Option<&str>)]) {
         let case = CASES.iter().find(|case| case.name.contains(name)).expect("a case");
         (case.prepare)(&server);
         process.reset_peak().expect("a running server");
-        let (before, failed) = (process.resident_octets(), failures().len());
+        let before = process.resident_octets();
+        let failed = failures().len();
         let answer = (case.send)(&server);
         let growth = process.peak_octets().saturating_sub(before);
         assert!(growth < GROWTH_OCTETS, "{name}: {growth} octets");

@@ -65,7 +65,8 @@ impl MessageGenerator {
     /// Writes a message to `out`. The message is up to one line shorter than `order.octets`.
     pub(crate) fn write(&self, order: &MessageSpec<'_>, random: &mut SmallRng, out: &mut Vec<u8>) {
         out.clear();
-        let (number, nonce) = (order.number, random.next_u64());
+        let number = order.number;
+        let nonce = random.next_u64();
         let kind = match order.kind {
             Kind::Text => "text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 7bit",
             Kind::Attachment => {
@@ -115,7 +116,9 @@ impl MessageGenerator {
     /// Returns zstd's compression ratio for messages of this kind and size, each compressed separately.
     pub(crate) fn compressibility(&self, kind: Kind, octets: usize) -> anyhow::Result<f64> {
         let mut random = SmallRng::seed_from_u64(2);
-        let (mut message, mut plain, mut packed) = (Vec::new(), 0, 0);
+        let mut message = Vec::new();
+        let mut plain = 0;
+        let mut packed = 0;
         for number in 0..100 {
             self.write(
                 &MessageSpec { kind, octets, to: "user@example.test", number },

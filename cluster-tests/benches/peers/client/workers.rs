@@ -23,7 +23,8 @@ pub(crate) fn run_workers<M: Send, T: Send>(
 ) -> Result<WorkerResults<T>> {
     let start = Barrier::new(members.len());
     let ended: Vec<(Instant, Instant, Result<T>)> = std::thread::scope(|scope| {
-        let (start, work) = (&start, &work);
+        let start = &start;
+        let work = &work;
         let hire = |(number, member)| {
             scope.spawn(move || {
                 start.wait();

@@ -22,7 +22,8 @@ pub(crate) fn durable_writes(folder: &Path, threads: usize, time: Duration) -> R
     let files = (0..threads).map(open).collect::<Result<Vec<File>>>()?;
     let block = vec![b'x'; 4096];
     let shift = run_workers(files, |_, mut file| {
-        let (deadline, mut writes) = (Instant::now() + time, 0_u64);
+        let deadline = Instant::now() + time;
+        let mut writes = 0_u64;
         while Instant::now() < deadline {
             file.write_all(&block)?;
             file.sync_data()?;
@@ -37,7 +38,8 @@ pub(crate) fn durable_writes(folder: &Path, threads: usize, time: Duration) -> R
 /// system itself.
 pub(crate) fn written_octets(folder: &Path) -> Result<u64> {
     let device = fs::metadata(folder)?.dev();
-    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+    let major = rustix::fs::major(device);
+    let minor = rustix::fs::minor(device);
     let table = fs::read_to_string("/proc/diskstats")?;
     let sectors = table.lines().find_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();

@@ -58,7 +58,8 @@ impl Meter {
     /// Starts a measurement.
     pub(crate) fn start(server: &dyn Server) -> Self {
         let roots = server.roots();
-        let (server_s, client_s) = (cpu_seconds(&roots), own_seconds());
+        let server_s = cpu_seconds(&roots);
+        let client_s = own_seconds();
         Self { machine: Times::now(), roots, server_s, client_s }
     }
 
@@ -98,7 +99,8 @@ fn wait_for_quiet_steps(roots: &[u32], step: Duration, longest: Duration) {
     let deadline = Instant::now() + longest;
     // Each idle node of a cluster uses some CPU time for heartbeats. The clock has a resolution of 0.01 s.
     let idle_s = (0.02 * step.as_secs_f64() + 0.01) * roots.len() as f64;
-    let (mut quiet, mut before) = (0, cpu_seconds(roots));
+    let mut quiet = 0;
+    let mut before = cpu_seconds(roots);
     while quiet < QUIET_STEPS && Instant::now() < deadline {
         pause(step);
         let now = cpu_seconds(roots);

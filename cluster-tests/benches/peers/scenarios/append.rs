@@ -5,7 +5,7 @@ use std::time::Instant;
 use anyhow::{Result, bail};
 
 use super::BenchContext;
-use super::stage::APPENDERS;
+use super::context::APPENDERS;
 use crate::client::text::{Kind, MessageSpec, random};
 use crate::client::workers::run_workers;
 use crate::server::address;
@@ -13,21 +13,24 @@ use crate::server::address;
 const CONNECTIONS: usize = 16;
 const OCTETS: usize = 4_096;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    stage.settle();
-    stage.runs(once)
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    context.settle();
+    context.runs(once)
 }
 
-fn once(stage: &mut BenchContext<'_>) -> Result<()> {
-    let sessions = (0..CONNECTIONS).map(|number| stage.imap(APPENDERS + number));
+fn once(context: &mut BenchContext<'_>) -> Result<()> {
+    let sessions = (0..CONNECTIONS).map(|number| context.imap(APPENDERS + number));
     let sessions = sessions.collect::<Result<Vec<_>>>()?;
-    let (library, time) = (stage.library, stage.time());
-    let meter = stage.meter();
+    let library = context.library;
+    let time = context.time();
+    let meter = context.meter();
     let shift = run_workers(sessions, |number, mut session| {
         let before = session.count("INBOX")?;
         let to = address(APPENDERS + number);
-        let (mut random, mut messages) = (random(number as u64), [Vec::new()]);
-        let (deadline, mut appended) = (Instant::now() + time, 0);
+        let mut random = random(number as u64);
+        let mut messages = [Vec::new()];
+        let deadline = Instant::now() + time;
+        let mut appended = 0;
         while Instant::now() < deadline {
             let order = MessageSpec { kind: Kind::Text, octets: OCTETS, to: &to, number: appended };
             library.write(&order, &mut random, &mut messages[0]);
@@ -44,6 +47,6 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
     let load = meter.read();
     let appended: u64 = shift.told.iter().map(|told| told.0).sum();
     let ended = shift.told.iter().map(|told| told.1).max().unwrap_or(shift.began);
-    stage.record("append", appended as f64 / (ended - shift.began).as_secs_f64(), load);
+    context.record("append", appended as f64 / (ended - shift.began).as_secs_f64(), load);
     Ok(())
 }

@@ -56,13 +56,15 @@ fn home(user: usize) -> Ipv4Addr {
     network(20_000 + user)
 }
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let (networks, owners) = if stage.options.is_quick { (100, 30) } else { (10_000, 1_200) };
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let (networks, owners) = if context.options.is_quick { (100, 30) } else { (10_000, 1_200) };
     let server = prepare(owners)?;
     let guesses = (OWNER_INTERVAL * owners as u32).div_duration_f64(GUESS_INTERVAL) as usize;
-    let (answered, began) = (AtomicUsize::new(0), Instant::now());
+    let answered = AtomicUsize::new(0);
+    let began = Instant::now();
     let (waits, took) = thread::scope(|scope| {
-        let (server, answered) = (&server, &answered);
+        let server = &server;
+        let answered = &answered;
         let attack = scope.spawn(move || {
             for number in 0..guesses {
                 pause((began + GUESS_INTERVAL * number as u32).saturating_duration_since(Instant::now()));
@@ -86,9 +88,9 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         (waits, attack.join())
     });
     let took = took.ok().context("the attacker's thread panicked")?;
-    // No machine load is recorded: the meter knows only the server in `stage`, and would count this
+    // No machine load is recorded: the meter knows only the server in `context`, and would count this
     // scenario's own server as another program.
-    let record = |key, value| stage.book.lock().record(key, stage.server.name(), value, None);
+    let record = |key, value| context.book.lock().record(key, context.server.name(), value, None);
     record("attack-rate", answered.into_inner() as f64 * 3_600.0 / took.as_secs_f64());
     record("attack-locked", waits.iter().filter(|wait| wait.is_none()).count() as f64);
     let late = (GUESS_INTERVAL * networks as u32 + QUEUE_TIME).div_duration_f64(OWNER_INTERVAL) as usize;

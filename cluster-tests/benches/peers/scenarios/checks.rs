@@ -27,8 +27,10 @@ const LONGER: u32 = 5;
 /// The client whose mail is not checked.
 const UNCHECKED: Ipv4Addr = Ipv4Addr::new(127, 220, 0, 1);
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let (names, remote, port) = (NameServer::start_with_ttl(3_600), loopback_address(), free_port());
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let names = NameServer::start_with_ttl(3_600);
+    let remote = loopback_address();
+    let port = free_port();
     names.add_address("far.test", remote);
     let options = Options {
         name_server: Some(names.address()),
@@ -45,29 +47,29 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     let server = TestServer::start_with(&accounts, &options);
     publish(&server, &names)?;
     let sink = Sink::accepting(remote, port);
-    let message = signed_message(stage, &server, &sink)?;
+    let message = signed_message(context, &server, &sink)?;
     let port = server.port(Service::Imap);
     let mut readers = (0..ACCOUNTS).map(|user| Imap::log_in(port, None, user)).collect::<Result<Vec<_>>>()?;
     let mut count = || readers.iter_mut().map(|reader| reader.count("INBOX")).sum::<Result<u64>>();
     // Fills the caches.
     deliver(&server, Ipv4Addr::LOCALHOST, &message, Duration::from_millis(200))?;
     let mut loads = [("checks-off", UNCHECKED), ("checks-on", Ipv4Addr::LOCALHOST)];
-    stage.runs(|stage| {
+    context.runs(|context| {
         // Alternate the order of the runs, because delivery slows down as the store grows.
         loads.reverse();
         for (key, client) in loads {
             // Wait, so that this run does not pay for indexing and packing the mail of the previous run.
-            stage.settle_processes(&[server.pid()]);
+            context.settle_processes(&[server.pid()]);
             let before = count()?;
-            let (sent, rate) = deliver(&server, client, &message, stage.time() * LONGER)?;
+            let (sent, rate) = deliver(&server, client, &message, context.time() * LONGER)?;
             // Mail that fails the checks goes to Junk, so counting INBOX also confirms that no mail failed.
             let filed = count()? - before;
             if filed != sent {
                 bail!("{key}: {sent} messages were accepted, but {filed} are in INBOX");
             }
-            // No machine load is recorded: the meter knows only the server in `stage`, and would count this
+            // No machine load is recorded: the meter knows only the server in `context`, and would count this
             // scenario's own server as another program.
-            stage.book.lock().record(key, stage.server.name(), rate, None);
+            context.book.lock().record(key, context.server.name(), rate, None);
         }
         Ok(())
     })
@@ -89,11 +91,11 @@ fn publish(server: &TestServer, names: &NameServer) -> Result<()> {
 }
 
 /// Returns a message with the DKIM signatures that the server adds to outgoing mail.
-fn signed_message(stage: &BenchContext<'_>, server: &TestServer, sink: &Sink) -> Result<Vec<u8>> {
+fn signed_message(context: &BenchContext<'_>, server: &TestServer, sink: &Sink) -> Result<Vec<u8>> {
     let sender = address("user0");
     let order = MessageSpec { kind: Kind::Text, octets: OCTETS, to: "friend@far.test", number: 1 };
     let mut message = Vec::new();
-    stage.library.write_from(&sender, &order, &mut random(1), &mut message);
+    context.library.write_from(&sender, &order, &mut random(1), &mut message);
     let mut client = Smtp::log_in(server.port(Service::Submission), "user0")?;
     client.send_from(&sender, &["friend@far.test".to_owned()], &message)?;
     client.quit()?;

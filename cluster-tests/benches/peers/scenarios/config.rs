@@ -5,7 +5,7 @@ use serde_json::Value;
 use sterna_cluster_tests::server::TestServer;
 
 use super::BenchContext;
-use super::stage::LARGE_USER;
+use super::context::LARGE_USER;
 use crate::results::percentile;
 use crate::server::address;
 
@@ -15,15 +15,15 @@ const CHANGES: usize = 200;
 /// node has really applied the change.
 const LOOKED_AT: usize = 20;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    stage.settle();
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    context.settle();
     let mut run = 0;
-    stage.runs(|stage| {
+    context.runs(|context| {
         run += 1;
-        let changes = if stage.options.is_quick { LOOKED_AT } else { CHANGES };
-        let meter = stage.meter();
+        let changes = if context.options.is_quick { LOOKED_AT } else { CHANGES };
+        let meter = context.meter();
         let mut waits = Vec::with_capacity(changes);
-        let nodes = stage.server.nodes();
+        let nodes = context.server.nodes();
         for change in 0..changes {
             let name = format!("change {change} of run {run}");
             waits.push(rename(nodes[change % nodes.len()], &name, nodes.len())?);
@@ -34,7 +34,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         let load = meter.read();
         for (key, part) in [("config-p50", 0.5), ("config-p99", 0.99), ("config-most", 1.0)] {
             let value = percentile(&mut waits, part).context("the run made no changes")?;
-            stage.record(key, value, load);
+            context.record(key, value, load);
         }
         Ok(())
     })

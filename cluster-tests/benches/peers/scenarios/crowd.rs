@@ -21,9 +21,10 @@ const GAP: Duration = Duration::from_millis(10);
 /// Number of connections that send messages. With this many, a slow commit does not lower the rate.
 const SENDERS: usize = 8;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let (ports, tls) = (stage.server.ports(), trusting(stage.server.authority())?);
-    let users: Vec<usize> = (0..stage.options.sizes.users).collect();
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let ports = context.server.ports();
+    let tls = trusting(context.server.authority())?;
+    let users: Vec<usize> = (0..context.options.sizes.users).collect();
     let connect = |user: usize| -> Result<(Imap, u64)> {
         let mut session = Imap::log_in(ports.imaps, Some(&tls), user)?;
         let known = session.select("INBOX")?;
@@ -32,15 +33,18 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     };
     let of_user = |user: &usize| (0..SESSIONS_PER_USER).map(|_| connect(*user)).collect::<Result<Vec<_>>>();
     let mut sessions = users.iter().map(of_user).collect::<Result<Vec<_>>>()?;
-    record_resident(stage, "crowd-rss");
-    stage.runs(|stage| {
-        let (meter, library, users) = (stage.meter(), stage.library, &users);
+    record_resident(context, "crowd-rss");
+    context.runs(|context| {
+        let meter = context.meter();
+        let library = context.library;
+        let users = &users;
         let mut waits = thread::scope(|scope| {
             let watchers: Vec<_> = sessions.iter_mut().map(|all| scope.spawn(move || watch(all))).collect();
             let began = Instant::now();
             let send = move |first: usize| {
-                let (mut sender, mut random, mut message) =
-                    (Smtp::connect(ports.smtp)?, random(0), Vec::new());
+                let mut sender = Smtp::connect(ports.smtp)?;
+                let mut random = random(0);
+                let mut message = Vec::new();
                 let mut accepted = Vec::new();
                 for (place, user) in users.iter().enumerate().skip(first).step_by(SENDERS) {
                     pause((began + GAP * place as u32).saturating_duration_since(Instant::now()));
@@ -64,7 +68,11 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             }
             anyhow::Ok(waits)
         })?;
-        stage.record("crowd-p99", percentile(&mut waits, 0.99).context("no message was sent")?, meter.read());
+        context.record(
+            "crowd-p99",
+            percentile(&mut waits, 0.99).context("no message was sent")?,
+            meter.read(),
+        );
         Ok(())
     })
 }

@@ -42,17 +42,21 @@ pub(crate) struct Delivered {
 
 /// Sends messages to `users` in turn for the duration of a run, waits until all are visible in the INBOXes,
 /// and checks that none is missing or duplicated.
-pub(crate) fn deliver(stage: &BenchContext<'_>, users: &[usize], parcel: DeliveryLoad) -> Result<Delivered> {
-    let mut readers = users.iter().map(|user| stage.imap(*user)).collect::<Result<Vec<_>>>()?;
+pub(crate) fn deliver(
+    context: &BenchContext<'_>,
+    users: &[usize],
+    parcel: DeliveryLoad,
+) -> Result<Delivered> {
+    let mut readers = users.iter().map(|user| context.imap(*user)).collect::<Result<Vec<_>>>()?;
     let before = counts(&mut readers)?;
-    let cpu_before_s = cpu_seconds(&stage.server.roots());
-    let nodes = stage.server.ports_of_nodes();
+    let cpu_before_s = cpu_seconds(&context.server.roots());
+    let nodes = context.server.ports_of_nodes();
     let sender = |number: usize| Smtp::connect(nodes[number % nodes.len()].smtp);
     let senders = (0..parcel.connections).map(sender).collect::<Result<Vec<_>>>()?;
-    let time = stage.time();
-    let shift = run_workers(senders, |number, sender| send(stage, sender, (number, users), parcel, time))?;
+    let shift = run_workers(senders, |number, sender| send(context, sender, number, users, parcel))?;
     let mut sent = vec![0; users.len()];
-    let (mut octets, mut accepted_s) = (0, 0.0_f64);
+    let mut octets = 0;
+    let mut accepted_s = 0.0_f64;
     for (each, sent_octets, ended) in shift.told {
         sent.iter_mut().zip(each).for_each(|(all, one)| *all += one);
         octets += sent_octets;
@@ -64,7 +68,8 @@ pub(crate) fn deliver(stage: &BenchContext<'_>, users: &[usize], parcel: Deliver
     let messages = sent.iter().sum();
     let found = counts(&mut readers)?;
     if found != due {
-        let (found, due) = (found.iter().sum::<u64>(), due.iter().sum::<u64>());
+        let found = found.iter().sum::<u64>();
+        let due = due.iter().sum::<u64>();
         bail!(
             "{messages} messages were accepted, but the mailboxes contain {found} messages instead of {due}"
         );
@@ -72,18 +77,20 @@ pub(crate) fn deliver(stage: &BenchContext<'_>, users: &[usize], parcel: Deliver
     Ok(Delivered { messages, octets, accepted_s, visible_s, cpu_before_s })
 }
 
-/// Sends messages for the duration `time`. Returns the number of messages for each user, their total size in
+/// Sends messages for the time of one run. Returns the number of messages for each user, their total size in
 /// octets, and when the last message was accepted.
 fn send(
-    stage: &BenchContext<'_>,
+    context: &BenchContext<'_>,
     mut sender: Smtp,
-    (number, users): (usize, &[usize]),
+    number: usize,
+    users: &[usize],
     parcel: DeliveryLoad,
-    time: Duration,
 ) -> Result<(Vec<u64>, u64, Instant)> {
-    let deadline = Instant::now() + time;
+    let deadline = Instant::now() + context.time();
     let mut random = random(number as u64);
-    let (mut sent, mut octets, mut message) = (vec![0; users.len()], 0, Vec::new());
+    let mut sent = vec![0; users.len()];
+    let mut octets = 0;
+    let mut message = Vec::new();
     // Each connection begins with a different user, so that the connections do not all deliver to the same
     // mailbox.
     let mut turn = number * users.len() / parcel.connections;
@@ -91,7 +98,7 @@ fn send(
         let place = turn % users.len();
         let to = address(users[place]);
         let order = MessageSpec { kind: parcel.kind, octets: parcel.octets, to: &to, number: turn as u64 };
-        stage.library.write(&order, &mut random, &mut message);
+        context.library.write(&order, &mut random, &mut message);
         sender.send(&[to], &message)?;
         sent[place] += 1;
         octets += message.len() as u64;

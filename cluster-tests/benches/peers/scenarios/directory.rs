@@ -29,54 +29,55 @@ const ENVELOPE: usize = 500;
 /// recipients (`REFUSED_RECIPIENTS`).
 const UNKNOWN: usize = 50;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let accounts = stage.options.sizes.accounts;
-    let before = taken_octets(stage.server.data());
-    let (meter, began) = (stage.meter(), Instant::now());
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let accounts = context.options.sizes.accounts;
+    let before = taken_octets(context.server.data());
+    let meter = context.meter();
+    let began = Instant::now();
     for first in (0..accounts).step_by(IMPORTED_TOGETHER) {
-        import(stage, first, (first + IMPORTED_TOGETHER).min(accounts))?;
+        import(context, first, (first + IMPORTED_TOGETHER).min(accounts))?;
     }
-    stage.record("directory-import", accounts as f64 / began.elapsed().as_secs_f64(), meter.read());
-    stage.settle_fully();
-    let meter = stage.meter();
-    let taken = taken_octets(stage.server.data()).saturating_sub(before);
-    stage.record("directory-disk", taken as f64 / accounts as f64, meter.read());
-    stage.runs(|stage| {
-        let meter = stage.meter();
-        let took = stage.server.restart()?;
-        stage.record("directory-start", took.as_secs_f64() * 1_000.0, meter.read());
-        record_resident(stage, "directory-rss");
+    context.record("directory-import", accounts as f64 / began.elapsed().as_secs_f64(), meter.read());
+    context.settle_fully();
+    let meter = context.meter();
+    let taken = taken_octets(context.server.data()).saturating_sub(before);
+    context.record("directory-disk", taken as f64 / accounts as f64, meter.read());
+    context.runs(|context| {
+        let meter = context.meter();
+        let took = context.server.restart()?;
+        context.record("directory-start", took.as_secs_f64() * 1_000.0, meter.read());
+        record_resident(context, "directory-rss");
         Ok(())
     })?;
-    let lookups = if stage.options.is_quick { LOOKUPS / 100 } else { LOOKUPS };
+    let lookups = if context.options.is_quick { LOOKUPS / 100 } else { LOOKUPS };
     let mut seed = 0;
-    stage.runs(|stage| {
+    context.runs(|context| {
         seed += 1;
-        let meter = stage.meter();
-        let mut waits = known(stage, lookups, seed)?;
-        record(stage, ["directory-known-p50", "directory-known-p99"], &mut waits, &meter)?;
-        let meter = stage.meter();
-        let mut waits = unknown(stage, lookups, seed)?;
-        record(stage, ["directory-unknown-p50", "directory-unknown-p99"], &mut waits, &meter)
+        let meter = context.meter();
+        let mut waits = known(context, lookups, seed)?;
+        record(context, ["directory-known-p50", "directory-known-p99"], &mut waits, &meter)?;
+        let meter = context.meter();
+        let mut waits = unknown(context, lookups, seed)?;
+        record(context, ["directory-unknown-p50", "directory-unknown-p99"], &mut waits, &meter)
     })?;
-    record_resident(stage, "directory-rss-asked");
-    stage.runs(console)
+    record_resident(context, "directory-rss-asked");
+    context.runs(console)
 }
 
 /// Opens the console in a new browser, and then its list of accounts.
-fn console(stage: &mut BenchContext<'_>) -> Result<()> {
-    let server = stage.server.nodes().into_iter().next().context("only Sterna has a console")?;
+fn console(context: &mut BenchContext<'_>) -> Result<()> {
+    let server = context.server.nodes().into_iter().next().context("only Sterna has a console")?;
     server.cli(&["account", "role", &name(0), "--whole-server"]);
     // The login leads to the queue page, which reads no accounts.
     let url = format!("http://127.0.0.1:{}/#/queue", server.port(Service::Http));
     let browser = Browser::start();
-    let meter = stage.meter();
+    let meter = context.meter();
     browser.open(&url);
-    stage.record("directory-paint", browser.first_paint_ms(), meter.read());
+    context.record("directory-paint", browser.first_paint_ms(), meter.read());
     browser.log_in(&name(0), PASSWORD);
-    let meter = stage.meter();
+    let meter = context.meter();
     let took = browser.navigation_ms("#/accounts", "main tbody a[href^='#/accounts/']");
-    stage.record("directory-page", took, meter.read());
+    context.record("directory-page", took, meter.read());
     Ok(())
 }
 
@@ -85,7 +86,7 @@ fn name(number: usize) -> String {
 }
 
 /// Imports the accounts with the numbers `first..end`.
-fn import(stage: &BenchContext<'_>, first: usize, end: usize) -> Result<()> {
+fn import(context: &BenchContext<'_>, first: usize, end: usize) -> Result<()> {
     let mut file = String::new();
     for number in first..end {
         let address = name(number);
@@ -94,7 +95,7 @@ fn import(stage: &BenchContext<'_>, first: usize, end: usize) -> Result<()> {
             "{{\"address\":\"{address}\",\"password_hash\":\"{PASSWORD_HASH}\",\"quota_octets\":5000000000}}"
         )?;
     }
-    let server = stage.server.nodes().into_iter().next().context("only Sterna can import accounts")?;
+    let server = context.server.nodes().into_iter().next().context("only Sterna can import accounts")?;
     let mut command = server.command(&["account", "import", "-", "--json"]);
     let told: Value = serde_json::from_str(&run_with(&mut command, file.as_bytes()).succeeded().stdout)?;
     if told["made"].as_u64() != Some((end - first) as u64) {
@@ -104,9 +105,10 @@ fn import(stage: &BenchContext<'_>, first: usize, end: usize) -> Result<()> {
 }
 
 /// Sends RCPT for random existing addresses. Returns the latency of each in milliseconds.
-fn known(stage: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f64>> {
-    let (mut random, accounts) = (random(seed), stage.options.sizes.accounts);
-    let mut client = Smtp::connect(stage.server.ports().smtp)?;
+fn known(context: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f64>> {
+    let mut random = random(seed);
+    let accounts = context.options.sizes.accounts;
+    let mut client = Smtp::connect(context.server.ports().smtp)?;
     let mut waits = Vec::with_capacity(lookups);
     while waits.len() < lookups {
         client.begin()?;
@@ -125,11 +127,11 @@ fn known(stage: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f64>
 }
 
 /// Sends RCPT for addresses that do not exist. Returns the latency of each in milliseconds.
-fn unknown(stage: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f64>> {
+fn unknown(context: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f64>> {
     let mut random = random(seed);
     let mut waits = Vec::with_capacity(lookups);
     while waits.len() < lookups {
-        let mut client = Smtp::connect(stage.server.ports().smtp)?;
+        let mut client = Smtp::connect(context.server.ports().smtp)?;
         client.begin()?;
         for _ in 0..UNKNOWN.min(lookups - waits.len()) {
             let recipient = address(&format!("nobody{}", random.random_range(0..u64::MAX)));
@@ -145,14 +147,14 @@ fn unknown(stage: &BenchContext<'_>, lookups: usize, seed: u64) -> Result<Vec<f6
 }
 
 fn record(
-    stage: &mut BenchContext<'_>,
+    context: &mut BenchContext<'_>,
     keys: [&'static str; 2],
     waits: &mut [f64],
     meter: &crate::host::meter::Meter,
 ) -> Result<()> {
     let load = meter.read();
     for (key, part) in keys.into_iter().zip([0.5, 0.99]) {
-        stage.record(key, percentile(waits, part).context("no address was looked up")?, load);
+        context.record(key, percentile(waits, part).context("no address was looked up")?, load);
     }
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! FETCH of all messages in a mailbox, with warm caches.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Result, bail};
 
 use super::BenchContext;
-use super::stage::{BIG_MAILBOX, LARGE_USER};
+use super::context::{BIG_MAILBOX, LARGE_USER};
 use crate::client::workers::run_workers;
 
 /// FETCH items for complete messages.
@@ -15,9 +15,9 @@ pub(super) const ENVELOPES: &str = "(UID FLAGS INTERNALDATE RFC822.SIZE ENVELOPE
 /// FETCH items for flags.
 const FLAGS: &str = "(UID FLAGS)";
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
     // Warm up the caches. This step is not measured.
-    let mut session = stage.imap(LARGE_USER)?;
+    let mut session = context.imap(LARGE_USER)?;
     for mailbox in [BIG_MAILBOX, "INBOX"] {
         session.select(mailbox)?;
         session.command(&format!("FETCH 1:* {FLAGS}"))?;
@@ -27,35 +27,36 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     for _ in 0..2 {
         session.command(&format!("FETCH 1:* {BODIES}"))?;
     }
-    stage.settle();
-    // One FETCH takes milliseconds, and would mostly measure how fast idle processors wake up.
-    let time = stage.time() / 8;
-    stage.runs(|stage| {
-        fetch(stage, (1, "INBOX"), FLAGS, time, "flags-small")?;
-        fetch(stage, (1, BIG_MAILBOX), FLAGS, time, "flags-big")?;
-        fetch(stage, (1, "INBOX"), ENVELOPES, time, "envelope")?;
-        fetch(stage, (1, "INBOX"), BODIES, time, "bodies-1")?;
-        fetch(stage, (4, "INBOX"), BODIES, time, "bodies-4")
+    context.settle();
+    context.runs(|context| {
+        fetch(context, 1, "INBOX", FLAGS, "flags-small")?;
+        fetch(context, 1, BIG_MAILBOX, FLAGS, "flags-big")?;
+        fetch(context, 1, "INBOX", ENVELOPES, "envelope")?;
+        fetch(context, 1, "INBOX", BODIES, "bodies-1")?;
+        fetch(context, 4, "INBOX", BODIES, "bodies-4")
     })
 }
 
 /// Fetches all messages of a mailbox on every connection at the same time, and checks that all messages
 /// arrived. The command is repeated until `time` has passed.
 pub(super) fn fetch(
-    stage: &mut BenchContext<'_>,
-    (connections, mailbox): (usize, &str),
+    context: &mut BenchContext<'_>,
+    connections: usize,
+    mailbox: &str,
     items: &str,
-    time: Duration,
     key: &'static str,
 ) -> Result<()> {
-    let mut sessions = (0..connections).map(|_| stage.imap(LARGE_USER)).collect::<Result<Vec<_>>>()?;
+    // One FETCH takes milliseconds, and would mostly measure how fast idle processors wake up.
+    let time = context.time() / 8;
+    let mut sessions = (0..connections).map(|_| context.imap(LARGE_USER)).collect::<Result<Vec<_>>>()?;
     for session in &mut sessions {
         session.select(mailbox)?;
     }
-    let octets = if items == BODIES { stage.small_octets } else { 0 };
-    let meter = stage.meter();
+    let octets = if items == BODIES { context.small_octets } else { 0 };
+    let meter = context.meter();
     let shift = run_workers(sessions, |_, mut session| {
-        let (began, mut rounds) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut rounds = 0;
         while rounds == 0 || began.elapsed() < time {
             rounds += 1;
             let before = (session.fetched, session.literal_octets);
@@ -70,6 +71,6 @@ pub(super) fn fetch(
     let load = meter.read();
     let fetched: u64 = shift.told.iter().map(|told| told.0).sum();
     let ended = shift.told.iter().map(|told| told.1).max().unwrap_or(shift.began);
-    stage.record(key, fetched as f64 / (ended - shift.began).as_secs_f64(), load);
+    context.record(key, fetched as f64 / (ended - shift.began).as_secs_f64(), load);
     Ok(())
 }

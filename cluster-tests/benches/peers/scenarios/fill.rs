@@ -5,7 +5,7 @@
 use anyhow::{Result, bail};
 
 use super::BenchContext;
-use super::stage::{BIG_MAILBOX, LARGE_USER};
+use super::context::{BIG_MAILBOX, LARGE_USER};
 use crate::client::text::{Kind, MessageSpec, RARE_WORD, random};
 use crate::client::workers::run_workers;
 use crate::server::address;
@@ -16,15 +16,18 @@ const CONNECTIONS: usize = 16;
 const TOGETHER: usize = 25;
 const OCTETS: usize = 4_096;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let (small, big) = (stage.options.sizes.small, stage.options.sizes.big);
-    let mut session = stage.imap(LARGE_USER)?;
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let small = context.options.sizes.small;
+    let big = context.options.sizes.big;
+    let mut session = context.imap(LARGE_USER)?;
     let together = if session.can("MULTIAPPEND")? { TOGETHER } else { 1 };
-    let sessions = (0..CONNECTIONS).map(|_| stage.imap(LARGE_USER)).collect::<Result<Vec<_>>>()?;
-    let library = stage.library;
-    let meter = stage.meter();
+    let sessions = (0..CONNECTIONS).map(|_| context.imap(LARGE_USER)).collect::<Result<Vec<_>>>()?;
+    let library = context.library;
+    let meter = context.meter();
     let shift = run_workers(sessions, |number, mut session| {
-        let (mut random, to, mut octets) = (random(number as u64), address(LARGE_USER), 0);
+        let mut random = random(number as u64);
+        let to = address(LARGE_USER);
+        let mut octets = 0;
         let mut numbers = (number..small).step_by(CONNECTIONS).peekable();
         while numbers.peek().is_some() {
             let write = |number| {
@@ -42,8 +45,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         }
         Ok(octets)
     })?;
-    stage.record("fill", small as f64 / shift.took.as_secs_f64(), meter.read());
-    stage.small_octets = shift.told.iter().sum();
+    context.record("fill", small as f64 / shift.took.as_secs_f64(), meter.read());
+    context.small_octets = shift.told.iter().sum();
     session.command(&format!("CREATE {BIG_MAILBOX}"))?;
     let found = session.select("INBOX")?;
     if found != small as u64 {
@@ -56,6 +59,6 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
     if found != big as u64 {
         bail!("{BIG_MAILBOX} has {found} messages instead of {big}");
     }
-    stage.settle_with_index();
+    context.settle_with_index();
     Ok(())
 }

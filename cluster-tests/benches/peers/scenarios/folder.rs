@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use sterna_cluster_tests::process::Process;
 
 use super::BenchContext;
-use super::stage::LARGE_USER;
+use super::context::LARGE_USER;
 use crate::client::imap::Imap;
 
 const SELECT: &str = "SELECT Huge";
@@ -21,20 +21,24 @@ const COMMANDS: [(&str, &str, &str); 5] = [
     ("folder-store", "folder-store-memory", "STORE 1:* +FLAGS.SILENT (\\Flagged)"),
 ];
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let (small, messages) = (stage.options.sizes.small, stage.options.sizes.folder);
-    let mut session = stage.imap(LARGE_USER)?;
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let small = context.options.sizes.small;
+    let messages = context.options.sizes.folder;
+    let mut session = context.imap(LARGE_USER)?;
     session.command("CREATE Huge")?;
     session.select("INBOX")?;
-    let (meter, began) = (stage.meter(), Instant::now());
+    let meter = context.meter();
+    let began = Instant::now();
     for _ in 0..messages / small {
         session.command(&format!("COPY 1:{small} Huge"))?;
     }
-    stage.record("folder-copy", messages as f64 / began.elapsed().as_secs_f64(), meter.read());
+    context.record("folder-copy", messages as f64 / began.elapsed().as_secs_f64(), meter.read());
     drop(session);
-    stage.runs(|stage| {
-        COMMANDS.into_iter().try_for_each(|command| measure_command(stage, command))?;
-        let mut session = stage.imap(LARGE_USER)?;
+    context.runs(|context| {
+        COMMANDS
+            .into_iter()
+            .try_for_each(|(time, memory, command)| measure_command(context, time, memory, command))?;
+        let mut session = context.imap(LARGE_USER)?;
         session.command(SELECT)?;
         session.command("STORE 1:* -FLAGS.SILENT (\\Flagged)")
     })
@@ -43,24 +47,30 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
 /// Measures a command after a restart, so that it cannot reuse caches or freed memory of the previous
 /// command.
 fn measure_command(
-    stage: &mut BenchContext<'_>,
-    (time, memory, command): (&'static str, &'static str, &str),
+    context: &mut BenchContext<'_>,
+    time: &'static str,
+    memory: &'static str,
+    command: &str,
 ) -> Result<()> {
-    stage.settle_fully();
-    stage.server.restart()?;
-    let mut session = stage.imap(LARGE_USER)?;
+    context.settle_fully();
+    context.server.restart()?;
+    let mut session = context.imap(LARGE_USER)?;
     if command != SELECT {
         session.command(SELECT)?;
     }
-    stage.settle();
-    let server = Process(*stage.server.roots().first().context("the server has no process")?);
+    context.settle();
+    let server = Process(*context.server.roots().first().context("the server has no process")?);
     server.reset_peak()?;
-    let (before, meter, began) = (server.resident_octets(), stage.meter(), Instant::now());
+    let before = server.resident_octets();
+    let meter = context.meter();
+    let began = Instant::now();
     session.command(command)?;
-    let (took, load) = (began.elapsed(), meter.read());
-    stage.record(time, took.as_secs_f64() * 1_000.0, load);
-    stage.record(memory, server.peak_octets().saturating_sub(before) as f64 / 1e6, load);
-    let (found, messages) = (affected(&mut session, command)?, stage.options.sizes.folder);
+    let took = began.elapsed();
+    let load = meter.read();
+    context.record(time, took.as_secs_f64() * 1_000.0, load);
+    context.record(memory, server.peak_octets().saturating_sub(before) as f64 / 1e6, load);
+    let found = affected(&mut session, command)?;
+    let messages = context.options.sizes.folder;
     ensure!(found == messages, "{command}: {found} messages instead of {messages}");
     Ok(())
 }

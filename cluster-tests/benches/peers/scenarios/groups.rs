@@ -56,9 +56,9 @@ const fn group(
     Group { name, servers, needs_mailboxes: false, measure }
 }
 
-fn measure_fetch(stage: &mut BenchContext<'_>) -> Result<()> {
-    cold::measure(stage)?;
-    fetch::measure(stage)
+fn measure_fetch(context: &mut BenchContext<'_>) -> Result<()> {
+    cold::measure(context)?;
+    fetch::measure(context)
 }
 
 /// Measures the server `name` with all selected groups, then verifies its stored messages. The server runs
@@ -75,18 +75,18 @@ pub(crate) fn measure_all(
     let groups: Vec<_> = GROUPS.iter().enumerate().filter(|(_, group)| wanted(group)).collect();
     let Some((first, _)) = groups.first() else { return Ok(()) };
     turn.wait_for_group(*first);
-    let mut stage = BenchContext { server: start()?, turn, options, library, book, began, small_octets: 0 };
+    let mut context = BenchContext { server: start()?, turn, options, library, book, began, small_octets: 0 };
     if groups.iter().any(|(_, group)| group.name == "rss") {
-        stage.attempt("rss", memory::measure_fresh);
+        context.attempt("rss", memory::measure_fresh);
     }
     if groups.iter().any(|(_, group)| group.needs_mailboxes) {
-        stage.attempt("fill", fill::measure);
+        context.attempt("fill", fill::measure);
     }
     for (number, group) in groups {
-        stage.wait_for_group(number);
-        stage.attempt(group.name, group.measure);
+        context.wait_for_group(number);
+        context.attempt(group.name, group.measure);
         save()?;
     }
-    stage.attempt("verify", |stage| stage.server.verify());
+    context.attempt("verify", |context| context.server.verify());
     Ok(())
 }

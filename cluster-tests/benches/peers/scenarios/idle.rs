@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, anyhow};
 
 use super::BenchContext;
-use super::stage::WATCHER;
+use super::context::WATCHER;
 use crate::client::imap::Imap;
 use crate::client::smtp::Smtp;
 use crate::client::text::{Kind, MessageSpec, random};
@@ -22,26 +22,29 @@ const MESSAGES: u64 = 200;
 const GAP: Duration = Duration::from_millis(10);
 const OCTETS: usize = 4_096;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    stage.settle();
-    stage.runs(once)
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    context.settle();
+    context.runs(once)
 }
 
-fn once(stage: &mut BenchContext<'_>) -> Result<()> {
-    let mut watcher = stage.imap(WATCHER)?;
+fn once(context: &mut BenchContext<'_>) -> Result<()> {
+    let mut watcher = context.imap(WATCHER)?;
     let known = watcher.select("INBOX")?;
     watcher.idle()?;
-    let mut sender = Smtp::connect(stage.server.ports().smtp)?;
+    let mut sender = Smtp::connect(context.server.ports().smtp)?;
     let (told, tells) = channel();
-    let meter = stage.meter();
+    let meter = context.meter();
     let times = std::thread::scope(|scope| {
         scope.spawn(move || watch(watcher, known, |news| told.send(news).is_ok()));
-        let (mut random, mut message, to) = (random(0), Vec::new(), address(WATCHER));
-        let deadline = Instant::now() + stage.time() * 2;
-        let (mut waits, mut totals) = (Vec::new(), Vec::new());
+        let mut random = random(0);
+        let mut message = Vec::new();
+        let to = address(WATCHER);
+        let deadline = Instant::now() + context.time() * 2;
+        let mut waits = Vec::new();
+        let mut totals = Vec::new();
         for number in 0..MESSAGES {
             let order = MessageSpec { kind: Kind::Text, octets: OCTETS, to: &to, number };
-            stage.library.write(&order, &mut random, &mut message);
+            context.library.write(&order, &mut random, &mut message);
             let began = Instant::now();
             sender.send(std::slice::from_ref(&to), &message)?;
             let accepted = Instant::now();
@@ -66,12 +69,13 @@ fn once(stage: &mut BenchContext<'_>) -> Result<()> {
         sender.send(&[to], &message)?;
         Ok((waits, totals))
     });
-    let ((waits, totals), load) = (times?, meter.read());
+    let (waits, totals) = times?;
+    let load = meter.read();
     for (mut times, median, tail) in
         [(waits, "idle-p50", "idle-p99"), (totals, "idle-total-p50", "idle-total-p99")]
     {
         for (key, part) in [(median, 0.5), (tail, 0.99)] {
-            stage.record(key, percentile(&mut times, part).context("no message was sent")?, load);
+            context.record(key, percentile(&mut times, part).context("no message was sent")?, load);
         }
     }
     Ok(())

@@ -19,16 +19,18 @@ const CONNECTIONS: usize = 64;
 const RECIPIENTS: usize = 10;
 const OCTETS: usize = 1_024;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let (users, each) = (stage.options.sizes.users, stage.options.sizes.million_each);
-    let before = taken_octets(stage.server.data());
-    let counts_before = count_all(stage)?;
-    let port = stage.server.ports().lmtp;
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let users = context.options.sizes.users;
+    let each = context.options.sizes.million_each;
+    let before = taken_octets(context.server.data());
+    let counts_before = count_all(context)?;
+    let port = context.server.ports().lmtp;
     let senders = (0..CONNECTIONS).map(|_| Smtp::connect_lmtp(port)).collect::<Result<Vec<_>>>()?;
-    let library = stage.library;
-    let meter = stage.meter();
+    let library = context.library;
+    let meter = context.meter();
     let shift = run_workers(senders, |number, mut sender| {
-        let (mut random, mut message) = (random(number as u64), Vec::new());
+        let mut random = random(number as u64);
+        let mut message = Vec::new();
         // In each round, every connection moves on to a different set of mailboxes.
         let groups: Vec<Vec<usize>> =
             (0..users).collect::<Vec<_>>().chunks(RECIPIENTS).map(<[usize]>::to_vec).collect();
@@ -48,26 +50,26 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         sender.quit()
     })?;
     let sent = (users * each) as u64;
-    stage.record("million-rate", sent as f64 / shift.took.as_secs_f64(), meter.read());
-    let found = count_all(stage)? - counts_before;
+    context.record("million-rate", sent as f64 / shift.took.as_secs_f64(), meter.read());
+    let found = count_all(context)? - counts_before;
     if found != sent {
         bail!("{sent} messages were accepted, but {found} are in the mailboxes");
     }
-    stage.settle_fully();
-    record_resident(stage, "million-rss");
-    let meter = stage.meter();
-    let taken = taken_octets(stage.server.data()).saturating_sub(before);
-    stage.record("million-disk", taken as f64 / sent as f64, meter.read());
-    stage.record("million-octets", OCTETS as f64, meter.read());
+    context.settle_fully();
+    record_resident(context, "million-rss");
+    let meter = context.meter();
+    let taken = taken_octets(context.server.data()).saturating_sub(before);
+    context.record("million-disk", taken as f64 / sent as f64, meter.read());
+    context.record("million-octets", OCTETS as f64, meter.read());
     let began = Instant::now();
-    stage.server.restart()?;
+    context.server.restart()?;
     let took = began.elapsed().as_secs_f64();
-    let load = stage.meter().read();
-    stage.record("million-restart", took * 1_000.0, load);
-    record_resident(stage, "million-rss-restarted");
+    let load = context.meter().read();
+    context.record("million-restart", took * 1_000.0, load);
+    record_resident(context, "million-rss-restarted");
     Ok(())
 }
 
-fn count_all(stage: &BenchContext<'_>) -> Result<u64> {
-    (0..stage.options.sizes.users).map(|user| stage.imap(user)?.count("INBOX")).sum()
+fn count_all(context: &BenchContext<'_>) -> Result<u64> {
+    (0..context.options.sizes.users).map(|user| context.imap(user)?.count("INBOX")).sum()
 }

@@ -6,6 +6,7 @@ mod checks;
 mod cluster;
 mod cold;
 mod config;
+mod context;
 mod crowd;
 mod deliver;
 mod directory;
@@ -21,9 +22,8 @@ mod outgoing;
 mod queue;
 mod search;
 mod smtp;
-mod stage;
 mod store;
 mod written;
 
+pub(crate) use context::{Bench, BenchContext};
 pub(crate) use groups::{GROUPS, measure_all};
-pub(crate) use stage::{Bench, BenchContext};

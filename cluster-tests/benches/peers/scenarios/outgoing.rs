@@ -35,11 +35,11 @@ fn host(number: usize) -> Ipv4Addr {
     Ipv4Addr::new(127, 210, 0, number as u8 + 1)
 }
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
     let port = free_port();
     let sinks = Sinks::start((0..DESTINATIONS).map(host), port)?;
     let mut arrived = 0;
-    if stage.server.name() == OWN {
+    if context.server.name() == OWN {
         let names = NameServer::start_with_ttl(3_600);
         (0..DESTINATIONS).for_each(|number| names.add_address(&domain(number), host(number)));
         let options = Options {
@@ -52,28 +52,33 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         };
         let server = TestServer::start_with(&["ann"], &options);
         let connect = || Smtp::log_in(server.port(Service::Submission), "ann");
-        stage.runs(|stage| measure_run(stage, &connect, &sinks, &mut arrived))
+        context.runs(|context| measure_run(context, &connect, &sinks, &mut arrived))
     } else {
         let routes: Vec<_> = (0..DESTINATIONS).map(|number| (domain(number), host(number))).collect();
         needs::postfix()?;
         let postfix = RelayHost::start_router(&routes, port);
         let connect = || Smtp::connect(postfix.plain_port);
-        stage.runs(|stage| measure_run(stage, &connect, &sinks, &mut arrived))
+        context.runs(|context| measure_run(context, &connect, &sinks, &mut arrived))
     }
 }
 
 /// Measures one run. `arrived` is the number of messages that the sinks had received before the run.
 fn measure_run(
-    stage: &mut BenchContext<'_>,
+    context: &mut BenchContext<'_>,
     connect: &dyn Fn() -> Result<Smtp>,
     sinks: &Sinks,
     arrived: &mut u64,
 ) -> Result<()> {
     let senders = (0..CONNECTIONS).map(|_| connect()).collect::<Result<Vec<_>>>()?;
-    let (time, library, ann) = (stage.time(), stage.library, address("ann"));
+    let time = context.time();
+    let library = context.library;
+    let ann = address("ann");
     let sent = run_workers(senders, |number, mut sender| {
-        let (deadline, mut random) = (Instant::now() + time, random(number as u64));
-        let (mut turn, mut sent, mut message) = (number * DESTINATIONS / CONNECTIONS, 0_u64, Vec::new());
+        let deadline = Instant::now() + time;
+        let mut random = random(number as u64);
+        let mut turn = number * DESTINATIONS / CONNECTIONS;
+        let mut sent = 0_u64;
+        let mut message = Vec::new();
         while Instant::now() < deadline {
             let to = format!("friend@{}", domain(turn % DESTINATIONS));
             let order = MessageSpec { kind: Kind::Text, octets: OCTETS, to: &to, number: turn as u64 };
@@ -94,8 +99,8 @@ fn measure_run(
         pause(Duration::from_millis(10));
     }
     let took = sent.began.elapsed().as_secs_f64();
-    // No machine load is recorded: the meter knows only the server in `stage`, and would count this
+    // No machine load is recorded: the meter knows only the server in `context`, and would count this
     // scenario's own server as another program.
-    stage.book.lock().record("outgoing", stage.server.name(), messages as f64 / took, None);
+    context.book.lock().record("outgoing", context.server.name(), messages as f64 / took, None);
     Ok(())
 }

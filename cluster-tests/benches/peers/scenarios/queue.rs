@@ -21,8 +21,8 @@ const TAKEN: usize = 5_000;
 /// One in this many entries is due. The other entries wait for their next attempt.
 const DUE_SHARE: usize = 10;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    let folder = tempfile::tempdir_in(&stage.options.folder)?;
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    let folder = tempfile::tempdir_in(&context.options.folder)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.block_on(async {
         let config = LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() };
@@ -32,11 +32,11 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         let bodies = BodyStore::open(database.clone(), objects, key, BodyStoreConfig::default()).await?;
         let config = QueueConfig { single_node: true, ..QueueConfig::default() };
         let queue = Queue::open(database.clone(), bodies, config).await?;
-        let total = stage.options.sizes.queued;
+        let total = context.options.sizes.queued;
         fill(&database, &queue, total).await?;
         let taken = TAKEN.min(total / DUE_SHARE);
         let mut waits = Vec::with_capacity(taken);
-        let meter = stage.meter();
+        let meter = context.meter();
         for _ in 0..taken {
             let began = Instant::now();
             let claims = queue.claim_due(queue.now(), 1).await?;
@@ -47,7 +47,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         }
         let load = meter.read();
         for (key, part) in [("queue-p50", 0.5), ("queue-p99", 0.99)] {
-            stage.record(key, percentile(&mut waits, part).context("no entry was taken")?, load);
+            context.record(key, percentile(&mut waits, part).context("no entry was taken")?, load);
         }
         let left = queue.counts().await?.entries;
         if left != (total - taken) as u64 {
@@ -59,7 +59,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
 }
 
 async fn fill(database: &Database, queue: &Queue, total: usize) -> Result<()> {
-    let (now, payload) = (queue.now(), Bytes::from(vec![b'x'; PAYLOAD]));
+    let now = queue.now();
+    let payload = Bytes::from(vec![b'x'; PAYLOAD]);
     for first in (0..total).step_by(BATCH) {
         let entries = (first..(first + BATCH).min(total)).map(|number| {
             // Each entry gets its own millisecond, because ids created in the same millisecond could collide.

@@ -5,12 +5,12 @@ use std::time::Instant;
 use anyhow::{Result, bail};
 
 use super::BenchContext;
-use super::stage::LARGE_USER;
+use super::context::LARGE_USER;
 use crate::client::text::RARE_WORD;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    stage.settle();
-    let mut session = stage.imap(LARGE_USER)?;
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    context.settle();
+    let mut session = context.imap(LARGE_USER)?;
     let all = session.select("INBOX")? as usize;
     for (key, command, expected) in [
         ("search", format!("SEARCH TEXT {RARE_WORD}"), 1),
@@ -24,8 +24,8 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
         }
         // Dovecot builds its indexes during the first command of each kind.
         session.command(&format!("UID {command}"))?;
-        stage.runs(|stage| {
-            let meter = stage.meter();
+        context.runs(|context| {
+            let meter = context.meter();
             let began = Instant::now();
             session.command(&format!("UID {command}"))?;
             let took = began.elapsed().as_secs_f64();
@@ -33,7 +33,7 @@ pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
             if found != expected {
                 bail!("{command} returned {found} messages, not {expected}");
             }
-            stage.record(key, took * 1_000.0, meter.read());
+            context.record(key, took * 1_000.0, meter.read());
             Ok(())
         })?;
     }

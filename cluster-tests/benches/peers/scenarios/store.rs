@@ -8,36 +8,38 @@ use anyhow::{Result, bail};
 use rand::seq::IndexedRandom as _;
 
 use super::BenchContext;
-use super::stage::LARGE_USER;
+use super::context::LARGE_USER;
 use crate::client::text::random;
 use crate::client::workers::run_workers;
 
 /// How often one run sets and removes the flag on all messages.
 const ROUNDS: usize = 2;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
-    stage.settle();
-    let mut session = stage.imap(LARGE_USER)?;
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
+    context.settle();
+    let mut session = context.imap(LARGE_USER)?;
     session.select("INBOX")?;
     session.command("STORE 1:* -FLAGS.SILENT (\\Flagged)")?;
-    stage.runs(|stage| one_by_one(stage, 1, "store-one"))?;
-    stage.runs(all_at_once)?;
-    stage.runs(|stage| one_by_one(stage, 4, "store-four"))
+    context.runs(|context| one_by_one(context, 1, "store-one"))?;
+    context.runs(all_at_once)?;
+    context.runs(|context| one_by_one(context, 4, "store-four"))
 }
 
-fn one_by_one(stage: &mut BenchContext<'_>, connections: usize, key: &'static str) -> Result<()> {
+fn one_by_one(context: &mut BenchContext<'_>, connections: usize, key: &'static str) -> Result<()> {
     let mut sessions = Vec::new();
     for _ in 0..connections {
-        let mut session = stage.imap(LARGE_USER)?;
+        let mut session = context.imap(LARGE_USER)?;
         session.select("INBOX")?;
         let uids = session.search("ALL")?;
         sessions.push((session, uids));
     }
-    let time = stage.time() / 2;
-    let meter = stage.meter();
+    let time = context.time() / 2;
+    let meter = context.meter();
     let shift = run_workers(sessions, |number, (mut session, uids)| {
-        let (mut random, before) = (random(number as u64), session.fetched);
-        let (deadline, mut stored) = (Instant::now() + time, 0_u64);
+        let mut random = random(number as u64);
+        let before = session.fetched;
+        let deadline = Instant::now() + time;
+        let mut stored = 0_u64;
         while Instant::now() < deadline {
             let uid = uids.choose(&mut random).copied().unwrap_or(1);
             for sign in ['+', '-'] {
@@ -56,15 +58,15 @@ fn one_by_one(stage: &mut BenchContext<'_>, connections: usize, key: &'static st
     let load = meter.read();
     let stored: u64 = shift.told.iter().map(|told| told.0).sum();
     let ended = shift.told.iter().map(|told| told.1).max().unwrap_or(shift.began);
-    stage.record(key, stored as f64 / (ended - shift.began).as_secs_f64(), load);
+    context.record(key, stored as f64 / (ended - shift.began).as_secs_f64(), load);
     Ok(())
 }
 
-fn all_at_once(stage: &mut BenchContext<'_>) -> Result<()> {
-    let mut session = stage.imap(LARGE_USER)?;
+fn all_at_once(context: &mut BenchContext<'_>) -> Result<()> {
+    let mut session = context.imap(LARGE_USER)?;
     let all = session.select("INBOX")?;
     session.command("STORE 1:* -FLAGS.SILENT (\\Flagged)")?;
-    let meter = stage.meter();
+    let meter = context.meter();
     let mut took = 0.0;
     for _ in 0..ROUNDS {
         for (sign, due) in [('+', all), ('-', 0)] {
@@ -77,6 +79,6 @@ fn all_at_once(stage: &mut BenchContext<'_>) -> Result<()> {
             }
         }
     }
-    stage.record("store-all", (2 * ROUNDS) as f64 * all as f64 / took, meter.read());
+    context.record("store-all", (2 * ROUNDS) as f64 * all as f64 / took, meter.read());
     Ok(())
 }

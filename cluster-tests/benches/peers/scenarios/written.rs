@@ -7,48 +7,48 @@
 use anyhow::Result;
 
 use super::BenchContext;
+use super::context::SPREAD;
 use super::deliver::{DeliveryLoad, deliver};
-use super::stage::SPREAD;
 use crate::client::text::Kind;
 use crate::host::disk;
 use crate::host::process::written_octets;
 
 const OCTETS: usize = 20_000;
 
-pub(super) fn measure(stage: &mut BenchContext<'_>) -> Result<()> {
+pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
     for (kind, key) in [(Kind::Text, "compress-text"), (Kind::Attachment, "compress-attachment")] {
-        let times = stage.library.compressibility(kind, OCTETS)?;
-        stage.book.lock().record(key, stage.server.name(), times, None);
+        let times = context.library.compressibility(kind, OCTETS)?;
+        context.book.lock().record(key, context.server.name(), times, None);
     }
-    measure_kind(stage, Kind::Text, ["written-text", "written-text-disk"])?;
-    measure_kind(stage, Kind::Attachment, ["written-attachment", "written-attachment-disk"])
+    measure_kind(context, Kind::Text, ["written-text", "written-text-disk"])?;
+    measure_kind(context, Kind::Attachment, ["written-attachment", "written-attachment-disk"])
 }
 
-fn measure_kind(stage: &mut BenchContext<'_>, kind: Kind, keys: [&'static str; 2]) -> Result<()> {
-    let users: Vec<usize> = (SPREAD..SPREAD + stage.options.sizes.spread).collect();
-    let roots = stage.server.roots();
-    stage.settle_fully();
+fn measure_kind(context: &mut BenchContext<'_>, kind: Kind, keys: [&'static str; 2]) -> Result<()> {
+    let users: Vec<usize> = (SPREAD..SPREAD + context.options.sizes.spread).collect();
+    let roots = context.server.roots();
+    context.settle_fully();
     rustix::fs::sync();
-    let mut left = stage.options.runs;
+    let mut left = context.options.runs;
     let mut counted = written_octets(&roots);
-    stage.runs(|stage| {
-        let disk_before = disk::written_octets(&stage.options.folder)?;
-        let meter = stage.meter();
-        let delivered = deliver(stage, &users, DeliveryLoad { kind, octets: OCTETS, connections: 64 })?;
+    context.runs(|context| {
+        let disk_before = disk::written_octets(&context.options.folder)?;
+        let meter = context.meter();
+        let delivered = deliver(context, &users, DeliveryLoad { kind, octets: OCTETS, connections: 64 })?;
         left -= 1;
         if left == 0 {
-            stage.settle_fully();
+            context.settle_fully();
         } else {
-            stage.settle();
+            context.settle();
         }
         rustix::fs::sync();
         // This includes what the server wrote while other servers had their turn.
         let written = written_octets(&roots) - counted;
         counted += written;
-        let by_disk = disk::written_octets(&stage.options.folder)? - disk_before;
+        let by_disk = disk::written_octets(&context.options.folder)? - disk_before;
         let load = meter.read();
-        stage.record(keys[0], written as f64 / delivered.octets as f64, load);
-        stage.record(keys[1], by_disk as f64 / delivered.octets as f64, load);
+        context.record(keys[0], written as f64 / delivered.octets as f64, load);
+        context.record(keys[1], by_disk as f64 / delivered.octets as f64, load);
         Ok(())
     })
 }

@@ -26,7 +26,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts the cluster with its data below `folder`, and creates the users.
     pub(crate) fn start(folder: &Path, users: usize) -> Result<Self> {
-        let (s3, data) = (S3Server::start(&[BUCKET]), folder.join("cluster"));
+        let s3 = S3Server::start(&[BUCKET]);
+        let data = folder.join("cluster");
         let base = default_options();
         let bodies = format!(
             "{}[bodies]\nstore = \"s3\"\nbucket = \"{BUCKET}\"\nendpoint = \"{}\"\nplain_http = true\n",

@@ -40,8 +40,9 @@ pub(super) fn write(
 
 fn common(folder: &Path, location: &str, ports: Ports, certificates: &Certificates) -> String {
     let Ports { lmtp, imap, imaps, .. } = ports;
-    let (folder, certificate, key) =
-        (folder.display(), certificates.certificate.display(), certificates.key.display());
+    let folder = folder.display();
+    let certificate = certificates.certificate.display();
+    let key = certificates.key.display();
     format!(
         "base_dir = {folder}/run
 state_dir = {folder}/state

@@ -38,7 +38,8 @@ impl SternaServer {
     /// it is the path of an earlier binary to run instead of the current one.
     pub(crate) fn start(folder: &Path, baseline: Option<&Path>, users: usize) -> Result<Self> {
         let name = if baseline.is_some() { BASELINE } else { OWN };
-        let (data, binary) = (folder.join(name), baseline.map(Path::to_owned));
+        let data = folder.join(name);
+        let binary = baseline.map(Path::to_owned);
         let options = Options { data: Some(data.clone()), binary, ..default_options() };
         let sterna = TestServer::start_with(&[], &options);
         create_users(&sterna, users)?;

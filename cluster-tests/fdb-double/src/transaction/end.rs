@@ -35,13 +35,16 @@ impl Transaction {
             };
             Self::tie(state, &waiting);
             let life = state.life;
-            let (database, committing) = (transaction.database.clone(), transaction.clone());
+            let database = transaction.database.clone();
+            let committing = transaction.clone();
             transaction.database.cluster.commit(database, commit, move |committed| {
                 committing.committed(life, committed, &waiting);
             });
             Ok(Output::Void)
         });
-        let (failed, transaction, waiting) = (asked.clone(), self.clone(), future.clone());
+        let failed = asked.clone();
+        let transaction = self.clone();
+        let waiting = future.clone();
         asked.call(Box::new(move || {
             match failed.result() {
                 // Another commit is in progress and decides the outcome.
@@ -60,7 +63,8 @@ impl Transaction {
 
     /// Commits a transaction that has no writes, and starts its watches. Such a commit always succeeds.
     fn read_only(self: &Arc<Self>, state: &mut State, future: Arc<Future>) {
-        let (watches, stamps) = (std::mem::take(&mut state.watches), std::mem::take(&mut state.stamps));
+        let watches = std::mem::take(&mut state.watches);
+        let stamps = std::mem::take(&mut state.stamps);
         let cluster = self.database.cluster.clone();
         network::spawn(move || {
             stamps.into_iter().for_each(|stamp| stamp.complete(Err(errors::NO_COMMIT_VERSION)));
@@ -80,7 +84,8 @@ impl Transaction {
             return future.complete(Err(errors::TRANSACTION_CANCELLED));
         }
         state.committed = version;
-        let (watches, stamps) = (std::mem::take(&mut state.watches), std::mem::take(&mut state.stamps));
+        let watches = std::mem::take(&mut state.watches);
+        let stamps = std::mem::take(&mut state.stamps);
         drop(state);
         let stamp = history::stamp(version, order);
         stamps.into_iter().for_each(|future| future.complete(Ok(Output::Key(stamp.to_vec()))));
@@ -102,7 +107,8 @@ impl Transaction {
     /// `fdb_transaction_get_versionstamp`. The result is available after the commit.
     pub(crate) fn versionstamp(self: &Arc<Self>) -> Arc<Future> {
         let future = Future::new();
-        let (transaction, waiting) = (self.clone(), future.clone());
+        let transaction = self.clone();
+        let waiting = future.clone();
         network::spawn(move || {
             let mut state = transaction.state.lock();
             match state.refusal() {
@@ -119,7 +125,8 @@ impl Transaction {
     /// `fdb_transaction_on_error`: resets the transaction after a delay, or fails if it cannot be retried.
     pub(crate) fn on_error(self: &Arc<Self>, code: Code) -> Arc<Future> {
         let future = Future::new();
-        let (transaction, waiting) = (self.clone(), future.clone());
+        let transaction = self.clone();
+        let waiting = future.clone();
         network::spawn(move || {
             let mut state = transaction.state.lock();
             let exhausted = state.options.retry_limit.is_some_and(|limit| state.retries >= limit);

@@ -36,7 +36,8 @@ impl Transaction {
         self.ask(move |transaction, state| {
             let found = transaction.view(state, snapshot, |view| view.resolve(&selector))?;
             if !snapshot {
-                let (one, other) = (found.clone().min(selector.key.clone()), found.clone().max(selector.key));
+                let one = found.clone().min(selector.key.clone());
+                let other = found.clone().max(selector.key);
                 state.read_conflicts.push((one, after(&other)));
             }
             Ok(Output::Key(found))
@@ -54,7 +55,8 @@ impl Transaction {
             check_end(state, &begin.key)?;
             check_end(state, &end.key)?;
             let (range, (pairs, more)) = transaction.view(state, snapshot, |view| {
-                let (begin, end) = (view.resolve(&begin)?, view.resolve(&end)?);
+                let begin = view.resolve(&begin)?;
+                let end = view.resolve(&end)?;
                 let found = view.range((&begin, &end), limits, reverse)?;
                 Ok(((begin, end), found))
             })?;
@@ -87,7 +89,8 @@ impl Transaction {
             state.watches.push(Watch { key, value, future: watched });
             Ok(Output::Void)
         });
-        let (failed, watched) = (asked.clone(), future.clone());
+        let failed = asked.clone();
+        let watched = future.clone();
         asked.call(Box::new(move || {
             if let Some(Err(code)) = failed.result() {
                 watched.complete(Err(*code));

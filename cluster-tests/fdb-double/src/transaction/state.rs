@@ -132,7 +132,8 @@ impl Transaction {
         answer: impl FnOnce(&Arc<Self>, &mut State) -> Result<Output, Code> + Send + 'static,
     ) -> Arc<Future> {
         let future = Future::new();
-        let (transaction, waiting) = (self.clone(), future.clone());
+        let transaction = self.clone();
+        let waiting = future.clone();
         network::spawn(move || transaction.try_to_answer(waiting, Box::new(answer)));
         future
     }

@@ -125,7 +125,8 @@ impl Content {
     fn check(&self, pairs: Pairs) -> Result<Vec<u64>> {
         let mut counts = vec![0; usize::from(CLIENTS)];
         let mut found = BTreeMap::new();
-        let (mut versions, mut left_behind) = (Vec::new(), Vec::new());
+        let mut versions = Vec::new();
+        let mut left_behind = Vec::new();
         for (key, value) in pairs {
             match key.as_slice() {
                 [b'h', client] => counts[usize::from(*client)] = number_in(&value)?,
@@ -233,8 +234,8 @@ impl Client {
         }
         for pair in [b'a', b'b'] {
             if !work.cleared.is_empty() {
-                let (begin, end) =
-                    (vec![pair, client, work.cleared.start], vec![pair, client, work.cleared.end]);
+                let begin = vec![pair, client, work.cleared.start];
+                let end = vec![pair, client, work.cleared.end];
                 tx.clear_range(KeyRange::new(begin, end));
             }
             for (slot, length) in &work.set {

@@ -52,7 +52,8 @@ pub(crate) async fn run(task: Task) -> Result<()> {
         }
     };
     say("ready");
-    let (share, is_over) = (Arc::new(AtomicU64::new(0)), tokio_util::sync::CancellationToken::new());
+    let share = Arc::new(AtomicU64::new(0));
+    let is_over = tokio_util::sync::CancellationToken::new();
     let upkeep = tokio::spawn(stores.clone().keep_up(is_over.clone()));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|client| {
@@ -198,7 +199,8 @@ impl Stores {
                     flags: flags.clone(),
                     internal_date: Timestamp::from_secs(1_700_000_000),
                 };
-                let (target, limits) = (MailboxTarget::Inbox, Quota::default());
+                let target = MailboxTarget::Inbox;
+                let limits = Quota::default();
                 self.store.deliver(Delivery { operation, account: ACCOUNT, target, message, limits }).await
             };
             match attempt.await {

@@ -84,7 +84,8 @@ fn read_arguments() -> Option<(String, Task)> {
     let mut arguments = std::env::args().skip(1);
     let folder = arguments.next()?.into();
     let mut number = || arguments.next()?.parse().ok();
-    let (seed, life) = (number()?, number()?);
+    let seed = number()?;
+    let life = number()?;
     let workload = arguments.next()?;
     let commits = arguments.next()?.parse().ok()?;
     let lies = arguments.next()? == "liar";

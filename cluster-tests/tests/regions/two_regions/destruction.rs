@@ -40,7 +40,8 @@ impl Sent {
     /// Sends the message with this number until a node acknowledges it. Each attempt has its own subject.
     fn send(&self, nodes: &[TestServer], number: usize) {
         let text = if number % 7 == 2 || number == 3 { LONG.as_str() } else { "Hello." };
-        let (port, mut attempt) = (nodes[number % nodes.len()].port(Service::Mx), 0);
+        let port = nodes[number % nodes.len()].port(Service::Mx);
+        let mut attempt = 0;
         wait_within(2 * TIMEOUT, "the backup region to accept a message", || {
             attempt += 1;
             let subject = format!("message {number}, attempt {attempt}");
@@ -54,7 +55,8 @@ impl Sent {
     fn audit(self, node: &TestServer) -> usize {
         let sent = self.0.into_inner().expect("no panic");
         let arrived = readable_messages(node);
-        let (mut lost, mut doubled) = (Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut doubled = Vec::new();
         for (subject, (text, is_acknowledged)) in &sent {
             let end = format!("Subject: {subject}\r\n\r\n{text}\r\n");
             match arrived.iter().filter(|message| message.ends_with(&end)).count() {
@@ -141,7 +143,8 @@ fn wait_for_deliveries(primary: &TestServer, count: usize) {
 /// Carries out a plan, and calls `inspect` on the standby before the destruction. Returns the number of
 /// acknowledged messages.
 fn destroy(plan: &Plan, inspect: impl FnOnce(&TestServer) + Send) -> usize {
-    let (mut world, sent) = (SmallInstallation::start(plan), Sent::default());
+    let mut world = SmallInstallation::start(plan);
+    let sent = Sent::default();
     world.north.run(|| sent.send(&world.backups, 0));
     world.begin(plan.outage);
     send_during_outage(&world, plan, &sent);
@@ -177,7 +180,9 @@ fn random_destructions_lose_no_acknowledged_mail() {
     require!(needs::network_namespaces());
     let count = setting("STERNA_DESTRUCTIONS").unwrap_or(2);
     let first = setting("STERNA_DESTRUCTION_SEED").unwrap_or(5321);
-    let (next, acknowledged, failed) = (AtomicU64::new(0), Mutex::new(Vec::new()), Mutex::new(Vec::new()));
+    let next = AtomicU64::new(0);
+    let acknowledged = Mutex::new(Vec::new());
+    let failed = Mutex::new(Vec::new());
     let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|number| *number < count);
     let work = || {
         while let Some(seed) = take().map(|number| first.wrapping_add(number)) {
@@ -200,9 +205,10 @@ fn random_destructions_lose_no_acknowledged_mail() {
             scope.spawn(work);
         }
     });
-    let (acknowledged, failed) =
-        (acknowledged.into_inner().expect("no panic"), failed.into_inner().expect("no panic"));
-    let (passed, messages) = (acknowledged.len(), acknowledged.iter().sum::<usize>());
+    let acknowledged = acknowledged.into_inner().expect("no panic");
+    let failed = failed.into_inner().expect("no panic");
+    let passed = acknowledged.len();
+    let messages = acknowledged.iter().sum::<usize>();
     print_uncaptured(&format!(
         "{passed} destructions lost and doubled none of {messages} acknowledged messages, {} failed",
         failed.len()

@@ -40,7 +40,8 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
     load.wait_for_more((before + 10 * MESSAGES).saturating_sub(load.count()));
     let held = world.north.held();
     world.heal();
-    let (sent, healed) = (load.count(), Instant::now());
+    let sent = load.count();
+    let healed = Instant::now();
     wait_within(3 * TIMEOUT, "all mail", || {
         world.synchronize(program, &world.south);
         let arrived: std::collections::BTreeSet<_> = program.messages.values().collect();
@@ -60,7 +61,8 @@ fn lost_region_is_replaced_without_loss() {
     let Some(mut world) = Installation::start() else { return };
     let load = world.outside.run(|| Load::start(world.postfix.plain_port));
     load.wait_for_more(MESSAGES);
-    let (begun, mut program) = (Instant::now(), MailProgram::default());
+    let begun = Instant::now();
+    let mut program = MailProgram::default();
     let duration = Duration::from_secs(setting("STERNA_TWO_REGIONS_SECONDS").unwrap_or(0));
     for (number, fault) in FAULTS.iter().cycle().enumerate() {
         if number > 0 && begun.elapsed() >= duration {
@@ -82,7 +84,8 @@ fn lost_region_is_replaced_without_loss() {
     let decided = Instant::now();
     world.promote_north();
     let fetched = world.synchronize(&mut program, &world.north);
-    let (promotion, outage) = (decided.elapsed(), destroyed.elapsed());
+    let promotion = decided.elapsed();
+    let outage = destroyed.elapsed();
     world.rejoin_north();
     load.wait_for_more(MESSAGES);
     let sent = load.stop();

@@ -59,7 +59,8 @@ impl Installation {
             },
             _ => options.clone(),
         });
-        let (mut south, mut north) = (south, north);
+        let mut south = south;
+        let mut north = north;
         south.found();
         let between = |from: &[Host], to: &[Host]| {
             router.set(from, to, BETWEEN_REGIONS);
@@ -173,13 +174,15 @@ impl Installation {
     /// Synchronizes a mail program on the host `outside` with the first node of a region. Returns the UIDs of
     /// new messages.
     pub(super) fn synchronize(&self, program: &mut MailProgram, region: &Region) -> Vec<u32> {
-        let (server, authority) = (region.hosts[0].address(), region.nodes[0].authority());
+        let server = region.hosts[0].address();
+        let authority = region.nodes[0].authority();
         self.outside.run(|| program.synchronize(server, authority))
     }
 
     /// Returns the UIDs of all messages that have a readable body.
     pub(super) fn readable(&self, region: &Region) -> BTreeSet<u32> {
-        let (server, authority) = (region.hosts[0].address(), region.nodes[0].authority());
+        let server = region.hosts[0].address();
+        let authority = region.nodes[0].authority();
         self.outside.run(|| mail_program::readable(server, authority))
     }
 

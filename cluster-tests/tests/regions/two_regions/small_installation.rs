@@ -65,7 +65,8 @@ impl SmallInstallation {
                 page.contains("sterna_raft_role{group=\"mail\",role=\"learner\"} 1").then_some(())
             });
         });
-        let (ports, bodies) = ([primary_port, standby_port], [bodies, surviving]);
+        let ports = [primary_port, standby_port];
+        let bodies = [bodies, surviving];
         Self { router, south, north, primary, backups, ports, bucket, bodies, _folder: folder }
     }
 
@@ -151,8 +152,8 @@ fn prepare(host: &Host, cluster: &str, bodies: &str, settings: &str) -> (TestSer
         });
         // Only the port for other nodes is open to other hosts, so several nodes can share this host.
         let text = fs::read_to_string(node.configuration()).expect("its configuration");
-        let (local, public) =
-            (format!("\"127.0.0.1:{own_port}\""), format!("\"{}:{own_port}\"", host.address()));
+        let local = format!("\"127.0.0.1:{own_port}\"");
+        let public = format!("\"{}:{own_port}\"", host.address());
         fs::write(node.configuration(), text.replace(&local, &public)).expect("a writable folder");
         (node, own_port)
     })

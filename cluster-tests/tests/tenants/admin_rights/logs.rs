@@ -12,7 +12,8 @@ const MESSAGE: &str = "Subject: one\r\n\r\nHello.\r\n";
 
 /// Reads a list in pages of one item. Returns the items, and panics if a page has a cursor but no item.
 fn pages(caller: &ApiCaller, path: &str) -> Vec<Value> {
-    let (mut all, mut after) = (Vec::new(), String::new());
+    let mut all = Vec::new();
+    let mut after = String::new();
     for _ in 0..100 {
         let page = caller.get(&format!("{path}limit=1{after}"));
         all.extend_from_slice(items(&page));
@@ -33,7 +34,8 @@ fn cursor_does_not_depend_on_hidden_entries() {
     for (alias, target) in [("a.test", "other.test"), ("b.test", "other.test"), ("c.test", DOMAIN)] {
         token.ok("POST", "/alias-domains", &json!({ "name": alias, "target": target }));
     }
-    let (ann, boss) = (ApiCaller::log_in(&server, ANN), ApiCaller::log_in(&server, BOSS));
+    let ann = ApiCaller::log_in(&server, ANN);
+    let boss = ApiCaller::log_in(&server, BOSS);
     for caller in [&ann, &boss] {
         for path in [
             format!("/trace?recipient={EVE}&sender=elsewhere.test&"),

@@ -13,8 +13,10 @@ fn administrator_without_mail_access_redirects_no_mail() {
     token.ok("POST", "/aliases", &json!({ "address": address("sales"), "targets": [ANN, address("gone")] }));
     token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [ANN] }));
     let boss = ApiCaller::log_in(&server, BOSS);
-    let (ann, domain) = (format!("/accounts/{ANN}"), format!("/domains/{DOMAIN}"));
-    let (team, accounts) = (format!("/groups/{}", address("team")), "/accounts".to_owned());
+    let ann = format!("/accounts/{ANN}");
+    let domain = format!("/domains/{DOMAIN}");
+    let team = format!("/groups/{}", address("team"));
+    let accounts = "/accounts".to_owned();
     let script = json!({ "text": "require [\"fileinto\", \"copy\"]; fileinto :copy \"Shared\";" });
     let account = |name: &str| json!({ "address": address(name), "password": PASSWORD });
     let mut allowed = Vec::new();

@@ -64,7 +64,8 @@ fn group_does_not_lead_into_other_domain() {
     let boss = ApiCaller::log_in(&server, BOSS);
     let resolved = boss.get(&format!("/resolve/{}", address("joint-owner")));
     assert_eq!(resolved, json!({ "local": true, "accounts": [ANN], "forwards": [], "other_domains": true }));
-    let (joint, team) = (format!("/groups/{}", address("joint")), format!("/groups/{}", address("team")));
+    let joint = format!("/groups/{}", address("joint"));
+    let team = format!("/groups/{}", address("team"));
     boss.ok("PATCH", &joint, &json!({ "owners": [EVE, BOSS] }));
 
     assert_eq!(boss.call("POST", "/groups", &json!({ "address": address("team"), "owners": [EVE] })).0, 403);

@@ -11,7 +11,9 @@ use super::customers::items;
 #[test]
 fn worst_api_requests_need_little_memory() {
     let server = TestServer::start(&[SENDER]);
-    let (process, mut outcomes, mut prepared) = (Process(server.pid()), Vec::new(), Vec::new());
+    let process = Process(server.pid());
+    let mut outcomes = Vec::new();
+    let mut prepared = Vec::new();
     for case in CASES {
         if !prepared.iter().any(|known| std::ptr::fn_addr_eq(*known, case.prepare)) {
             (case.prepare)(&server);

@@ -22,9 +22,13 @@ pub(super) struct Customers {
 impl Customers {
     /// Starts a server with these accounts in the usual domain, and [`EVE`]. `smtp` has lines of `[smtp]`.
     pub(super) fn start(accounts: &[&str], smtp: &str) -> Self {
-        let (names, remote, port) = (NameServer::start(), loopback_address(), free_port());
+        let names = NameServer::start();
+        let remote = loopback_address();
+        let port = free_port();
         names.add_address("away.test", remote);
-        let (name_server, outbound_port, smtp) = (Some(names.address()), Some(port), smtp.to_owned());
+        let name_server = Some(names.address());
+        let outbound_port = Some(port);
+        let smtp = smtp.to_owned();
         let server = TestServer::start_with(
             accounts,
             &Options { name_server, outbound_port, smtp, ..Options::default() },
@@ -90,7 +94,8 @@ impl Customers {
 
     /// Creates a group that Ann owns.
     pub(super) fn add_group(&self, group: &str, members: &[String], flags: &[&str]) {
-        let (owner, members) = (address("ann"), members.join(","));
+        let owner = address("ann");
+        let members = members.join(",");
         self.server.cli(&[&["group", "add", group, "--owner", &owner, "--member", &members], flags].concat());
     }
 }

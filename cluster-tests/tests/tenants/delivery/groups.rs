@@ -10,7 +10,8 @@ use crate::support::mail;
 
 /// Starts a server with the group `staff`, which accepts mail only from its domain, and sends it to Bob.
 fn with_closed_group() -> (Customers, String) {
-    let (customers, staff) = (Customers::start(&["ann", "bob"], ""), address("staff"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let staff = address("staff");
     customers.add_group(&staff, &[address("bob")], &[]);
     customers.server.cli(&["group", "set", &staff, "--senders", "domain"]);
     (customers, staff)
@@ -60,7 +61,8 @@ fn closed_group_checks_every_path() {
 fn closed_group_accepts_its_senders_on_every_path() {
     require!(needs::program("smtp-sink"));
     let (customers, staff) = with_closed_group();
-    let (server, ann) = (&customers.server, address("ann"));
+    let server = &customers.server;
+    let ann = address("ann");
     server.cli(&["group", "add", "outer@other.test", "--owner", EVE, "--member", &staff]);
     customers.submit(&ann, &["outer@other.test"], "allowed author");
     customers.add_group(&address("open"), std::slice::from_ref(&staff), &[]);
@@ -121,7 +123,8 @@ fn groups_nested_too_deeply_are_reported() {
 #[test]
 fn list_does_not_distribute_its_own_bounces() {
     require!(needs::program("smtp-sink"));
-    let (customers, list) = (Customers::start(&["ann", "bob"], ""), address("news"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let list = address("news");
     // The member's server does not exist, and the list is among its own owners.
     customers.add_group(&list, &[address("bob"), "gone@missing.test".to_owned()], &["--list"]);
     let owners = format!("{},{}", address("ann"), address("owners"));

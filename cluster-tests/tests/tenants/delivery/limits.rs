@@ -27,7 +27,8 @@ fn assert_is_limited(customers: &Customers, account: &str, to: &str) {
 #[test]
 fn redirects_count_towards_limit() {
     require!(needs::program("smtp-sink"));
-    let (customers, ann) = (limited(&["ann", "bob"]), address("ann"));
+    let customers = limited(&["ann", "bob"]);
+    let ann = address("ann");
     for account in ["ann", "bob"] {
         put_script(&customers.server, &address(account), REDIRECT);
     }
@@ -45,7 +46,8 @@ fn redirects_count_towards_limit() {
 #[test]
 fn notifications_and_replies_count_towards_limit() {
     require!(needs::program("smtp-sink"));
-    let (customers, ann) = (limited(&["ann"]), address("ann"));
+    let customers = limited(&["ann"]);
+    let ann = address("ann");
     let script = "require [\"variables\", \"enotify\", \"vacation\"]; vacation \"Away.\";\
                   if header :matches \"subject\" \"*\" { notify \"mailto:${1}\"; }";
     put_script(&customers.server, &ann, script);
@@ -63,7 +65,9 @@ fn notifications_and_replies_count_towards_limit() {
 #[test]
 fn groups_and_aliases_count_towards_limit() {
     require!(needs::program("smtp-sink"));
-    let (customers, ann, bob) = (limited(&["ann", "bob"]), address("ann"), address("bob"));
+    let customers = limited(&["ann", "bob"]);
+    let ann = address("ann");
+    let bob = address("bob");
     let server = &customers.server;
     customers.add_group(&address("club"), &[outsiders(8), vec![bob.clone()]].concat(), &[]);
     customers.submit(&ann, &[&address("club")], "to the club");
@@ -92,7 +96,8 @@ fn groups_and_aliases_count_towards_limit() {
 fn group_has_daily_limit_of_its_own() {
     require!(needs::program("smtp-sink"));
     // A group may reach ten times as many recipients as an account.
-    let (customers, club) = (Customers::start(&["ann", "bob"], "recipients_per_day = 1\n"), address("club"));
+    let customers = Customers::start(&["ann", "bob"], "recipients_per_day = 1\n");
+    let club = address("club");
     customers.add_group(&club, &[outsiders(6), vec![address("bob")]].concat(), &[]);
     for subject in ["first", "second"] {
         customers.deliver("x@away.test", &club, subject);

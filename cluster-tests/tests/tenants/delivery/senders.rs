@@ -14,7 +14,8 @@ use crate::support::mail;
 #[test]
 fn resent_mail_from_other_customer_is_junk() {
     require!(needs::program("smtp-sink"));
-    let (customers, bob) = (Customers::start(&["ann", "bob"], ""), address("bob"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let bob = address("bob");
     let resend = |account: &str, to: &str, fields: &str| {
         let reply = customers.submit_fields(account, &[to], &format!("{fields}\r\nSubject: by {account}"));
         assert!(reply.starts_with("250"), "{reply}");
@@ -43,8 +44,8 @@ fn account_cannot_lift_its_block_for_spam() {
     let filter = MailFilter::rspamd();
     let settings =
         format!("[filters]\noutgoing = true\n[filters.rspamd]\naddress = \"{}\"\n", filter.address());
-    let (server, ann) =
-        (TestServer::start_with(&["ann"], &Options { settings, ..Options::default() }), address("ann"));
+    let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let ann = address("ann");
     let send = |text: &str| {
         let mut wire = mail::log_in_to_submit(&server, "ann");
         wire.ask(&format!("MAIL FROM:<{ann}>"), "250");

@@ -14,7 +14,8 @@ const EXTRA_OCTETS: u64 = 128 << 20;
 fn assert_is_accepted_in_little_memory(case: &WorstCase) {
     let server = TestServer::start(&[SENDER]);
     (case.prepare)(&server);
-    let (process, name) = (Process(server.pid()), case.name);
+    let process = Process(server.pid());
+    let name = case.name;
     let before = process.peak_octets();
     assert_eq!((case.send)(&server), "250", "{name}");
     if name.contains("group") || name.contains("list") {

@@ -143,7 +143,8 @@ impl Users<'_> {
 #[test]
 fn imap_commands_need_exactly_their_rights() {
     let server = TestServer::start(&["ann", "bob"]);
-    let (mut ann, bob) = (mail::log_in(&server, "ann"), mail::log_in(&server, "bob"));
+    let mut ann = mail::log_in(&server, "ann");
+    let bob = mail::log_in(&server, "bob");
     for mailbox in ["S", "T", "N/a", "N/b"] {
         mail::command(&mut ann, &format!("CREATE {mailbox}"));
     }

@@ -23,7 +23,8 @@ fn add_eve(server: &TestServer) {
 #[test]
 fn catenate_refuses_expunged_uid() {
     let server = TestServer::start(&["ann", "bob"]);
-    let (mut ann, mut bob) = (mail::log_in(&server, "ann"), mail::log_in(&server, "bob"));
+    let mut ann = mail::log_in(&server, "ann");
+    let mut bob = mail::log_in(&server, "bob");
     (0..3).for_each(|_| drop(mail::command(&mut ann, &append("INBOX", SECRET))));
     for command in [
         "SELECT INBOX",
@@ -71,7 +72,8 @@ fn stalled_append_ends_with_its_rights() {
 #[test]
 fn rename_exposes_no_mailbox_below_new_name() {
     let server = TestServer::start(&["ann", "bob"]);
-    let (mut ann, mut bob) = (mail::log_in(&server, "ann"), mail::log_in(&server, "bob"));
+    let mut ann = mail::log_in(&server, "ann");
+    let mut bob = mail::log_in(&server, "bob");
     for command in ["CREATE P/Open/a", "CREATE P/Closed/a/b", "SETACL P bob lkx", "SETACL P/Open/a bob lrx"] {
         mail::command(&mut ann, command);
     }

@@ -99,7 +99,8 @@ const TABLE: &[(Change, Password, &[Kind])] = &[
 
 impl Change {
     fn apply(self, admin: &ApiCaller, name: &str) {
-        let (account, domain) = (at(name, ""), format!("/domains/{DOMAIN}"));
+        let account = at(name, "");
+        let domain = format!("/domains/{DOMAIN}");
         let set = |path: &str, field: &str, values: &[Value]| {
             for value in values {
                 admin.ok("PATCH", path, &json!({ field: value }));
@@ -263,7 +264,8 @@ fn each_change_ends_its_kinds_of_session() {
     require!(needs::program("python3"));
     let server =
         TestServer::start_with(&[], &Options { settings: QUICK_LOGINS.into(), ..Options::default() });
-    let (admin, mut wrong) = (ApiCaller::token(&server), Vec::new());
+    let admin = ApiCaller::token(&server);
+    let mut wrong = Vec::new();
     for (number, (change, password, expected)) in TABLE.iter().enumerate() {
         let name = format!("user{number}");
         let sessions = Sessions::open(&server, &name, *password);

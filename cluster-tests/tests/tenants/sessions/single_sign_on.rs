@@ -109,7 +109,8 @@ fn settings_bring_back_client_ids_and_unbound_users() {
 fn account_is_bound_to_first_subject() {
     require!(needs::program("openssl"));
     let mut setup = Setup::start("");
-    let (other, none) = (json!({ "sub": "2" }), json!({ "sub": null }));
+    let other = json!({ "sub": "2" });
+    let none = json!({ "sub": null });
     setup.assert_logins(&[(json!({}), true), (other.clone(), false), (none, false)]);
     setup.server.kill();
     setup.server.run();
