@@ -78,6 +78,7 @@ fn demo_message_survives_server_kill() {
     let message = run(Command::new("sh").args(["-c", read])).succeeded().stdout;
     assert!(message.contains("Subject: A message across Sterna"), "{message}");
     paste_the_first(&commands);
+    log_in_to_console(&commands);
 
     demo.keys.write_all(b"k").expect("a pipe");
     demo.expect("Killed");
@@ -122,4 +123,21 @@ fn paste_the_first(lines: &[String]) {
     let start = lines.iter().position(|line| line.contains("printf")).expect("a command to paste");
     let end = lines[start..].iter().position(|line| line.contains("smtps://")).expect("a last line");
     run(Command::new("sh").args(["-c", &lines[start..=start + end].join("\n")])).succeeded();
+}
+
+/// Logs in with what the demo prints for the console, and lists the accounts, as only an administrator may.
+fn log_in_to_console(lines: &[String]) {
+    let start = lines.iter().position(|line| line.contains("Web console")).expect("the console");
+    let value = |number: usize| lines[start + number].split_whitespace().last().expect("a value");
+    let [address, login, password] = [1, 2, 3].map(value);
+    let cookies = tempfile::NamedTempFile::new().expect("a temporary file");
+    let request = |path: &str, options: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["--fail", "--cookie"]).arg(cookies.path()).arg("--cookie-jar").arg(cookies.path());
+        run(curl.args(options).arg(format!("{address}{path}"))).succeeded().stdout
+    };
+    assert!(request("/", &[]).contains("<html"));
+    let body = serde_json::json!({ "login": login, "password": password }).to_string();
+    request("/v1/session", &["--header", "Content-Type: application/json", "--data", &body]);
+    assert!(request("/v1/accounts", &[]).contains("bob@demo.test"));
 }

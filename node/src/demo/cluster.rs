@@ -35,6 +35,7 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     kill_node(0, &stages, screen, servers).await?;
     instructions::commands(&stages[1], screen)?;
     instructions::settings(&stages[1], screen)?;
+    instructions::console(&stages[1], screen)?;
     screen.title(format_args!("Ready in {}", duration(begin.elapsed())))?;
     let (mut keys, mut down) = (Keys::new(), 0);
     loop {

@@ -1,4 +1,5 @@
-//! Prints shell commands that the user can paste, and the settings for a mail program.
+//! Prints shell commands that the user can paste, the settings for a mail program, and the
+//! login to the console.
 
 use std::io;
 
@@ -56,4 +57,13 @@ pub(super) fn settings(stage: &DemoServer, screen: Screen) -> io::Result<()> {
         ))?;
     }
     screen.line(format_args!("  other servers deliver at SMTP port {}", ports.mx))
+}
+
+/// Prints the address of the console, and the login of the administrator.
+pub(super) fn console(stage: &DemoServer, screen: Screen) -> io::Result<()> {
+    let ann = &stage.people.ann;
+    screen.title("Web console")?;
+    screen.line(format_args!("  address     http://127.0.0.1:{}", stage.ports.http))?;
+    screen.line(format_args!("  login       {}", ann.address))?;
+    screen.line(format_args!("  password    {}", ann.password))
 }

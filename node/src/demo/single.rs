@@ -38,6 +38,7 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     send_and_read(stage, screen).await?;
     instructions::commands(stage, screen)?;
     instructions::settings(stage, screen)?;
+    instructions::console(stage, screen)?;
     screen.title(format_args!("Ready in {}", duration(begin.elapsed())))?;
     let mut keys = Keys::new();
     loop {
@@ -61,6 +62,9 @@ pub(super) async fn create_accounts(stage: &DemoServer, screen: Screen) -> anyho
         screen.line(format_args!("  $ sterna account add {address} --password-stdin"))?;
         cli(stage, &["account", "add", address, "--password-stdin"], &format!("{password}\n")).await?;
     }
+    let administrator = &stage.people.ann.address;
+    screen.line(format_args!("  $ sterna account role {administrator} --whole-server"))?;
+    cli(stage, &["account", "role", administrator, "--whole-server"], "").await?;
     Ok(())
 }
 
