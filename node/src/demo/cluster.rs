@@ -27,36 +27,38 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     screen.line(format_args!("  data folders  {}/node1 to node{NODES}", folder.path.display()))?;
     let bucket = Bucket::start(&folder.path.join("bucket")).await?;
     screen.line(format_args!("  S3 service    {} (in this process)", bucket.endpoint))?;
-    let stages = stages(folder, &bucket)?;
-    form(&stages, screen, servers).await?;
-    create_accounts(&stages[0], screen).await?;
+    let demo_servers = configure_nodes(folder, &bucket)?;
+    form(&demo_servers, screen, servers).await?;
+    create_accounts(&demo_servers[0], screen).await?;
     screen.title("Ann sends to Bob on node 1: SMTP submission over TLS")?;
-    mail::send(&stages[0], screen).await?;
-    kill_node(0, &stages, screen, servers).await?;
-    instructions::commands(&stages[1], screen)?;
-    instructions::settings(&stages[1], screen)?;
-    instructions::console(&stages[1], screen)?;
+    mail::send(&demo_servers[0], screen).await?;
+    kill_node(0, &demo_servers, screen, servers).await?;
+    instructions::commands(&demo_servers[1], screen)?;
+    instructions::settings(&demo_servers[1], screen)?;
+    instructions::console(&demo_servers[1], screen)?;
     screen.title(format_args!("Ready in {}", duration(begin.elapsed())))?;
-    let (mut keys, mut down) = (Keys::new(), 0);
+    let mut keys = Keys::new();
+    let mut down = 0;
     loop {
         screen.line("Press k to start the node that is down and kill the next one, Ctrl-C to end.")?;
         if !keys.want_another().await {
             return Ok(());
         }
         let took;
-        (servers[down], took) = Server::start(&stages[down]).await?;
+        (servers[down], took) = Server::start(&demo_servers[down]).await?;
         screen.title(format_args!("Node {} is back in {}", down + 1, duration(took)))?;
         down = (down + 1) % NODES;
-        kill_node(down, &stages, screen, servers).await?;
+        kill_node(down, &demo_servers, screen, servers).await?;
     }
 }
 
 /// Writes the configuration of each node.
-fn stages(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoServer>> {
-    let (people, certificates) = (People::new(), certificates::generate()?);
+fn configure_nodes(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoServer>> {
+    let people = People::new();
+    let certificates = certificates::generate()?;
     // Keeps the ports bound until all nodes have their ports, so that no two nodes get the same port.
     let mut held = Vec::new();
-    let stage = |number| {
+    let configure = |number| {
         let ports = Ports::free(&mut held)?;
         let port = ports.cluster;
         let more = format!(
@@ -67,45 +69,45 @@ fn stages(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoServer>> {
             bucket.endpoint,
         );
         let folder = folder.path.join(format!("node{number}"));
-        let mut stage = DemoServer::set(&folder, ports, people.clone(), &certificates, &more)?;
-        stage.environment = vec![
+        let mut demo_server = DemoServer::set(&folder, ports, people.clone(), &certificates, &more)?;
+        demo_server.environment = vec![
             ("AWS_ACCESS_KEY_ID", bucket.access_key.clone()),
             ("AWS_SECRET_ACCESS_KEY", bucket.secret_key.clone()),
         ];
-        Ok(stage)
+        Ok(demo_server)
     };
-    (1..=NODES).map(stage).collect()
+    (1..=NODES).map(configure).collect()
 }
 
 /// Creates the cluster on the first node. The other nodes join the cluster and become voters.
-async fn form(stages: &[DemoServer], screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
+async fn form(demo_servers: &[DemoServer], screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     screen.title("Creating a cluster, joining it")?;
     let say = |number, command: &str| screen.line(format_args!("  node{number}$ sterna {command}"));
     say(1, "cluster init")?;
-    cli(&stages[0], &["cluster", "init"], "").await?;
-    servers.push(started(1, &stages[0], screen).await?);
+    cli(&demo_servers[0], &["cluster", "init"], "").await?;
+    servers.push(started(1, &demo_servers[0], screen).await?);
     let token = format!("cluster token --uses {}", NODES - 1);
     say(1, &token)?;
-    let join = cli(&stages[0], &token.split(' ').collect::<Vec<_>>(), "").await?;
+    let join = cli(&demo_servers[0], &token.split(' ').collect::<Vec<_>>(), "").await?;
     let join = join
         .trim()
         .strip_prefix("sterna ")
         .context("no join command in the output of `sterna cluster token`")?;
-    for (number, stage) in (2..).zip(&stages[1..]) {
+    for (number, demo_server) in (2..).zip(&demo_servers[1..]) {
         say(number, join)?;
-        cli(stage, &join.split(' ').collect::<Vec<_>>(), "").await?;
-        servers.push(started(number, stage, screen).await?);
+        cli(demo_server, &join.split(' ').collect::<Vec<_>>(), "").await?;
+        servers.push(started(number, demo_server, screen).await?);
         let add = format!("cluster add {number}");
         say(1, &add)?;
-        cli(&stages[0], &add.split(' ').collect::<Vec<_>>(), "").await?;
+        cli(&demo_servers[0], &add.split(' ').collect::<Vec<_>>(), "").await?;
     }
     say(1, "cluster status")?;
-    let status = cli(&stages[0], &["cluster", "status"], "").await?;
+    let status = cli(&demo_servers[0], &["cluster", "status"], "").await?;
     Ok(status.lines().try_for_each(|line| screen.line(format_args!("  {line}")))?)
 }
 
-async fn started(number: usize, stage: &DemoServer, screen: Screen) -> anyhow::Result<Server> {
-    let (server, took) = Server::start(stage).await?;
+async fn started(number: usize, demo_server: &DemoServer, screen: Screen) -> anyhow::Result<Server> {
+    let (server, took) = Server::start(demo_server).await?;
     screen.line(format_args!("  node {number} started in {}", duration(took)))?;
     Ok(server)
 }
@@ -113,7 +115,7 @@ async fn started(number: usize, stage: &DemoServer, screen: Screen) -> anyhow::R
 /// Kills a node and reads the message on the next one.
 async fn kill_node(
     number: usize,
-    stages: &[DemoServer],
+    demo_servers: &[DemoServer],
     screen: Screen,
     servers: &mut [Server],
 ) -> anyhow::Result<()> {
@@ -121,12 +123,12 @@ async fn kill_node(
     let killed = Instant::now();
     let next = (number + 1) % NODES;
     screen.title(format_args!("Node {} is killed (SIGKILL); Bob reads on node {}", number + 1, next + 1))?;
-    while let Err(error) = mail::read(&stages[next], None).await {
+    while let Err(error) = mail::read(&demo_servers[next], None).await {
         if killed.elapsed() > TIMEOUT {
             return Err(error.context("cannot read the message on the next node"));
         }
         tokio::time::sleep(LOOK_INTERVAL).await;
     }
     screen.line(format_args!("  it answers {} after the kill", duration(killed.elapsed())))?;
-    mail::read(&stages[next], Some(screen)).await.map(drop)
+    mail::read(&demo_servers[next], Some(screen)).await.map(drop)
 }

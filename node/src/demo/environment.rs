@@ -111,12 +111,12 @@ impl DemoServer {
         more: &str,
     ) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
-        let stage = Self { folder: folder.to_owned(), ports, people, environment: Vec::new() };
-        fs::write(stage.authority(), &certificates.authority)?;
-        fs::write(stage.folder.join("certificate.pem"), &certificates.certificate)?;
-        write_secret(&stage.folder.join("key.pem"), &certificates.key)?;
-        write_secret(&stage.configuration(), &(stage.settings() + more))?;
-        Ok(stage)
+        let demo_server = Self { folder: folder.to_owned(), ports, people, environment: Vec::new() };
+        fs::write(demo_server.authority(), &certificates.authority)?;
+        fs::write(demo_server.folder.join("certificate.pem"), &certificates.certificate)?;
+        write_secret(&demo_server.folder.join("key.pem"), &certificates.key)?;
+        write_secret(&demo_server.configuration(), &(demo_server.settings() + more))?;
+        Ok(demo_server)
     }
 
     /// Path of the CA certificate that clients must trust.

@@ -7,10 +7,12 @@ use super::environment::{DemoServer, Person};
 use super::terminal::Screen;
 
 /// Prints shell commands. The commands trust the demo's CA certificate, so they do not need curl's `-k`.
-pub(super) fn commands(stage: &DemoServer, screen: Screen) -> io::Result<()> {
-    let authority = stage.authority();
+pub(super) fn commands(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
+    let authority = demo_server.authority();
     let authority = authority.display();
-    let (ann, bob, ports) = (&stage.people.ann, &stage.people.bob, stage.ports);
+    let ann = &demo_server.people.ann;
+    let bob = &demo_server.people.bob;
+    let ports = demo_server.ports;
     screen.title("Try it: paste into another terminal")?;
     screen.line(format_args!(
         "  # Ann writes to Bob\n  \
@@ -32,13 +34,13 @@ pub(super) fn commands(stage: &DemoServer, screen: Screen) -> io::Result<()> {
     screen.line(format_args!("  {} pop3s://localhost:{}/1", curl(bob), ports.pop3s))?;
     screen.line("  # List all accounts")?;
     let binary = std::env::current_exe()?;
-    let configuration = stage.configuration();
+    let configuration = demo_server.configuration();
     screen.line(format_args!("  {} account list --config {}", binary.display(), configuration.display()))
 }
 
 /// Prints the settings that a mail program asks for.
-pub(super) fn settings(stage: &DemoServer, screen: Screen) -> io::Result<()> {
-    let ports = stage.ports;
+pub(super) fn settings(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
+    let ports = demo_server.ports;
     screen.title("Settings for a mail program (let it trust the certificate above)")?;
     screen.line("  server      localhost")?;
     screen
@@ -50,7 +52,7 @@ pub(super) fn settings(stage: &DemoServer, screen: Screen) -> io::Result<()> {
         "  outgoing    SMTP port {} (TLS) or {submission} (STARTTLS)",
         ports.submissions
     ))?;
-    for person in stage.people.both() {
+    for person in demo_server.people.both() {
         screen.line(format_args!(
             "  {:<11} login {}, password {}",
             person.name, person.address, person.password
@@ -60,10 +62,10 @@ pub(super) fn settings(stage: &DemoServer, screen: Screen) -> io::Result<()> {
 }
 
 /// Prints the address of the console, and the login of the administrator.
-pub(super) fn console(stage: &DemoServer, screen: Screen) -> io::Result<()> {
-    let ann = &stage.people.ann;
+pub(super) fn console(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
+    let ann = &demo_server.people.ann;
     screen.title("Web console")?;
-    screen.line(format_args!("  address     http://127.0.0.1:{}", stage.ports.http))?;
+    screen.line(format_args!("  address     http://127.0.0.1:{}", demo_server.ports.http))?;
     screen.line(format_args!("  login       {}", ann.address))?;
     screen.line(format_args!("  password    {}", ann.password))
 }

@@ -12,9 +12,9 @@ use super::terminal::Screen;
 pub(super) const SUBJECT: &str = "A message across Sterna";
 
 /// Sends the demo's message from Ann to Bob.
-pub(super) async fn send(stage: &DemoServer, screen: Screen) -> anyhow::Result<String> {
-    let server = stage.endpoint(stage.ports.submissions);
-    submit(&server, [&stage.people.ann, &stage.people.bob], SUBJECT, screen).await
+pub(super) async fn send(demo_server: &DemoServer, screen: Screen) -> anyhow::Result<String> {
+    let server = demo_server.endpoint(demo_server.ports.submissions);
+    submit(&server, [&demo_server.people.ann, &demo_server.people.bob], SUBJECT, screen).await
 }
 
 /// Submits a message over implicit TLS (RFC 8314). The first person is the sender, and the second is the
@@ -51,8 +51,8 @@ pub(super) async fn submit(
 }
 
 /// Reads Bob's INBOX over IMAP and returns the message with [`SUBJECT`].
-pub(super) async fn read(stage: &DemoServer, screen: Option<Screen>) -> anyhow::Result<String> {
-    fetch(&stage.endpoint(stage.ports.imaps), &stage.people.bob, SUBJECT, screen).await
+pub(super) async fn read(demo_server: &DemoServer, screen: Option<Screen>) -> anyhow::Result<String> {
+    fetch(&demo_server.endpoint(demo_server.ports.imaps), &demo_server.people.bob, SUBJECT, screen).await
 }
 
 /// Reads a person's INBOX over IMAP and returns the last message with this subject.

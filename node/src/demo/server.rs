@@ -23,21 +23,21 @@ pub(super) struct Server {
 
 impl Server {
     /// Starts the server and waits until it is ready. Also returns how long that took.
-    pub(super) async fn start(stage: &DemoServer) -> anyhow::Result<(Self, Duration)> {
+    pub(super) async fn start(demo_server: &DemoServer) -> anyhow::Result<(Self, Duration)> {
         let begin = Instant::now();
-        let log = OpenOptions::new().create(true).append(true).open(stage.log())?;
-        let mut command = command(stage, &["serve"])?;
+        let log = OpenOptions::new().create(true).append(true).open(demo_server.log())?;
+        let mut command = command(demo_server, &["serve"])?;
         // The server gets its own process group, so that Ctrl-C reaches only the demo, which then stops the
         // server.
         command.process_group(0).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
         let mut server = Self { child: command.spawn().context("cannot start the server")? };
-        while !is_ready(stage.ports.http).await {
+        while !is_ready(demo_server.ports.http).await {
             if let Some(status) = server.child.try_wait()? {
-                let log = std::fs::read_to_string(stage.log()).unwrap_or_default();
+                let log = std::fs::read_to_string(demo_server.log()).unwrap_or_default();
                 bail!("the server exited: {status}\n{log}");
             }
             if begin.elapsed() > TIMEOUT {
-                bail!("the server is not ready; its log is {}", stage.log().display());
+                bail!("the server is not ready; its log is {}", demo_server.log().display());
             }
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
@@ -65,8 +65,8 @@ impl Server {
 }
 
 /// Runs a `sterna` command with `input` as its standard input. Returns its output.
-pub(super) async fn cli(stage: &DemoServer, arguments: &[&str], input: &str) -> anyhow::Result<String> {
-    let mut command = command(stage, arguments)?;
+pub(super) async fn cli(demo_server: &DemoServer, arguments: &[&str], input: &str) -> anyhow::Result<String> {
+    let mut command = command(demo_server, arguments)?;
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn()?;
     let mut stdin = child.stdin.take().context("the command has no stdin pipe")?;
@@ -79,10 +79,10 @@ pub(super) async fn cli(stage: &DemoServer, arguments: &[&str], input: &str) -> 
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-fn command(stage: &DemoServer, arguments: &[&str]) -> anyhow::Result<Command> {
+fn command(demo_server: &DemoServer, arguments: &[&str]) -> anyhow::Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(arguments).arg("--config").arg(stage.configuration());
-    command.envs(stage.environment.iter().map(|(name, value)| (name, value)));
+    command.args(arguments).arg("--config").arg(demo_server.configuration());
+    command.envs(demo_server.environment.iter().map(|(name, value)| (name, value)));
     Ok(command)
 }
 

@@ -12,33 +12,33 @@ use super::server::{Server, cli};
 use super::terminal::{Screen, duration};
 use super::{certificates, instructions, mail};
 
-fn show_stage(stage: &DemoServer, screen: Screen) -> io::Result<()> {
+fn show_paths(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
     screen.title("Sterna demo")?;
-    screen.line(format_args!("  data folder   {}", stage.data().display()))?;
-    screen.line(format_args!("  certificate   {}", stage.authority().display()))?;
-    screen.line(format_args!("  server's log  {}", stage.log().display()))
+    screen.line(format_args!("  data folder   {}", demo_server.data().display()))?;
+    screen.line(format_args!("  certificate   {}", demo_server.authority().display()))?;
+    screen.line(format_args!("  server's log  {}", demo_server.log().display()))
 }
 
 /// Runs the demo of a single server. Returns when the user ends the demo, or on an error.
 pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     let begin = Instant::now();
-    let stage = &DemoServer::set(
+    let demo_server = &DemoServer::set(
         &folder.path,
         Ports::free(&mut Vec::new())?,
         People::new(),
         &certificates::generate()?,
         "",
     )?;
-    show_stage(stage, screen)?;
-    let (server, took) = Server::start(stage).await?;
+    show_paths(demo_server, screen)?;
+    let (server, took) = Server::start(demo_server).await?;
     servers.push(server);
     let server = &mut servers[0];
     screen.line(format_args!("  server started in {}", duration(took)))?;
-    create_accounts(stage, screen).await?;
-    send_and_read(stage, screen).await?;
-    instructions::commands(stage, screen)?;
-    instructions::settings(stage, screen)?;
-    instructions::console(stage, screen)?;
+    create_accounts(demo_server, screen).await?;
+    send_and_read(demo_server, screen).await?;
+    instructions::commands(demo_server, screen)?;
+    instructions::settings(demo_server, screen)?;
+    instructions::console(demo_server, screen)?;
     screen.title(format_args!("Ready in {}", duration(begin.elapsed())))?;
     let mut keys = Keys::new();
     loop {
@@ -50,34 +50,34 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
         if !is_wanted {
             return Ok(());
         }
-        kill_and_restart(stage, screen, server).await?;
+        kill_and_restart(demo_server, screen, server).await?;
     }
 }
 
-pub(super) async fn create_accounts(stage: &DemoServer, screen: Screen) -> anyhow::Result<()> {
+pub(super) async fn create_accounts(demo_server: &DemoServer, screen: Screen) -> anyhow::Result<()> {
     screen.title("One domain, two accounts")?;
     screen.line(format_args!("  $ sterna domain add {DOMAIN}"))?;
-    cli(stage, &["domain", "add", DOMAIN], "").await?;
-    for Person { address, password, .. } in stage.people.both() {
+    cli(demo_server, &["domain", "add", DOMAIN], "").await?;
+    for Person { address, password, .. } in demo_server.people.both() {
         screen.line(format_args!("  $ sterna account add {address} --password-stdin"))?;
-        cli(stage, &["account", "add", address, "--password-stdin"], &format!("{password}\n")).await?;
+        cli(demo_server, &["account", "add", address, "--password-stdin"], &format!("{password}\n")).await?;
     }
-    let administrator = &stage.people.ann.address;
+    let administrator = &demo_server.people.ann.address;
     screen.line(format_args!("  $ sterna account role {administrator} --whole-server"))?;
-    cli(stage, &["account", "role", administrator, "--whole-server"], "").await?;
+    cli(demo_server, &["account", "role", administrator, "--whole-server"], "").await?;
     Ok(())
 }
 
 /// Sends a message, reads it, and prints its trace fields and log lines.
-async fn send_and_read(stage: &DemoServer, screen: Screen) -> anyhow::Result<()> {
+async fn send_and_read(demo_server: &DemoServer, screen: Screen) -> anyhow::Result<()> {
     screen.title("Ann sends to Bob: SMTP submission over TLS")?;
-    let queue_id = mail::send(stage, screen).await?;
+    let queue_id = mail::send(demo_server, screen).await?;
     screen.title("Bob reads: IMAP over TLS")?;
-    let message = mail::read(stage, Some(screen)).await.context("reading the message back")?;
+    let message = mail::read(demo_server, Some(screen)).await.context("reading the message back")?;
     screen.title(format_args!("Path of message {queue_id}: trace fields"))?;
     trace_fields(&message).try_for_each(|line| screen.line(format_args!("  {line}")))?;
     screen.title("Path of the message: server log")?;
-    let log = std::fs::read_to_string(stage.log())?;
+    let log = std::fs::read_to_string(demo_server.log())?;
     let mut about = log.lines().filter(|line| line.contains(&queue_id));
     about.try_for_each(|line| screen.line(format_args!("  {line}")))?;
     Ok(())
@@ -95,12 +95,16 @@ fn trace_fields(message: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-async fn kill_and_restart(stage: &DemoServer, screen: Screen, server: &mut Server) -> anyhow::Result<()> {
+async fn kill_and_restart(
+    demo_server: &DemoServer,
+    screen: Screen,
+    server: &mut Server,
+) -> anyhow::Result<()> {
     server.kill().await?;
     screen.title("Killed (SIGKILL); starting again")?;
-    let (again, took) = Server::start(stage).await?;
+    let (again, took) = Server::start(demo_server).await?;
     *server = again;
-    mail::read(stage, Some(screen)).await.context("cannot read the message after the restart")?;
+    mail::read(demo_server, Some(screen)).await.context("cannot read the message after the restart")?;
     screen.title(format_args!("Back in {}; the mail is still there", duration(took)))?;
     Ok(())
 }
