@@ -1,0 +1,28 @@
+# What the scripts of this folder share. To run single tests with the programs that .ci/install has installed, source
+# it in your shell: `. .ci/environment.sh`.
+# shellcheck shell=bash
+
+cache="${XDG_CACHE_HOME:-$HOME/.cache}/sterna"
+export PATH="$PATH:/usr/sbin:/sbin:$cache/garage/bin"
+export PYTHONPATH="$cache/clients/python${PYTHONPATH:+:$PYTHONPATH}" NODE_PATH="$cache/clients/node_modules"
+
+# The upgrade tests start from these releases, where .ci/old-release has built them.
+last_release=eec89f5c
+first_release=caaaab9
+[ ! -x "$cache/sterna-$last_release" ] || export STERNA_OLD_BIN="${STERNA_OLD_BIN:-$cache/sterna-$last_release}"
+[ ! -x "$cache/sterna-$first_release" ] || export STERNA_FIRST_BIN="${STERNA_FIRST_BIN:-$cache/sterna-$first_release}"
+
+# Prints a heading, with the seconds since the outermost script started.
+say() { printf '\n== %s (%d s)\n' "$1" $((EPOCHSECONDS - STERNA_STARTED)); }
+[[ $- == *i* ]] || export STERNA_STARTED="${STERNA_STARTED:-$EPOCHSECONDS}"
+
+# Sets how .ci/run and .ci/test compile. Dependencies are not affected, so those of `cargo run` are reused.
+use_test_profile() {
+    CARGO_TARGET_DIR="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
+    export CARGO_TARGET_DIR
+    # Everything is compiled only once, so incremental compilation would only cost time and gigabytes.
+    export CARGO_INCREMENTAL=0
+    # Debug information is not needed: a panic names its file and line without it.
+    export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-false}"
+    export RUSTC_WORKSPACE_WRAPPER="${RUSTC_WORKSPACE_WRAPPER:-$PWD/.ci/compile}"
+}
