@@ -3,9 +3,13 @@
 // Arguments: IMAPS port, CA file, login, password.
 
 import assert from "node:assert/strict";
+import { webcrypto } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+
+// imapflow needs this global, which Node.js 18 (Debian 12) lacks.
+globalThis.crypto ??= webcrypto;
 
 // Unlike `import`, `require` finds packages by NODE_PATH.
 const { ImapFlow } = createRequire(import.meta.url)("imapflow");
