@@ -21,6 +21,7 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::dns::test_zone::TestZone;
 use sterna_gateway_net::dns::{DnsConfig, Resolver};
 use sterna_gateway_smtp::codec::parameter::Notify;
+use sterna_require::{needs, require};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::testing::intercepted::InterceptedEngine;
@@ -260,6 +261,7 @@ fn remote_recipient() -> Recipient {
 
 #[tokio::test]
 async fn queued_mail_reaches_second_mx() {
+    require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
     let port = free_port().await;
     let house =
         TestQueue::new(port, &["away MX 10 one", "away MX 20 two", "one A 127.0.2.2", "two A 127.0.2.3"])
@@ -300,6 +302,7 @@ async fn undeliverable_mail_returns_to_sender() {
 
 #[tokio::test]
 async fn forwarded_copy_names_address_that_forwards() {
+    require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
     let port = free_port().await;
     let house = TestQueue::new(port, &["away A 127.0.2.3"]).await;
     let folder = house.folder.path().join("sink");
@@ -418,6 +421,7 @@ async fn report_to_dead_address_expires_after_a_day() {
 
 #[tokio::test]
 async fn requested_retry_reaches_host_that_has_just_returned() {
+    require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
     let port = free_port().await;
     let house = TestQueue::new(port, &["away A 127.0.2.3"]).await;
     house.send("bob@away.test", "hello").await;

@@ -100,6 +100,7 @@ mod tests {
     use std::process::{Command, Stdio};
     use std::time::Duration;
 
+    use sterna_require::{needs, require};
     use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -138,6 +139,7 @@ mod tests {
 
     #[tokio::test]
     async fn opportunistic_tls_accepts_old_certificates() {
+        require!(needs::program("openssl"));
         let folder = tempfile::tempdir().expect("a folder");
         let folder = folder.path();
         // Without extensions the certificate has version 1.

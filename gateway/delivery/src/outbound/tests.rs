@@ -15,6 +15,7 @@ use sterna_gateway_net::{Drain, ServerTls};
 use sterna_gateway_smtp::client::{OutgoingRecipient, OutgoingTransaction};
 use sterna_gateway_smtp::codec::MailDomain;
 use sterna_gateway_smtp::codec::parameter::BodyKind;
+use sterna_require::{needs, require};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -436,6 +437,7 @@ async fn storage_refusal_552_is_temporary_only_at_rcpt() {
 
 #[tokio::test]
 async fn policy_refusal_over_ipv6_is_retried_over_ipv4() {
+    require!(needs::ipv6());
     let port = free_port().await;
     let records = ["x A 127.0.1.2", "x AAAA ::1", "y A 127.0.1.3", "y AAAA ::1"];
     let (outbound, _zone) = outbound(port, &records).await;

@@ -94,11 +94,13 @@ mod tests {
 
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
     use sterna_gateway_net::certified_key;
+    use sterna_require::{needs, require};
 
     use super::*;
 
     #[test]
     fn openssl_verifies_signatures_of_all_key_types() {
+        require!(needs::program("openssl"));
         let folder = tempfile::tempdir().expect("a folder");
         let mut authority = CertificateParams::default();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

@@ -1,5 +1,7 @@
 //! Groups with their owners, and the audit log.
 
+use sterna_require::{needs, require};
+
 use super::roles::{PASSWORD, Session};
 use super::*;
 
@@ -137,6 +139,7 @@ fn app_code(secret: &str) -> String {
 
 #[tokio::test]
 async fn codes_work_once_and_lock_after_failures() {
+    require!(needs::program("python3"));
     let server = Server::with_roles().await;
     let user = server.log_in("user@a.example").await;
     let path = "/accounts/user@a.example/second-factor";

@@ -1,5 +1,6 @@
 //! Commits with unknown result.
 
+use sterna_require::require;
 use sterna_storage_types::{Error, OperationId};
 
 use crate::foundationdb::test_cluster::Cluster;
@@ -17,10 +18,11 @@ async fn add_one(tx: &mut Transaction) -> sterna_storage_types::Result<()> {
 
 #[tokio::test]
 async fn operation_applies_once_despite_unknown_commits() {
+    require!(super::needs_double());
     for commits in
         ["unknown-applied", "unknown-lost", "unknown-lost,conflict,unknown-lost,old,unknown-applied"]
     {
-        let Some(cluster) = Cluster::double(&format!("commits={commits}")) else { return };
+        let cluster = Cluster::double(&format!("commits={commits}")).expect("required");
         let database = cluster.database().await;
         let operation = OperationId::derived(&[b"once"]);
         let once = async || database.run_once(operation, async |tx| add_one(tx).await).await;
@@ -33,7 +35,8 @@ async fn operation_applies_once_despite_unknown_commits() {
 
 #[tokio::test]
 async fn transaction_without_operation_id_returns_commit_unknown() {
-    let Some(cluster) = Cluster::double("commits=unknown-applied,unknown-lost,ok") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("commits=unknown-applied,unknown-lost,ok").expect("required");
     let database = cluster.database().await;
     for applied in [1, 1] {
         let outcome = database.run(async |tx| add_one(tx).await).await;
@@ -46,7 +49,8 @@ async fn transaction_without_operation_id_returns_commit_unknown() {
 
 #[tokio::test]
 async fn unresolved_operation_returns_commit_unknown() {
-    let Some(cluster) = Cluster::double("") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("").expect("required");
     let database = cluster.database().await;
     let in_doubt = async |tx: &mut Transaction| {
         tx.add("count", 1);

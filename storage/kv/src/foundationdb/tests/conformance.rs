@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use sterna_require::require;
 
 use crate::conformance::{self, history};
 use crate::foundationdb::test_cluster::Cluster;
@@ -34,8 +35,9 @@ async fn conforms() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn histories_with_faults_are_serializable() {
+    require!(super::needs_double());
     for seed in 0..12 {
-        let Some(cluster) = Cluster::double("") else { return };
+        let cluster = Cluster::double("").expect("required");
         // Two nodes, each with its own connection.
         let engines: [Arc<dyn Engine>; 2] =
             [cluster.open().await.expect("opens"), cluster.open().await.expect("opens")];
@@ -48,9 +50,10 @@ async fn histories_with_faults_are_serializable() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_ignoring_conflicts_fails_check() {
+    require!(super::needs_double());
     let mut caught = 0;
     for seed in 0..4 {
-        let Some(cluster) = Cluster::double("blind") else { return };
+        let cluster = Cluster::double("blind").expect("required");
         let engine = cluster.open().await.expect("opens");
         caught += usize::from(history::check(engine, seed).await.is_err());
     }

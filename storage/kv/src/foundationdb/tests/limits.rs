@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::FutureExt;
+use sterna_require::require;
 use sterna_storage_types::Error;
 
 use crate::engine::{CommitRequest, Engine, Mutation};
@@ -51,7 +52,8 @@ async fn oversized_foundationdb_commits_return_too_large() {
 
 #[tokio::test]
 async fn expired_read_version_returns_too_old() {
-    let Some(cluster) = Cluster::double("life=50") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("life=50").expect("required");
     let engine = cluster.open().await.expect("opens");
     let at = engine.read_version().await.expect("answers");
     let begun = Instant::now();
@@ -67,8 +69,9 @@ async fn expired_read_version_returns_too_old() {
 
 #[tokio::test]
 async fn foundationdb_errors_map_to_storage_errors() {
+    require!(super::needs_double());
     let script = "commits=conflict,old,busy,too-large,unknown-lost,ok";
-    let Some(cluster) = Cluster::double(script) else { return };
+    let cluster = Cluster::double(script).expect("required");
     let engine = cluster.open().await.expect("opens");
     let told = async || engine.commit(set("a", 1)).await.map(|_| ());
     assert!(matches!(told().await, Err(Error::Conflict)));
@@ -86,7 +89,8 @@ async fn foundationdb_errors_map_to_storage_errors() {
 
 #[tokio::test]
 async fn read_waits_for_lagging_storage_server() {
-    let Some(cluster) = Cluster::double("") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("").expect("required");
     let engine = cluster.open().await.expect("opens");
     engine.commit(set("a", 1)).await.expect("commits");
     cluster.say("seed=3 behind=50");
@@ -98,7 +102,8 @@ async fn read_waits_for_lagging_storage_server() {
 
 #[tokio::test]
 async fn unreachable_cluster_causes_timeouts_not_hangs() {
-    let Some(cluster) = Cluster::double("") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("").expect("required");
     let engine = cluster.open().await.expect("opens");
     engine.commit(set("a", 1)).await.expect("commits");
     let at = engine.read_version().await.expect("answers");
@@ -121,7 +126,8 @@ async fn unreachable_cluster_causes_timeouts_not_hangs() {
 
 #[tokio::test]
 async fn unanswered_commit_returns_commit_unknown() {
-    let Some(cluster) = Cluster::double("commits=hangs-applied") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("commits=hangs-applied").expect("required");
     let engine = cluster.open().await.expect("opens");
     let outcome = engine.commit(set("a", 1)).await;
     assert!(matches!(outcome, Err(Error::CommitUnknown)), "{outcome:?}");
@@ -131,7 +137,8 @@ async fn unanswered_commit_returns_commit_unknown() {
 
 #[tokio::test]
 async fn closing_engine_ends_watches_and_finishes_commits() {
-    let Some(cluster) = Cluster::double("") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("").expect("required");
     let engine = cluster.open().await.expect("opens");
     let at = engine.read_version().await.expect("answers");
     let watch = tokio::spawn(engine.watch(Bytes::from("a"), at));
@@ -150,8 +157,9 @@ async fn closing_engine_ends_watches_and_finishes_commits() {
 
 #[tokio::test]
 async fn waiting_watches_hold_no_transactions() {
+    require!(super::needs_double());
     const WATCHES: usize = 40;
-    let Some(cluster) = Cluster::double("transactions=20") else { return };
+    let cluster = Cluster::double("transactions=20").expect("required");
     let engine = cluster.open().await.expect("opens");
     let at = engine.read_version().await.expect("answers");
     let mut watches = Vec::new();
@@ -174,7 +182,8 @@ async fn waiting_watches_hold_no_transactions() {
 
 #[tokio::test]
 async fn second_client_library_is_rejected() {
-    let Some(cluster) = Cluster::double("") else { return };
+    require!(super::needs_double());
+    let cluster = Cluster::double("").expect("required");
     cluster.open().await.expect("opens");
     let mut other = cluster.config.clone();
     other.client_library = Some("/nowhere/libfdb_c.so".into());

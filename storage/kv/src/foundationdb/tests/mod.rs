@@ -6,3 +6,9 @@
 mod commit_unknown;
 mod conformance;
 mod limits;
+
+/// For tests that inject faults, which only the test double can do.
+fn needs_double() -> sterna_require::Need {
+    let is_real = std::env::var_os("FDB_CLUSTER_FILE").is_some();
+    sterna_require::needs::check(!is_real, "FDB_CLUSTER_FILE names a real cluster, which injects no faults")
+}
