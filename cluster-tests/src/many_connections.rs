@@ -41,19 +41,23 @@ impl Default for ManyConnections {
     }
 }
 
+/// Connections that are made together.
+#[derive(Debug)]
+pub struct Batch {
+    /// Number of connections.
+    pub count: usize,
+    /// Numbers of the addresses (see [`source`]) from which they come in turn.
+    pub sources: Range<usize>,
+}
+
 impl ManyConnections {
-    /// Connects `count` times to `port` of 127.0.0.1, from the `sources` in turn. If `is_greeted` is set,
+    /// Makes a batch of connections to `port` of 127.0.0.1. If `is_greeted` is set,
     /// each connection waits for a greeting. Each connection then sends the items of `words` in order, and
     /// waits for a reply between two items.
-    pub fn join(
-        &mut self,
-        port: u16,
-        count: usize,
-        sources: Range<usize>,
-        is_greeted: bool,
-        words: &[&'static [u8]],
-    ) {
-        let (words, turn): (Arc<[_]>, _) = (words.into(), Arc::new(Semaphore::new(TOGETHER)));
+    pub fn join(&mut self, port: u16, batch: Batch, is_greeted: bool, words: &[&'static [u8]]) {
+        let Batch { count, sources } = batch;
+        let words: Arc<[_]> = words.into();
+        let turn = Arc::new(Semaphore::new(TOGETHER));
         let made = self.runtime.block_on(async {
             let mut connecting = JoinSet::new();
             for number in 0..count {

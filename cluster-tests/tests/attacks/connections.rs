@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::many_connections::ManyConnections;
+use sterna_cluster_tests::many_connections::{Batch, ManyConnections};
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
@@ -26,16 +26,26 @@ fn slow_logins_and_half_open_handshakes_time_out() {
     for (service, count) in
         [(Service::Mx, 1_500), (Service::Submission, 500), (Service::Imap, 2_000), (Service::Pop3, 1_000)]
     {
-        slow.join(port(service), (count, sources.clone()), true, &[b"N"]);
+        slow.join(port(service), Batch { count, sources: sources.clone() }, true, &[b"N"]);
     }
     let mut half_open = ManyConnections::default();
     for (service, count) in [(Service::Imaps, 400), (Service::Submissions, 200), (Service::Pop3s, 100)] {
-        half_open.join(port(service), (count, sources.clone()), false, &[HALF_A_HELLO]);
+        half_open.join(port(service), Batch { count, sources: sources.clone() }, false, &[HALF_A_HELLO]);
     }
     let start_tls: &[&[u8]] = &[b"EHLO client.example\r\n", b"STARTTLS\r\n", HALF_A_HELLO];
-    half_open.join(port(Service::Submission), (100, sources.clone()), true, start_tls);
-    half_open.join(port(Service::Imap), (100, sources.clone()), true, &[b"a STARTTLS\r\n", HALF_A_HELLO]);
-    half_open.join(port(Service::Pop3), (100, sources), true, &[b"STLS\r\n", HALF_A_HELLO]);
+    half_open.join(
+        port(Service::Submission),
+        Batch { count: 100, sources: sources.clone() },
+        true,
+        start_tls,
+    );
+    half_open.join(
+        port(Service::Imap),
+        Batch { count: 100, sources: sources.clone() },
+        true,
+        &[b"a STARTTLS\r\n", HALF_A_HELLO],
+    );
+    half_open.join(port(Service::Pop3), Batch { count: 100, sources }, true, &[b"STLS\r\n", HALF_A_HELLO]);
     assert_eq!((slow.len(), half_open.len()), (5_000, 1_000));
     fixture.print(&format!("resident with all connections: {} MiB", fixture.process.resident_octets() >> 20));
     // The server closes the slow clients after 15 seconds, and the unfinished handshakes after
@@ -50,9 +60,9 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
     let fixture = AttackFixture::begin("one source", "");
     let before = fixture.process.descriptors();
     let mut crowd = ManyConnections::default();
-    crowd.join(fixture.server.port(Service::Imap), 4_000, 0..1, true, &[]);
-    crowd.join(fixture.server.port(Service::Mx), 700, 0..1, true, &[]);
-    crowd.join(fixture.server.port(Service::Pop3), 300, 0..1, true, &[]);
+    crowd.join(fixture.server.port(Service::Imap), Batch { count: 4_000, sources: 0..1 }, true, &[]);
+    crowd.join(fixture.server.port(Service::Mx), Batch { count: 700, sources: 0..1 }, true, &[]);
+    crowd.join(fixture.server.port(Service::Pop3), Batch { count: 300, sources: 0..1 }, true, &[]);
     assert_eq!((crowd.greeted_with("* OK"), crowd.greeted_with("* BYE [UNAVAILABLE]")), (500, 3_500));
     assert_eq!((crowd.greeted_with("220 "), crowd.greeted_with("421 4.3.2")), (100, 600));
     assert_eq!((crowd.greeted_with("+OK"), crowd.greeted_with("-ERR [SYS/TEMP]")), (100, 200));
@@ -60,7 +70,7 @@ fn connections_per_source_are_limited_and_descriptors_freed() {
     // Open connections and close them immediately.
     for service in [Service::Mx, Service::Submissions, Service::Imap, Service::Imaps, Service::Pop3s] {
         let mut crowd = ManyConnections::default();
-        crowd.join(fixture.server.port(service), 400, 0..40, false, &[]);
+        crowd.join(fixture.server.port(service), Batch { count: 400, sources: 0..40 }, false, &[]);
     }
     // The margin of 16 allows for descriptors that the server uses for the probe client and for storage.
     wait_for("the server to close descriptors", || {
@@ -79,7 +89,7 @@ fn thousands_of_idle_clients_receive_updates() {
     let words: &[&[u8]] =
         &[b"a LOGIN ann@example.test \"correct horse battery\"\r\n", b"b SELECT INBOX\r\n", b"c IDLE\r\n"];
     let without = fixture.process.resident_octets();
-    crowd.join(fixture.server.port(Service::Imap), 2_000, 0..40, true, words);
+    crowd.join(fixture.server.port(Service::Imap), Batch { count: 2_000, sources: 0..40 }, true, words);
     let each = fixture.process.resident_octets().saturating_sub(without) / 2_000;
     fixture.print(&format!("{each} octets resident per connection"));
     mail::deliver(&fixture.server, "ann", "to all of them");

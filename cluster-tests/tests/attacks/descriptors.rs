@@ -1,7 +1,7 @@
 //! More connections than the system has file descriptors for.
 
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::many_connections::ManyConnections;
+use sterna_cluster_tests::many_connections::{Batch, ManyConnections};
 use sterna_cluster_tests::process::Process;
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 
@@ -17,8 +17,8 @@ fn connection_flood_leaves_descriptors_for_stores() {
     let mut early = mail::greet(&server);
     let mut reader = mail::log_in(&server, "ann");
     let mut crowd = ManyConnections::default();
-    crowd.join(server.port(Service::Imap), 500, 0..10, true, &[]);
-    crowd.join(server.port(Service::Mx), 500, 0..10, true, &[]);
+    crowd.join(server.port(Service::Imap), Batch { count: 500, sources: 0..10 }, true, &[]);
+    crowd.join(server.port(Service::Mx), Batch { count: 500, sources: 0..10 }, true, &[]);
     let served = crowd.greeted_with("* OK") + crowd.greeted_with("220");
     let refused = crowd.greeted_with("* BYE [UNAVAILABLE]") + crowd.greeted_with("421 4.3.2");
     // More clients can be greeted than the connection limit allows at once. At the limit, the server makes

@@ -1,7 +1,7 @@
 //! The admin API with slow headers, endless bodies and too many connections.
 
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::many_connections::ManyConnections;
+use sterna_cluster_tests::many_connections::{Batch, ManyConnections};
 use sterna_cluster_tests::server::Service;
 
 use super::support::AttackFixture;
@@ -12,7 +12,7 @@ fn admin_api_rejects_floods_and_keeps_answering() {
     let port = fixture.server.port(Service::Http);
     let mut crowd = ManyConnections::default();
     let head: &[u8] = b"POST /api/v1/accounts HTTP/1.1\r\nHost: x\r\nX-Slow: ";
-    crowd.join(port, 300, 0..1, false, &[head]);
+    crowd.join(port, Batch { count: 300, sources: 0..1 }, false, &[head]);
     for _ in 0..5 {
         crowd.say(b"x");
         assert!(fixture.server.is_ready());

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::many_connections::{ManyConnections, source};
+use sterna_cluster_tests::many_connections::{Batch, ManyConnections, source};
 use sterna_cluster_tests::server::{PASSWORD, Service, address};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
@@ -29,7 +29,7 @@ fn unread_fetch_is_closed_within_memory_limit() {
     let login: &[u8] = b"a LOGIN ann@example.test \"correct horse battery\"\r\n";
     let words: &[&[u8]] = &[login, b"b SELECT INBOX\r\n", b"c FETCH 1 BODY.PEEK[]\r\n"];
     let mut crowd = ManyConnections::default();
-    crowd.join(fixture.server.port(Service::Imap), 40, 0..40, true, words);
+    crowd.join(fixture.server.port(Service::Imap), Batch { count: 40, sources: 0..40 }, true, words);
     let mut pop3 = LineClient::connect_from(source(0), fixture.server.port(Service::Pop3));
     pop3.expect("+OK");
     for command in [&format!("USER {}", address("ann")), &format!("PASS {PASSWORD}")] {
@@ -78,9 +78,19 @@ fn unread_pipelined_replies_close_connection() {
     let port = |service| fixture.server.port(service);
     let login: &[u8] = b"a LOGIN ann@example.test \"correct horse battery\"\r\n";
     let mut crowds = [ManyConnections::default(), ManyConnections::default(), ManyConnections::default()];
-    crowds[0].join(port(Service::Imap), 50, 0..50, true, &[login, b"b SELECT INBOX\r\n"]);
-    crowds[1].join(port(Service::Mx), 50, 0..50, true, &[b"EHLO client.example\r\n"]);
-    crowds[2].join(port(Service::Pop3), 20, 0..20, true, &[b"CAPA\r\n"]);
+    crowds[0].join(
+        port(Service::Imap),
+        Batch { count: 50, sources: 0..50 },
+        true,
+        &[login, b"b SELECT INBOX\r\n"],
+    );
+    crowds[1].join(
+        port(Service::Mx),
+        Batch { count: 50, sources: 0..50 },
+        true,
+        &[b"EHLO client.example\r\n"],
+    );
+    crowds[2].join(port(Service::Pop3), Batch { count: 20, sources: 0..20 }, true, &[b"CAPA\r\n"]);
     let commands = ["c FETCH 1 BODY.PEEK[]\r\n", "EHLO client.example\r\n", "CAPA\r\n"];
     // Each client sends commands for as long as the server accepts them. The server soon stops accepting
     // them.

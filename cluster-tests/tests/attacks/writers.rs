@@ -3,7 +3,7 @@
 use std::io;
 
 use sterna_cluster_tests::line_client::LineClient;
-use sterna_cluster_tests::many_connections::{ManyConnections, source};
+use sterna_cluster_tests::many_connections::{Batch, ManyConnections, source};
 use sterna_cluster_tests::server::{Options, Service};
 
 use super::support::{AttackFixture, IN_THE_CLEAR};
@@ -59,10 +59,10 @@ fn slow_messages_leave_memory_for_others() {
     ];
     // The server reserves memory for the SIZE that each client announces. Its memory budget is too small for
     // all of these clients. The probe client's small message must still be accepted.
-    crowd.join(fixture.server.port(Service::Mx), 400, 0..40, true, words);
+    crowd.join(fixture.server.port(Service::Mx), Batch { count: 400, sources: 0..40 }, true, words);
     let login: &[u8] = b"a LOGIN ann@example.test \"correct horse battery\"\r\n";
     let literals: &[&[u8]] = &[login, b"b APPEND INBOX {50000000+}\r\n"];
-    crowd.join(fixture.server.port(Service::Imap), 400, 0..40, true, literals);
+    crowd.join(fixture.server.port(Service::Imap), Batch { count: 400, sources: 0..40 }, true, literals);
     for _ in 0..20 {
         crowd.say(b"x");
         std::thread::park_timeout(std::time::Duration::from_millis(250));

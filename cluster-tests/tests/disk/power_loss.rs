@@ -16,6 +16,7 @@ use rand::{Rng, SeedableRng};
 use sterna_cluster_tests::crash_writer::{self, ExpectedState, Task};
 use sterna_cluster_tests::faulty_disk::{Disk, DiskFaults, Tally};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
+use sterna_cluster_tests::{needs, require};
 
 use super::disks::{disks, on_each, victim};
 

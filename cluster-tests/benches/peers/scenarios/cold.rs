@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 
 use super::BenchContext;
 use super::context::{BIG_MAILBOX, LARGE_USER};
-use super::fetch::{BODIES, ENVELOPES, fetch};
+use super::fetch::{BODIES, ENVELOPES, FetchLoad, fetch};
 use crate::host::disk::drop_caches;
 
 pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
@@ -15,8 +15,18 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
         context.server.restart()?;
         context.settle();
         select(context, "select")?;
-        fetch(context, (1, "INBOX"), ENVELOPES, Duration::ZERO, "envelope-first")?;
-        fetch(context, (1, "INBOX"), BODIES, Duration::ZERO, "bodies-first")
+        fetch(
+            context,
+            FetchLoad { connections: 1, mailbox: "INBOX", items: ENVELOPES },
+            Duration::ZERO,
+            "envelope-first",
+        )?;
+        fetch(
+            context,
+            FetchLoad { connections: 1, mailbox: "INBOX", items: BODIES },
+            Duration::ZERO,
+            "bodies-first",
+        )
     })?;
     context.runs(|context| {
         context.server.restart()?;

@@ -1,6 +1,6 @@
 //! FETCH of all messages in a mailbox, with warm caches.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
@@ -28,26 +28,33 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
         session.command(&format!("FETCH 1:* {BODIES}"))?;
     }
     context.settle();
+    // One FETCH takes milliseconds, and would mostly measure how fast idle processors wake up.
+    let time = context.time() / 8;
     context.runs(|context| {
-        fetch(context, 1, "INBOX", FLAGS, "flags-small")?;
-        fetch(context, 1, BIG_MAILBOX, FLAGS, "flags-big")?;
-        fetch(context, 1, "INBOX", ENVELOPES, "envelope")?;
-        fetch(context, 1, "INBOX", BODIES, "bodies-1")?;
-        fetch(context, 4, "INBOX", BODIES, "bodies-4")
+        fetch(context, FetchLoad { connections: 1, mailbox: "INBOX", items: FLAGS }, time, "flags-small")?;
+        fetch(context, FetchLoad { connections: 1, mailbox: BIG_MAILBOX, items: FLAGS }, time, "flags-big")?;
+        fetch(context, FetchLoad { connections: 1, mailbox: "INBOX", items: ENVELOPES }, time, "envelope")?;
+        fetch(context, FetchLoad { connections: 1, mailbox: "INBOX", items: BODIES }, time, "bodies-1")?;
+        fetch(context, FetchLoad { connections: 4, mailbox: "INBOX", items: BODIES }, time, "bodies-4")
     })
+}
+
+/// What is fetched, and on how many connections.
+pub(super) struct FetchLoad {
+    pub(super) connections: usize,
+    pub(super) mailbox: &'static str,
+    pub(super) items: &'static str,
 }
 
 /// Fetches all messages of a mailbox on every connection at the same time, and checks that all messages
 /// arrived. The command is repeated until `time` has passed.
 pub(super) fn fetch(
     context: &mut BenchContext<'_>,
-    connections: usize,
-    mailbox: &str,
-    items: &str,
+    load: FetchLoad,
+    time: Duration,
     key: &'static str,
 ) -> Result<()> {
-    // One FETCH takes milliseconds, and would mostly measure how fast idle processors wake up.
-    let time = context.time() / 8;
+    let FetchLoad { connections, mailbox, items } = load;
     let mut sessions = (0..connections).map(|_| context.imap(LARGE_USER)).collect::<Result<Vec<_>>>()?;
     for session in &mut sessions {
         session.select(mailbox)?;

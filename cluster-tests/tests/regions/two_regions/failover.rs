@@ -58,7 +58,7 @@ fn survive(world: &Installation, load: &Load, fault: &Fault, program: &mut MailP
 #[test]
 fn lost_region_is_replaced_without_loss() {
     require!(needs::network_namespaces(), needs::postfix(), needs::knot());
-    let Some(mut world) = Installation::start() else { return };
+    let mut world = Installation::start();
     let load = world.outside.run(|| Load::start(world.postfix.plain_port));
     load.wait_for_more(MESSAGES);
     let begun = Instant::now();
