@@ -6,13 +6,14 @@ use sterna_gateway_checks::filters::learning::Teacher;
 use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Drain, ServerTls};
+use sterna_node_mailbox::columns::ColumnCache;
+use sterna_node_mailbox::context::MailboxContext;
 use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::MailStore;
 
-use super::columns::ColumnCache;
-use super::config::ImapConfig;
-use super::session::recent::RecentMarks;
+use crate::config::ImapConfig;
+use crate::session::recent::RecentMarks;
 
 /// Shared state, passed to each connection.
 pub struct ImapContext {
@@ -42,6 +43,16 @@ pub struct ImapContext {
 }
 
 impl ImapContext {
+    /// Returns the parts through which mailboxes are read.
+    pub(crate) fn mailboxes(&self) -> MailboxContext<'_> {
+        MailboxContext {
+            store: &self.store,
+            budget: &self.budget,
+            columns: &self.columns,
+            search_index: self.config.search_index,
+        }
+    }
+
     /// Whether a client at this address may log in without TLS.
     pub fn trusts(&self, peer: IpAddr) -> bool {
         self.config.trusted_networks.iter().any(|network| network.contains(peer))

@@ -1,12 +1,11 @@
 //! IMAP4rev2 and IMAP4rev1 (RFC 9051, RFC 3501) with the extensions listed in `session::capability`.
 //!
 //! In reading order: `codec` (octets to commands and back), `session` (which commands are allowed, what the
-//! client knows), `columns` (the values that searches and sorts compare), `cmd` (what each command does),
-//! `driver` (the socket), `response` (results of commands).
+//! client knows), `cmd` (what each command does), `driver` (the socket), `response` (results of commands).
+//! Messages are read, searched, sorted and threaded by `sterna_node_mailbox`.
 
-pub mod cmd;
+mod cmd;
 pub mod codec;
-mod columns;
 mod config;
 mod context;
 mod driver;
@@ -14,12 +13,10 @@ pub mod response;
 pub mod session;
 pub mod warm_up;
 
-pub use cmd::column_loader::IMAP_HEADER_OCTETS;
-pub use cmd::message_loader::IMAP_READ_AHEAD_OCTETS;
-pub use columns::ColumnCache;
 pub use config::ImapConfig;
 pub use context::ImapContext;
 pub use driver::append::IMAP_APPEND_MESSAGES;
 pub use driver::connection::{IMAP_COMMAND_OCTETS, IMAP_COMMAND_OCTETS_BEFORE_LOGIN};
 pub use driver::serve;
+pub use sterna_node_mailbox::columns::ColumnCache;
 pub use warm_up::warm_up;

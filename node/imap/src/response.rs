@@ -3,10 +3,11 @@
 use std::borrow::Cow;
 use std::io;
 
+use sterna_node_mailbox::error::MailboxError;
 use sterna_storage_types::Error;
 
-use super::codec::cursor::SyntaxError;
-use super::codec::writer;
+use crate::codec::cursor::SyntaxError;
+use crate::codec::writer;
 
 /// A status response: `OK`, `NO` or `BAD` with its code and text.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,6 +110,16 @@ impl From<SyntaxError> for CommandError {
 impl From<Error> for CommandError {
     fn from(error: Error) -> Self {
         Self::Refused(response_for(&error))
+    }
+}
+
+impl From<MailboxError> for CommandError {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Storage(error) => error.into(),
+            MailboxError::ShortOfMemory(_) => StatusResponse::short_of_memory().into(),
+            MailboxError::Disconnected(error) => Self::Connection(error),
+        }
     }
 }
 

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use sterna_node_imap::{IMAP_APPEND_MESSAGES, IMAP_READ_AHEAD_OCTETS};
+use sterna_node_imap::IMAP_APPEND_MESSAGES;
+use sterna_node_mailbox::message_loader::MESSAGES_READ_AHEAD_OCTETS;
 use sterna_storage_kv::MemoryEngine;
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
@@ -93,7 +94,7 @@ async fn fetched_messages_keep_order_despite_stalled_client() {
     // message, it also holds the buffer for streaming that message's body.
     let held = free - node.context.budget.available_octets();
     let of_long = BODY_READ_AHEAD_OCTETS as usize;
-    assert!([0, of_long].contains(&(held - IMAP_READ_AHEAD_OCTETS)), "{held}");
+    assert!([0, of_long].contains(&(held - MESSAGES_READ_AHEAD_OCTETS)), "{held}");
 
     client.send(b"b FETCH 1:* BODY.PEEK[]\r\n").await;
     for (number, message) in (1..).zip(&messages) {

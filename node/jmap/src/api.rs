@@ -32,26 +32,26 @@ const ID_OCTETS: usize = 255;
 
 /// Why a whole request is rejected (RFC 8620 §3.6.1).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct RequestError {
+pub(crate) struct RequestError {
     /// The error type, without the URN prefix that all types share.
-    pub(super) kind: &'static str,
-    pub(super) detail: String,
+    pub(crate) kind: &'static str,
+    pub(crate) detail: String,
     /// Name of the limit that was exceeded.
-    pub(super) limit: Option<&'static str>,
+    pub(crate) limit: Option<&'static str>,
 }
 
 impl RequestError {
-    pub(super) fn new(kind: &'static str, detail: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: &'static str, detail: impl Into<String>) -> Self {
         Self { kind, detail: shortened(detail), limit: None }
     }
 
     /// Returns the error for a request that exceeds one of the limits in the session object.
-    pub(super) fn limit(name: &'static str) -> Self {
+    pub(crate) fn limit(name: &'static str) -> Self {
         Self { limit: Some(name), ..Self::new("limit", format!("the request exceeds {name}")) }
     }
 
     /// Returns the error as problem details (RFC 7807).
-    pub(super) fn into_value(self) -> Value {
+    pub(crate) fn into_value(self) -> Value {
         let kind = format!("urn:ietf:params:jmap:error:{}", self.kind);
         let mut problem = json!({"type": kind, "status": 400, "detail": self.detail});
         if let Some(limit) = self.limit {
@@ -63,7 +63,7 @@ impl RequestError {
 
 /// Why a request gets no response object.
 #[derive(Debug)]
-pub(super) enum Failure {
+pub(crate) enum Failure {
     /// The request is not valid.
     Rejected(RequestError),
     /// The client may send the request again later.
@@ -83,22 +83,22 @@ impl From<MethodError> for Failure {
 }
 
 /// The client that has sent a request.
-pub(super) struct Caller<'c> {
-    pub(super) account: Arc<Account>,
-    pub(super) credential: Credential,
-    pub(super) peer: &'c Peer,
+pub(crate) struct Caller<'c> {
+    pub(crate) account: Arc<Account>,
+    pub(crate) credential: Credential,
+    pub(crate) peer: &'c Peer,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct RequestObject {
+pub(crate) struct RequestObject {
     using: Vec<String>,
     method_calls: Vec<(String, Map<String, Value>, String)>,
     created_ids: Option<HashMap<String, String>>,
 }
 
 impl RequestObject {
-    pub(super) fn from_value(value: Value) -> Result<Self, RequestError> {
+    pub(crate) fn from_value(value: Value) -> Result<Self, RequestError> {
         let request: Self = serde_json::from_value(value)
             .map_err(|error| RequestError::new("notRequest", error.to_string()))?;
         if let Some(unknown) = request.using.iter().find(|name| !capabilities::ALL.contains(&name.as_str())) {
@@ -115,7 +115,7 @@ impl RequestObject {
 }
 
 /// Parses JSON, and returns it with its charge. Nesting is limited to 128 levels.
-pub(super) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(Value, Held), Failure> {
+pub(crate) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(Value, Held), Failure> {
     let not_json = |error: serde_json::Error| RequestError::new("notJSON", error.to_string());
     // The parser copies a string with escapes into a buffer.
     let _buffer = budget.hold(text.len()).await?;
@@ -129,7 +129,7 @@ pub(super) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(V
 
 /// Runs the calls one after the other. Adds their responses to the object `response`, and returns its text, which
 /// stays charged until it is dropped.
-pub(super) async fn answer(
+pub(crate) async fn answer(
     (context, budget): (&JmapContext, &RequestBudget),
     Caller { account, credential, peer }: Caller<'_>,
     given: RequestObject,

@@ -23,13 +23,13 @@ use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
 use crate::request_budget::JMAP_RESPONSE_OCTETS;
 
 /// Maximum number of data sources that `Blob/upload` concatenates into one file (`maxDataSources`).
-pub(super) const JMAP_DATA_SOURCES: usize = 64;
+pub(crate) const JMAP_DATA_SOURCES: usize = 64;
 
 /// Types that `Blob/lookup` knows.
-pub(super) const TYPE_NAMES: [&str; 3] = ["Mailbox", "Thread", "Email"];
+pub(crate) const TYPE_NAMES: [&str; 3] = ["Mailbox", "Thread", "Email"];
 
 /// Digests that `Blob/get` computes, the preferred one first.
-pub(super) const DIGESTS: [(&str, &digest::Algorithm); 3] =
+pub(crate) const DIGESTS: [(&str, &digest::Algorithm); 3] =
     [("sha-256", &digest::SHA256), ("sha-512", &digest::SHA512), ("sha", &digest::SHA1_FOR_LEGACY_USE_ONLY)];
 
 const PROPERTIES: [&str; 8] =
@@ -60,7 +60,7 @@ struct DataSource {
     length: Option<u64>,
 }
 
-pub(super) async fn upload(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn upload(request: &mut Request<'_>, given: Value) -> MethodResult {
     let UploadArguments { create } = arguments(given)?;
     if create.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new("requestTooLarge"));
@@ -110,7 +110,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
         return Err(SetError::new("tooLarge", "the number of sources exceeds maxDataSources"));
     }
     let context = request.context;
-    let mut writer = context.mail.bodies.writer(request.account.domain);
+    let mut writer = context.services.bodies.writer(request.account.domain);
     for DataSource { text, base64, blob_id, offset, length } in data {
         let octets: Bytes = match (text, base64, blob_id, offset.or(length)) {
             (Some(text), None, None, None) => text.into(),
@@ -203,7 +203,7 @@ struct BlobGetArguments {
     length: Option<u64>,
 }
 
-pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     let BlobGetArguments { mut get, offset, length } = arguments(given)?;
     get.check(&PROPERTIES)?;
     get.properties.get_or_insert_with(|| vec!["data".to_owned(), "size".to_owned()]);
@@ -266,7 +266,7 @@ struct LookupArguments {
 
 /// Runs `Blob/lookup`. A file belongs to at most one Email, because the same attachment in two messages has
 /// two different identifiers.
-pub(super) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
     let LookupArguments { type_names, ids } = arguments(given)?;
     if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str())) {
         return Err(MethodError::new("unknownDataType"));

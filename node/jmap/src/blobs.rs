@@ -19,17 +19,18 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
 use sterna_gateway_message::{Part, Summary};
-use sterna_node_imap::ImapContext;
-use sterna_node_imap::cmd::message_loader::{LoadedMessage, MessageLoader};
+use sterna_gateway_net::budget::Budget;
 use sterna_node_mailbox::body_stream;
+use sterna_node_mailbox::context::MailboxContext;
+use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
 use sterna_storage_stores::bodies::BodyWriter;
 use sterna_storage_stores::mailstore::{MailStore, MailboxName, MessageMetadata, MessageReader, NewMessage};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, ModSeq, Result, Timestamp, Uid};
 
-use super::emails::EmailFinder;
-use super::error::MethodResult;
-use super::ids::{self, EmailId};
-use super::request_budget::{Held, RequestBudget, in_pieces};
+use crate::emails::EmailFinder;
+use crate::error::MethodResult;
+use crate::ids::{self, EmailId};
+use crate::request_budget::{Held, RequestBudget, in_pieces};
 
 /// Maximum number of nested parts in a blob id. Parts are nested when, for example, an attached message has
 /// an attachment of its own.
@@ -37,21 +38,21 @@ const JMAP_BLOB_LEVELS: usize = 8;
 
 /// Identifier of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BlobId {
-    pub(super) source: BlobSource,
+pub(crate) struct BlobId {
+    pub(crate) source: BlobSource,
     /// Numbers of parts, outermost first.
     parts: Vec<usize>,
 }
 
 /// The message or upload that contains a file. The file is either the whole source or one of its parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum BlobSource {
+pub(crate) enum BlobSource {
     Message(EmailId),
     Upload(MailboxId, Uid),
 }
 
 impl BlobId {
-    pub(super) fn message(id: EmailId) -> Self {
+    pub(crate) fn message(id: EmailId) -> Self {
         Self { source: BlobSource::Message(id), parts: Vec::new() }
     }
 
@@ -60,7 +61,7 @@ impl BlobId {
     }
 
     /// Returns whether the identifier names a whole message or upload, as opposed to a part.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         self.parts.is_empty()
     }
 }
@@ -96,7 +97,7 @@ impl FromStr for BlobId {
 }
 
 /// A file that can be read.
-pub(super) enum Blob {
+pub(crate) enum Blob {
     /// A range of a stored message, with the decoder for its transfer encoding.
     Stored { reader: MessageReader, range: std::ops::Range<u64>, decoder: Decoder },
     /// A file in memory, which stays charged until it is dropped.
@@ -105,16 +106,16 @@ pub(super) enum Blob {
 
 /// Opens files of an account.
 #[derive(Clone, Copy)]
-pub(super) struct BlobReader<'c> {
-    pub(super) context: &'c ImapContext,
-    pub(super) account: AccountId,
+pub(crate) struct BlobReader<'c> {
+    pub(crate) context: MailboxContext<'c>,
+    pub(crate) account: AccountId,
     /// Maps each creation id to the identifier of the object that the request has created under that id.
-    pub(super) created: &'c HashMap<String, String>,
-    pub(super) budget: &'c RequestBudget,
+    pub(crate) created: &'c HashMap<String, String>,
+    pub(crate) budget: &'c RequestBudget,
 }
 
 /// Charges the memory for parsing a message, and for its encoded summary.
-pub(super) async fn hold_summary(budget: &RequestBudget, message: &[u8]) -> MethodResult<Held> {
+pub(crate) async fn hold_summary(budget: &RequestBudget, message: &[u8]) -> MethodResult<Held> {
     /// Two octets of a header can be an address that takes a hundred.
     const OCTETS_PER_OCTET: usize = 50;
     /// The parser limits the numbers of parts and of addresses.
@@ -123,7 +124,7 @@ pub(super) async fn hold_summary(budget: &RequestBudget, message: &[u8]) -> Meth
 }
 
 /// Finishes `writer`, and stores its content as an upload of the account.
-pub(super) async fn store_upload(
+pub(crate) async fn store_upload(
     store: &MailStore,
     account: AccountId,
     writer: BodyWriter,
@@ -141,12 +142,12 @@ pub(super) async fn store_upload(
 
 impl BlobReader<'_> {
     /// Parses an identifier. Also accepts a creation id with the prefix `#` (RFC 9404 §4.1).
-    pub(super) fn id(&self, text: &str) -> Option<BlobId> {
+    pub(crate) fn id(&self, text: &str) -> Option<BlobId> {
         ids::resolve(self.created, text)?.parse().ok()
     }
 
     /// Opens a file. Returns `None` if it does not exist.
-    pub(super) async fn open(&self, id: &BlobId) -> MethodResult<Option<Blob>> {
+    pub(crate) async fn open(&self, id: &BlobId) -> MethodResult<Option<Blob>> {
         self.budget.pause().await;
         let Some(record) = self.record(id).await? else { return Ok(None) };
         let reader = self.context.store.read(&record).await?;
@@ -156,9 +157,9 @@ impl BlobReader<'_> {
         };
         let (account, mailbox) = (record.account, record.mailbox);
         let added = u64::from(record.local_header_octets);
-        let message = LoadedMessage { uid: record.uid, record: Some(record), summary: None };
-        let source = MessageLoader { context: self.context, account, mailbox };
-        let Some(loaded) = source.summary(&message).await? else { return Ok(None) };
+        let message = MessageRecords { uid: record.uid, record: Some(record), summary: None };
+        let loader = MessageLoader { context: self.context, account, mailbox };
+        let Some(loaded) = loader.summary(&message).await? else { return Ok(None) };
         let summary = loaded.get()?;
         let Some(part) = summary.structure.parts().get(*first) else { return Ok(None) };
         let range = part.body.start + added..part.body.end + added;
@@ -176,10 +177,10 @@ impl BlobReader<'_> {
     }
 
     /// Returns the metadata of the message or upload that contains the file, or `None` if there is none.
-    pub(super) async fn record(&self, id: &BlobId) -> MethodResult<Option<MessageMetadata>> {
+    pub(crate) async fn record(&self, id: &BlobId) -> MethodResult<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {
-                let mut finder = EmailFinder::new(&self.context.store, self.account, self.budget.clone());
+                let mut finder = EmailFinder::new(self.context.store, self.account, self.budget.clone());
                 Ok(finder.find(&[email]).await?.pop().flatten().map(|email| email.record))
             }
             BlobSource::Upload(mailbox, uid) => {
@@ -194,7 +195,7 @@ impl BlobReader<'_> {
     }
 
     /// Reads a file into memory. The memory stays charged until the result is dropped.
-    pub(super) async fn load(&self, blob: Blob) -> MethodResult<Bytes> {
+    pub(crate) async fn load(&self, blob: Blob) -> MethodResult<Bytes> {
         match blob {
             Blob::Loaded(octets) => Ok(octets),
             stored => self.load_owned(stored).await.map(|(octets, held)| held.attach(octets)),
@@ -202,7 +203,7 @@ impl BlobReader<'_> {
     }
 
     /// Like [`Self::load`], but returns the octets and their charge separately.
-    pub(super) async fn load_owned(&self, blob: Blob) -> MethodResult<(Vec<u8>, Held)> {
+    pub(crate) async fn load_owned(&self, blob: Blob) -> MethodResult<(Vec<u8>, Held)> {
         let (reader, range, mut decoder) = match blob {
             Blob::Loaded(octets) => {
                 return self.budget.hold(octets.len()).await.map(|held| (octets.to_vec(), held));
@@ -230,7 +231,7 @@ fn content(part: &Part<'_>, message: &[u8]) -> Vec<u8> {
 
 impl Blob {
     /// Returns the exact length of the file, if that is known without decoding the whole file.
-    pub(super) fn octets(&self) -> Option<u64> {
+    pub(crate) fn octets(&self) -> Option<u64> {
         match self {
             Self::Stored { range, decoder, .. } => decoder.is_identity().then(|| range.end - range.start),
             Self::Loaded(octets) => Some(octets.len() as u64),
@@ -238,7 +239,7 @@ impl Blob {
     }
 
     /// Returns the length of the file before it is decoded.
-    pub(super) fn stored_octets(&self) -> u64 {
+    pub(crate) fn stored_octets(&self) -> u64 {
         match self {
             Self::Stored { range, .. } => range.end - range.start,
             Self::Loaded(octets) => octets.len() as u64,
@@ -246,12 +247,12 @@ impl Blob {
     }
 
     /// Returns a stream of the file's content. The call waits until the first octets of the file are loaded.
-    pub(super) async fn stream(self, context: &ImapContext) -> Result<BoxStream<'static, Result<Bytes>>> {
+    pub(crate) async fn stream(self, budget: &Budget) -> Result<BoxStream<'static, Result<Bytes>>> {
         let (reader, range, decoder) = match self {
             Self::Loaded(octets) => return Ok(stream::iter(in_pieces(octets).map(Ok)).boxed()),
             Self::Stored { reader, range, decoder } => (reader, range, decoder),
         };
-        let encoded = body_stream::begin(&reader, range, &context.budget).await?;
+        let encoded = body_stream::begin(&reader, range, budget).await?;
         if decoder.is_identity() {
             return Ok(encoded);
         }

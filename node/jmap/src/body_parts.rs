@@ -16,10 +16,10 @@ use super::request_budget::Output;
 
 /// Indexes of the parts in [`Structure::parts`].
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct BodyLists {
-    pub(super) text: Vec<usize>,
-    pub(super) html: Vec<usize>,
-    pub(super) attachments: Vec<usize>,
+pub(crate) struct BodyLists {
+    pub(crate) text: Vec<usize>,
+    pub(crate) html: Vec<usize>,
+    pub(crate) attachments: Vec<usize>,
 }
 
 /// The context that an enclosing multipart passes to its subparts.
@@ -32,7 +32,7 @@ struct Surroundings<'s> {
 }
 
 /// Sorts the parts into lists, by the algorithm that RFC 8621 suggests.
-pub(super) fn body_lists(structure: &Structure<'_>) -> BodyLists {
+pub(crate) fn body_lists(structure: &Structure<'_>) -> BodyLists {
     let mut lists = BodyLists::default();
     let outside = Surroundings { subtype: "mixed", in_alternative: false, to_text: true, to_html: true };
     lists.add(structure, [0].into_iter(), outside);
@@ -100,7 +100,7 @@ impl BodyLists {
 
 /// Returns whether a message has an attachment that a client should offer for download. Inline images do not
 /// count.
-pub(super) fn has_attachment(structure: &Structure<'_>) -> bool {
+pub(crate) fn has_attachment(structure: &Structure<'_>) -> bool {
     body_lists(structure).attachments.into_iter().any(|index| {
         let part = &structure.parts()[index];
         let is_inline =
@@ -118,7 +118,7 @@ fn lower(text: &[u8]) -> String {
 }
 
 /// Returns the file name of a part.
-pub(super) fn name(part: &Part<'_>) -> Option<String> {
+pub(crate) fn name(part: &Part<'_>) -> Option<String> {
     let disposition = part.disposition.as_ref().map(|(_, parameters)| &parameters[..]).unwrap_or_default();
     named(disposition, "filename").or_else(|| named(&part.parameters, "name"))
 }
@@ -140,7 +140,7 @@ fn content_octets(part: &Part<'_>) -> u64 {
 
 /// Properties of body parts that a client requests.
 #[derive(Debug, Clone)]
-pub(super) struct PartProperties {
+pub(crate) struct PartProperties {
     names: Vec<String>,
     headers: Vec<HeaderProperty>,
 }
@@ -149,7 +149,7 @@ const USUAL: [&str; 10] =
     ["partId", "blobId", "size", "name", "type", "charset", "disposition", "cid", "language", "location"];
 
 impl PartProperties {
-    pub(super) fn new(requested: Option<Vec<String>>) -> MethodResult<Self> {
+    pub(crate) fn new(requested: Option<Vec<String>>) -> MethodResult<Self> {
         let Some(requested) = requested else {
             return Ok(Self { names: USUAL.map(str::to_owned).to_vec(), headers: Vec::new() });
         };
@@ -167,25 +167,25 @@ impl PartProperties {
     }
 
     /// Returns whether the parts' headers must be read.
-    pub(super) fn needs_headers(&self) -> bool {
+    pub(crate) fn needs_headers(&self) -> bool {
         !self.headers.is_empty() || self.names.iter().any(|name| name == "headers")
     }
 }
 
 /// Converts the body parts of one message to JSON.
-pub(super) struct PartWriter<'m> {
-    pub(super) structure: &'m Structure<'m>,
-    pub(super) properties: &'m PartProperties,
+pub(crate) struct PartWriter<'m> {
+    pub(crate) structure: &'m Structure<'m>,
+    pub(crate) properties: &'m PartProperties,
     /// Blob identifier of the message.
-    pub(super) blob: &'m str,
+    pub(crate) blob: &'m str,
     /// Header sections of the parts, if they are needed.
-    pub(super) headers: &'m HashMap<usize, Bytes>,
-    pub(super) output: &'m Output,
+    pub(crate) headers: &'m HashMap<usize, Bytes>,
+    pub(crate) output: &'m Output,
 }
 
 impl PartWriter<'_> {
     /// Returns the parts with these indexes as a JSON array, without their subparts.
-    pub(super) async fn list(&self, parts: &[usize]) -> MethodResult {
+    pub(crate) async fn list(&self, parts: &[usize]) -> MethodResult {
         let mut list = Vec::with_capacity(parts.len());
         for index in parts {
             list.push(self.part(*index, false).await?);
@@ -194,7 +194,7 @@ impl PartWriter<'_> {
     }
 
     /// Returns a part as a JSON object, including its subparts if `is_tree` is set.
-    pub(super) async fn part(&self, index: usize, is_tree: bool) -> MethodResult {
+    pub(crate) async fn part(&self, index: usize, is_tree: bool) -> MethodResult {
         let (part, output) = (&self.structure.parts()[index], self.output);
         let header_octets = HEADER_OCTETS.min((part.header.end - part.header.start) as usize);
         let max_octets = 2 * SMALL_OBJECT_OCTETS + header_forms::max_parsed_octets(header_octets);

@@ -12,27 +12,27 @@ use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
 
 /// Maximum size of a JMAP request, in octets (`maxSizeRequest`). The bodies of drafts count towards this
 /// size, but attachments do not.
-pub(super) const JMAP_REQUEST_OCTETS: usize = 10 << 20;
+pub(crate) const JMAP_REQUEST_OCTETS: usize = 10 << 20;
 /// Maximum method calls in a request. The mail program aerc sends one call for each folder.
-pub(super) const JMAP_CALLS: usize = 64;
+pub(crate) const JMAP_CALLS: usize = 64;
 
-pub(super) const CORE: &str = "urn:ietf:params:jmap:core";
-pub(super) const MAIL: &str = "urn:ietf:params:jmap:mail";
-pub(super) const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
-pub(super) const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
-pub(super) const QUOTA: &str = "urn:ietf:params:jmap:quota";
-pub(super) const BLOB: &str = "urn:ietf:params:jmap:blob";
+pub(crate) const CORE: &str = "urn:ietf:params:jmap:core";
+pub(crate) const MAIL: &str = "urn:ietf:params:jmap:mail";
+pub(crate) const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
+pub(crate) const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
+pub(crate) const QUOTA: &str = "urn:ietf:params:jmap:quota";
+pub(crate) const BLOB: &str = "urn:ietf:params:jmap:blob";
 const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 
 /// Capabilities that clients can name in `using`.
-pub(super) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
+pub(crate) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
 
 /// Longest name of a mailbox, in octets. The store also limits the length of the full path, so a deeply
 /// nested mailbox may need a shorter name.
 const MAILBOX_NAME_OCTETS: usize = 255;
 
 /// Returns the capabilities of the server. `base` is its base URL.
-pub(super) fn server(message_octets: u64, base: &str) -> Value {
+pub(crate) fn server(message_octets: u64, base: &str) -> Value {
     json!({
         CORE: {
             "maxSizeUpload": message_octets,
@@ -54,7 +54,7 @@ pub(super) fn server(message_octets: u64, base: &str) -> Value {
 }
 
 /// Returns the capabilities of an account.
-pub(super) fn account(message_octets: u64) -> Value {
+pub(crate) fn account(message_octets: u64) -> Value {
     json!({
         CORE: {},
         MAIL: {
@@ -79,7 +79,7 @@ pub(super) fn account(message_octets: u64) -> Value {
 }
 
 /// Returns the primary account for each capability (`primaryAccounts`).
-pub(super) fn primary_accounts(account: &str) -> Value {
+pub(crate) fn primary_accounts(account: &str) -> Value {
     // `CORE` and `WEBSOCKET` do not apply to accounts.
     ALL.iter()
         .filter(|name| ![CORE, WEBSOCKET].contains(name))

@@ -4,7 +4,7 @@ use sterna_gateway_message::collation::{ascii_numeric, unicode_casemap};
 
 /// A collation (RFC 4790 §9, RFC 5051).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Collation {
+pub(crate) enum Collation {
     AsciiNumeric,
     AsciiCasemap,
     #[default]
@@ -13,9 +13,9 @@ pub(super) enum Collation {
 
 impl Collation {
     /// All collations, in the order of their declaration.
-    pub(super) const ALL: [Self; 3] = [Self::AsciiNumeric, Self::AsciiCasemap, Self::UnicodeCasemap];
+    pub(crate) const ALL: [Self; 3] = [Self::AsciiNumeric, Self::AsciiCasemap, Self::UnicodeCasemap];
 
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::AsciiNumeric => "i;ascii-numeric",
             Self::AsciiCasemap => "i;ascii-casemap",
@@ -25,13 +25,13 @@ impl Collation {
 
     /// Returns the collation with this name, or the default if no name is given. Returns `None` for an unknown
     /// name.
-    pub(super) fn named(name: Option<&str>) -> Option<Self> {
+    pub(crate) fn named(name: Option<&str>) -> Option<Self> {
         let Some(name) = name else { return Some(Self::default()) };
         Self::ALL.into_iter().find(|collation| collation.name() == name)
     }
 
     /// Returns the sort key of a text. Keys are compared by their octets.
-    pub(super) fn key(self, text: &str) -> String {
+    pub(crate) fn key(self, text: &str) -> String {
         match self {
             Self::AsciiNumeric => ascii_numeric(text),
             Self::AsciiCasemap => text.to_ascii_uppercase(),

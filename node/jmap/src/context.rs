@@ -2,87 +2,124 @@
 
 use std::sync::Arc;
 
+use sterna_gateway_checks::filters::learning::Teacher;
 use sterna_gateway_delivery::inbound::submission::Submission;
-use sterna_node_imap::ImapContext;
+use sterna_gateway_login::Authenticator;
+use sterna_gateway_net::Drain;
+use sterna_gateway_net::budget::Budget;
+use sterna_gateway_net::ip_network::Network;
+use sterna_node_mailbox::columns::ColumnCache;
+use sterna_node_mailbox::context::MailboxContext;
+use sterna_storage_stores::bodies::BodyStore;
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::AccountId;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::error::{MethodError, MethodResult};
-use super::message_list::MessageLists;
-use super::permits::Permits;
+use crate::error::{MethodError, MethodResult};
+use crate::message_list::MessageLists;
+use crate::permits::Permits;
 use crate::request_budget::JMAP_WAIT;
 use crate::web_push::PushClient;
 
 /// Maximum concurrent requests of one account on one node. Further requests wait.
-pub(super) const JMAP_CONCURRENT_REQUESTS: usize = 8;
+pub(crate) const JMAP_CONCURRENT_REQUESTS: usize = 8;
 /// Maximum concurrent uploads of one account on one node.
-pub(super) const JMAP_CONCURRENT_UPLOADS: usize = 4;
+pub(crate) const JMAP_CONCURRENT_UPLOADS: usize = 4;
 /// Maximum number of WebSockets of one account on one node.
 const JMAP_SOCKETS: usize = 32;
 
+/// JMAP settings. Their ranges are checked when the configuration is loaded.
+#[derive(Debug, Clone)]
+pub struct JmapConfig {
+    /// Host name for Received fields.
+    pub host_name: String,
+    /// Maximum recipients of a message.
+    pub recipients: usize,
+    /// Maximum size of a message, and of an upload, in octets.
+    pub message_octets: u64,
+    /// Whether queries use the search index.
+    pub search_index: bool,
+    /// Networks from which logins without TLS are allowed.
+    pub trusted_networks: Vec<Network>,
+    /// Origins of web pages that count as this site when they upload a file.
+    pub upload_origins: Vec<String>,
+}
+
+/// The parts of a node that JMAP uses.
+pub struct JmapServices {
+    /// Mailboxes and messages.
+    pub store: MailStore,
+    /// Storage for the bodies of new Emails and uploads.
+    pub bodies: BodyStore,
+    /// Accounts, domains and their quotas.
+    pub directory: Directory,
+    /// Verifies logins.
+    pub authenticator: Authenticator,
+    /// Memory budget of all sessions of the node.
+    pub budget: Budget,
+    /// Signals a graceful shutdown.
+    pub drain: Drain,
+    /// Receives the messages that users move to and from Junk; `None` unless spam filters learn from these
+    /// moves.
+    pub teacher: Option<Teacher>,
+    /// The node's cache of the header fields that searches compare.
+    pub columns: ColumnCache,
+    /// Sends messages.
+    pub submission: Arc<Submission>,
+    /// Verifies push subscriptions; `None` if push is turned off.
+    pub push: Option<PushClient>,
+}
+
 /// State shared by all requests.
 pub struct JmapContext {
-    /// The shared state of the IMAP service, which gives access to mailboxes and messages.
-    pub(super) mail: Arc<ImapContext>,
-    /// Sends messages.
-    pub(super) submission: Arc<Submission>,
-    /// Host name for Received fields.
-    pub(super) host_name: String,
-    /// Maximum recipients of a message.
-    pub(super) recipients: usize,
+    pub(crate) services: JmapServices,
+    pub(crate) config: JmapConfig,
     /// Cache of the message list of each mailbox.
-    pub(super) lists: MessageLists,
-    /// Verifies push subscriptions; `None` if push is turned off.
-    pub(super) push: Option<PushClient>,
-    /// Origins of web pages that count as this site when they upload a file.
-    pub(super) upload_origins: Vec<String>,
+    pub(crate) lists: MessageLists,
     requests: Permits<AccountId>,
     uploads: Permits<AccountId>,
     sockets: Permits<AccountId>,
 }
 
 impl JmapContext {
-    /// Creates the JMAP state from the IMAP state and the submission service.
-    pub fn new(
-        mail: Arc<ImapContext>,
-        submission: Arc<Submission>,
-        (host_name, recipients): (String, usize),
-        push: Option<PushClient>,
-        upload_origins: Vec<String>,
-    ) -> Self {
+    /// Creates the state, with an empty cache of message lists.
+    pub fn new(services: JmapServices, config: JmapConfig) -> Self {
         Self {
-            mail,
-            submission,
-            host_name,
-            recipients,
+            services,
+            config,
             lists: MessageLists::default(),
-            push,
-            upload_origins,
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
             uploads: Permits::new(JMAP_CONCURRENT_UPLOADS),
             sockets: Permits::new(JMAP_SOCKETS),
         }
     }
 
+    /// Returns the parts through which mailboxes are read.
+    pub(crate) fn mailboxes(&self) -> MailboxContext<'_> {
+        let JmapServices { store, budget, columns, .. } = &self.services;
+        MailboxContext { store, budget, columns, search_index: self.config.search_index }
+    }
+
     /// Waits until the account may run another request.
-    pub(super) async fn request_permit(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
+    pub(crate) async fn request_permit(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
         acquire(&self.requests, account).await
     }
 
     /// Waits until the account may upload another file.
-    pub(super) async fn upload_permit(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
+    pub(crate) async fn upload_permit(&self, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
         acquire(&self.uploads, account).await
     }
 
     /// Returns the permit for another WebSocket of the account, or `None` if the account already has the
     /// maximum number.
-    pub(super) fn socket_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn socket_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
         self.sockets.of(account).try_acquire_owned().ok()
     }
 
     /// Maximum size of a message, and of an upload, in octets.
-    pub(super) fn message_octets(&self) -> u64 {
-        self.mail.config.append_limit_octets
+    pub(crate) fn message_octets(&self) -> u64 {
+        self.config.message_octets
     }
 }
 

@@ -11,7 +11,7 @@ const FORM_TYPES: [&str; 3] = ["text/plain", "multipart/form-data", "application
 
 /// What an endpoint accepts from pages of other sites.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum OtherSites {
+pub(crate) enum OtherSites {
     /// Any request. The endpoint changes nothing, and a page cannot read the response to a stored login.
     Read,
     /// A Basic login only with the content type `application/json`, which RFC 8620 §3.1 requires.
@@ -25,7 +25,7 @@ pub(super) enum OtherSites {
 impl OtherSites {
     /// Returns why the request is refused, if it is. `base` is this server's base URL. Pages from
     /// `upload_origins` may upload files of any type.
-    pub(super) fn refusal(
+    pub(crate) fn refusal(
         self,
         headers: &HeaderMap,
         base: &str,

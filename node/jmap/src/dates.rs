@@ -4,12 +4,12 @@ use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::{DateTime, Day};
 
 /// Writes a `UTCDate`, in whole seconds.
-pub(super) fn utc(time: Timestamp) -> String {
+pub(crate) fn utc(time: Timestamp) -> String {
     format!("{}Z", local(time))
 }
 
 /// Writes a `Date` in the time zone that is `minutes` east of UTC.
-pub(super) fn with_zone(time: Timestamp, minutes: i32) -> String {
+pub(crate) fn with_zone(time: Timestamp, minutes: i32) -> String {
     if minutes == 0 {
         return utc(time);
     }
@@ -24,7 +24,7 @@ fn local(time: Timestamp) -> String {
 }
 
 /// Reads a `UTCDate` or `Date`. Returns `None` if it is invalid.
-pub(super) fn parse(text: &str) -> Option<Timestamp> {
+pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     let (day, time) = text.split_once(['T', 't'])?;
     let number = |text: &str| {
         text.bytes().all(|digit| digit.is_ascii_digit()).then(|| text.parse::<i64>().ok()).flatten()

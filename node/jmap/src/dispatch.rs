@@ -13,10 +13,10 @@ use super::{
 };
 
 /// What a method returns.
-pub(super) struct Responses {
-    pub(super) own: Value,
+pub(crate) struct Responses {
+    pub(crate) own: Value,
     /// The response of an `Email/set` that the method has called implicitly.
-    pub(super) email_set: Option<Value>,
+    pub(crate) email_set: Option<Value>,
 }
 
 impl From<Value> for Responses {
@@ -32,10 +32,10 @@ impl From<(Value, Option<Value>)> for Responses {
 }
 
 /// A row of the table.
-pub(super) struct Method {
+pub(crate) struct Method {
     name: &'static str,
     capability: &'static str,
-    pub(super) right: Right,
+    pub(crate) right: Right,
     run: for<'r, 'c> fn(&'r mut Request<'c>, Value) -> BoxFuture<'r, MethodResult<Responses>>,
 }
 
@@ -93,14 +93,14 @@ const METHODS: &[Method] = methods! {
 impl Method {
     /// Returns the method with this name, if the server announces its capability. The capability need not be in
     /// the request's `using`, because clients leave some out.
-    pub(super) fn named(name: &str) -> MethodResult<&'static Self> {
+    pub(crate) fn named(name: &str) -> MethodResult<&'static Self> {
         let is_wanted =
             |method: &&Self| method.name == name && capabilities::ALL.contains(&method.capability);
         METHODS.iter().find(is_wanted).ok_or_else(|| MethodError::new("unknownMethod"))
     }
 
     /// Runs the method, if the caller has its right.
-    pub(super) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
+    pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
         self.right.check(request.id(), arguments.get("accountId").and_then(Value::as_str))?;
         (self.run)(request, arguments).await
     }
@@ -137,7 +137,7 @@ mod tests {
             named.extend(words.filter(is_method).map(str::to_owned));
             // A handler takes its arguments as `given: Value`.
             let module = path.file_stem().and_then(|name| name.to_str()).expect("a name");
-            let functions = text.lines().filter_map(|line| line.strip_prefix("pub(super) async fn "));
+            let functions = text.lines().filter_map(|line| line.strip_prefix("pub(crate) async fn "));
             for (name, _) in
                 functions.filter(|line| line.contains("given: Value")).flat_map(|f| f.split_once('('))
             {

@@ -49,7 +49,7 @@ const FIELD_OCTETS: usize = 300;
 type HeaderFields = Vec<(String, HeaderType<'static>)>;
 
 /// Builds messages of an account.
-pub(super) struct EmailBuilder<'c> {
+pub(crate) struct EmailBuilder<'c> {
     blobs: BlobReader<'c>,
     max_octets: u64,
     /// Memory for the contents of the parts.
@@ -63,12 +63,12 @@ pub(super) struct EmailBuilder<'c> {
 }
 
 impl<'c> EmailBuilder<'c> {
-    pub(super) fn new(blobs: BlobReader<'c>, max_octets: u64) -> Self {
+    pub(crate) fn new(blobs: BlobReader<'c>, max_octets: u64) -> Self {
         Self { blobs, max_octets, held: Vec::new(), octets: 0, parts: 0, fields: 0, values: Map::new() }
     }
 
     /// Builds the message, which stays charged until it is dropped. `host` is the domain for the Message-ID, if one has to be generated.
-    pub(super) async fn build(
+    pub(crate) async fn build(
         mut self,
         mut email: Map<String, Value>,
         host: &str,

@@ -4,30 +4,30 @@ use std::collections::{BTreeMap, HashSet};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
-use sterna_node_imap::cmd::message_loader::{LoadedMessage, MessageLoader};
+use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Error, MailboxId, ModSeq, Uid};
 
-use super::email_rows::EmailRows;
-use super::error::{MethodError, MethodResult};
-use super::folders::Folders;
-use super::ids::{self, EmailId, ThreadId};
-use super::objects::ChangesArguments;
-use super::request::Request;
-use super::state::{EmailState, KnownMailbox, ReportedChange};
+use crate::email_rows::EmailRows;
 use crate::emails::JMAP_PARALLEL_READS;
+use crate::error::{MethodError, MethodResult};
+use crate::folders::Folders;
+use crate::ids::{self, EmailId, ThreadId};
+use crate::objects::ChangesArguments;
+use crate::request::Request;
+use crate::state::{EmailState, KnownMailbox, ReportedChange};
 
 /// The Emails that were created, updated or destroyed since a given state.
 #[derive(Debug, Default)]
-pub(super) struct EmailChanges {
-    pub(super) created: Vec<EmailId>,
-    pub(super) updated: Vec<EmailId>,
+pub(crate) struct EmailChanges {
+    pub(crate) created: Vec<EmailId>,
+    pub(crate) updated: Vec<EmailId>,
     /// Destroyed Emails. The store retains expunged messages for a while; the mailbox and UID locate the
     /// retained copy.
-    pub(super) destroyed: Vec<(EmailId, MailboxId, Uid)>,
-    pub(super) state: EmailState,
+    pub(crate) destroyed: Vec<(EmailId, MailboxId, Uid)>,
+    pub(crate) state: EmailState,
     /// Whether there are more changes after `state`.
-    pub(super) has_more: bool,
+    pub(crate) has_more: bool,
 }
 
 /// A changed message.
@@ -65,7 +65,7 @@ fn cannot() -> MethodError {
 impl EmailChanges {
     /// Returns the changes after the state `since`. `most` limits their number. The result may include Emails
     /// that are unchanged, or that only the client itself has changed.
-    pub(super) async fn read(request: &Request<'_>, since: &str, most: usize) -> MethodResult<Self> {
+    pub(crate) async fn read(request: &Request<'_>, since: &str, most: usize) -> MethodResult<Self> {
         let since = EmailState::decode(since).ok_or_else(cannot)?;
         let folders = request.folders().await?;
         let is_there = |known: &KnownMailbox| {
@@ -180,7 +180,7 @@ fn texts<T: ToString>(ids: impl IntoIterator<Item = T>) -> Vec<String> {
     ids.into_iter().map(|id| id.to_string()).collect()
 }
 
-pub(super) async fn email(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn email(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
     let changes = EmailChanges::read(request, &since_state, most).await?;
     Ok(json!({
@@ -195,7 +195,7 @@ pub(super) async fn email(request: &mut Request<'_>, given: Value) -> MethodResu
 }
 
 /// Returns the Threads to which Emails were added, or from which they were removed.
-pub(super) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
     let changes = EmailChanges::read(request, &since_state, most).await?;
     // For each changed Thread: whether it has Emails that the client knows, and whether it has any Emails at
@@ -231,15 +231,15 @@ pub(super) async fn thread(request: &mut Request<'_>, given: Value) -> MethodRes
 }
 
 /// Returns the Thread of an expunged message.
-pub(super) async fn thread_of(
+pub(crate) async fn thread_of(
     request: &Request<'_>,
     id: EmailId,
     mailbox: MailboxId,
     uid: Uid,
 ) -> MethodResult<Option<ThreadId>> {
-    let context = &*request.context.mail;
-    let source = MessageLoader { context, account: request.id(), mailbox };
-    let message = LoadedMessage { uid, record: None, summary: None };
-    let Some(loaded) = source.summary(&message).await? else { return Ok(None) };
+    let context = request.context.mailboxes();
+    let loader = MessageLoader { context, account: request.id(), mailbox };
+    let message = MessageRecords { uid, record: None, summary: None };
+    let Some(loaded) = loader.summary(&message).await? else { return Ok(None) };
     Ok(Some(ThreadId::new(id, &loaded.get()?, None)))
 }

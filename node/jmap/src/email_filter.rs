@@ -5,36 +5,46 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
-use sterna_node_imap::cmd::text_search::{self, TextScope};
-use sterna_storage_types::{Flags, MailboxId, MailboxKey, UidSet};
+use sterna_node_mailbox::message_loader::MessageLoader;
+use sterna_node_mailbox::query::{CompiledQuery, Criterion, Expression, MailboxSearch};
+use sterna_storage_types::{Flags, MailboxId, UidSet};
 
-use super::dates;
-use super::email_rows::{EmailRows, Row};
-use super::error::{MethodError, MethodResult};
-use super::folders::Folders;
-use super::ids::ThreadId;
-use super::keywords::Flag;
-use super::objects::FILTER_TEXT_OCTETS;
-use super::request::Request;
+use crate::dates;
+use crate::email_rows::{EmailRows, Row};
+use crate::error::{MethodError, MethodResult};
+use crate::folders::Folders;
+use crate::ids::ThreadId;
+use crate::keywords::Flag;
+use crate::objects::FILTER_TEXT_OCTETS;
+use crate::request::Request;
 
 /// Maximum conditions in a filter.
-pub(super) const JMAP_FILTER_CONDITIONS: usize = 200;
+pub(crate) const JMAP_FILTER_CONDITIONS: usize = 200;
 /// Maximum number of search terms in a filter. Each term requires a search of the messages.
 const JMAP_FILTER_TEXTS: usize = 16;
 
 /// A compiled filter.
 #[derive(Debug)]
-pub(super) struct Filter {
-    condition: Condition,
+pub(crate) struct Filter {
+    expression: Expression<Condition>,
     texts: Vec<(TextScope, String)>,
     conditions: usize,
 }
 
+/// Where to look for a text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum TextScope {
+    /// In header fields with this name, which is given in lower case. An empty text matches every such field.
+    Field(String),
+    /// In the body.
+    Body,
+    /// In header and body.
+    Anywhere,
+}
+
+/// A test of one Email.
 #[derive(Debug)]
 enum Condition {
-    All(Vec<Condition>),
-    Any(Vec<Condition>),
-    None(Vec<Condition>),
     InMailbox(Option<MailboxId>),
     /// The Email is in a mailbox other than these.
     InOther(BTreeSet<MailboxId>),
@@ -53,7 +63,7 @@ enum Condition {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Quantity {
+pub(crate) enum Quantity {
     All,
     Some,
     None,
@@ -65,16 +75,16 @@ fn unsupported(why: impl Into<String>) -> MethodError {
 
 impl Filter {
     /// Compiles a filter; `None` matches everything.
-    pub(super) fn new(filter: Option<&Value>, folders: &Folders) -> MethodResult<Self> {
-        let mut compiled = Self { condition: Condition::All(Vec::new()), texts: Vec::new(), conditions: 0 };
+    pub(crate) fn new(filter: Option<&Value>, folders: &Folders) -> MethodResult<Self> {
+        let mut compiled = Self { expression: Expression::All(Vec::new()), texts: Vec::new(), conditions: 0 };
         if let Some(filter) = filter.filter(|filter| !filter.is_null()) {
-            compiled.condition = compiled.compile(filter, folders)?;
+            compiled.expression = compiled.compile(filter, folders)?;
         }
         Ok(compiled)
     }
 
     /// Compiles a filter recursively. The JSON parser limits the depth.
-    fn compile(&mut self, filter: &Value, folders: &Folders) -> MethodResult<Condition> {
+    fn compile(&mut self, filter: &Value, folders: &Folders) -> MethodResult<Expression<Condition>> {
         let Value::Object(filter) = filter else { return Err(unsupported("a condition is not an object")) };
         self.conditions += 1;
         if self.conditions > JMAP_FILTER_CONDITIONS {
@@ -85,14 +95,18 @@ impl Filter {
         let list = list.ok_or_else(|| unsupported("an operator has no conditions"))?;
         let list = list.iter().map(|one| self.compile(one, folders)).collect::<MethodResult<_>>()?;
         match operator.as_str() {
-            Some("AND") => Ok(Condition::All(list)),
-            Some("OR") => Ok(Condition::Any(list)),
-            Some("NOT") => Ok(Condition::None(list)),
+            Some("AND") => Ok(Expression::All(list)),
+            Some("OR") => Ok(Expression::Any(list)),
+            Some("NOT") => Ok(Expression::Any(list).negated()),
             _ => Err(unsupported("unknown operator")),
         }
     }
 
-    fn condition(&mut self, filter: &Map<String, Value>, folders: &Folders) -> MethodResult<Condition> {
+    fn condition(
+        &mut self,
+        filter: &Map<String, Value>,
+        folders: &Folders,
+    ) -> MethodResult<Expression<Condition>> {
         let mut all = Vec::new();
         for (name, value) in filter {
             let wrong = || unsupported(format!("{name} has an invalid value"));
@@ -103,21 +117,23 @@ impl Filter {
             let flag = || Flag::parse(text()?).ok_or_else(wrong);
             let mailbox = |id: &str| folders.find(id).map(|folder| folder.mailbox.id);
             all.push(match &**name {
-                "inMailbox" => Condition::InMailbox(mailbox(text()?)),
+                "inMailbox" => Expression::Test(Condition::InMailbox(mailbox(text()?))),
                 "inMailboxOtherThan" => {
                     let ids = value.as_array().ok_or_else(wrong)?.iter().filter_map(Value::as_str);
-                    Condition::InOther(ids.filter_map(mailbox).collect())
+                    Expression::Test(Condition::InOther(ids.filter_map(mailbox).collect()))
                 }
-                "before" => Condition::Before(time()?),
-                "after" => Condition::Since(time()?),
-                "minSize" => Condition::AtLeast(number()?),
-                "maxSize" => Condition::Below(number()?),
-                "hasKeyword" => Condition::Has(flag()?),
-                "notKeyword" => Condition::None(vec![Condition::Has(flag()?)]),
-                "allInThreadHaveKeyword" => Condition::InThread(Quantity::All, flag()?),
-                "someInThreadHaveKeyword" => Condition::InThread(Quantity::Some, flag()?),
-                "noneInThreadHaveKeyword" => Condition::InThread(Quantity::None, flag()?),
-                "hasAttachment" => Condition::HasAttachment(value.as_bool().ok_or_else(wrong)?),
+                "before" => Expression::Test(Condition::Before(time()?)),
+                "after" => Expression::Test(Condition::Since(time()?)),
+                "minSize" => Expression::Test(Condition::AtLeast(number()?)),
+                "maxSize" => Expression::Test(Condition::Below(number()?)),
+                "hasKeyword" => Expression::Test(Condition::Has(flag()?)),
+                "notKeyword" => Expression::Test(Condition::Has(flag()?)).negated(),
+                "allInThreadHaveKeyword" => Expression::Test(Condition::InThread(Quantity::All, flag()?)),
+                "someInThreadHaveKeyword" => Expression::Test(Condition::InThread(Quantity::Some, flag()?)),
+                "noneInThreadHaveKeyword" => Expression::Test(Condition::InThread(Quantity::None, flag()?)),
+                "hasAttachment" => {
+                    Expression::Test(Condition::HasAttachment(value.as_bool().ok_or_else(wrong)?))
+                }
                 "text" => self.text(&TextScope::Anywhere, text()?),
                 "body" => self.text(&TextScope::Body, text()?),
                 "from" | "to" | "cc" | "bcc" | "subject" => {
@@ -145,41 +161,41 @@ impl Filter {
         if self.texts.len() > JMAP_FILTER_TEXTS {
             return Err(unsupported("too many search terms"));
         }
-        Ok(Condition::All(all))
+        Ok(Expression::All(all))
     }
 
-    fn text(&mut self, scope: &TextScope, text: &str) -> Condition {
+    fn text(&mut self, scope: &TextScope, text: &str) -> Expression<Condition> {
         let words = words(text).into_iter().map(|word| self.one_text(scope.clone(), word)).collect();
-        Condition::All(words)
+        Expression::All(words)
     }
 
-    fn one_text(&mut self, scope: TextScope, text: String) -> Condition {
+    fn one_text(&mut self, scope: TextScope, text: String) -> Expression<Condition> {
         self.texts.push((scope, text));
-        Condition::Text(self.texts.len() - 1)
+        Expression::Test(Condition::Text(self.texts.len() - 1))
     }
 
     /// Returns the search terms, which snippets highlight.
-    pub(super) fn texts(&self) -> &[(TextScope, String)] {
+    pub(crate) fn texts(&self) -> &[(TextScope, String)] {
         &self.texts
     }
 
     /// Returns the single mailbox to which the filter restricts the results. Returns `None` if the filter has
     /// no such restriction, or if evaluating it also needs data from other mailboxes.
-    pub(super) fn only_mailbox(&self) -> Option<MailboxId> {
-        let is_local = |condition: &Condition| {
-            !condition.any(&|one| {
+    pub(crate) fn only_mailbox(&self) -> Option<MailboxId> {
+        let is_local = |expression: &Expression<Condition>| {
+            !expression.has_test(&|one| {
                 matches!(one, Condition::InThread(..) | Condition::InOther(_) | Condition::InMailbox(_))
             })
         };
         // Nested `All` conditions are flattened: each `FilterCondition` object compiles to an `All` of its
         // properties, and an `AND` operator wraps such objects in another `All`.
-        let mut all = vec![&self.condition];
+        let mut all = vec![&self.expression];
         let mut mailbox = None;
-        while let Some(condition) = all.pop() {
-            match condition {
-                Condition::All(inner) => all.extend(inner),
-                Condition::InMailbox(Some(id)) if mailbox.is_none() => mailbox = Some(*id),
-                condition if is_local(condition) => {}
+        while let Some(expression) = all.pop() {
+            match expression {
+                Expression::All(inner) => all.extend(inner),
+                Expression::Test(Condition::InMailbox(Some(id))) if mailbox.is_none() => mailbox = Some(*id),
+                expression if is_local(expression) => {}
                 _ => return None,
             }
         }
@@ -187,12 +203,12 @@ impl Filter {
     }
 
     /// Returns whether a condition depends on other Emails of the Thread.
-    pub(super) fn needs_threads(&self) -> bool {
-        self.condition.any(&|one| matches!(one, Condition::InThread(..)))
+    pub(crate) fn needs_threads(&self) -> bool {
+        self.expression.has_test(&|one| matches!(one, Condition::InThread(..)))
     }
 
     /// Returns the positions of the matching rows, in order.
-    pub(super) async fn matching(&self, request: &Request<'_>, rows: &EmailRows) -> MethodResult<Vec<usize>> {
+    pub(crate) async fn matching(&self, request: &Request<'_>, rows: &EmailRows) -> MethodResult<Vec<usize>> {
         // Each row may be in the lists of found and undecided rows, in its Thread, and in the set of each term.
         let sets = 2 + 4 * usize::from(self.needs_threads()) + self.texts.len();
         let _held = request.budget.hold(rows.list.len() * sets * 2 * size_of::<usize>()).await?;
@@ -200,7 +216,7 @@ impl Filter {
         let (mut found, mut undecided) = (Vec::new(), Vec::new());
         for (position, row) in rows.list.iter().enumerate() {
             request.budget.pause().await;
-            match self.condition.matches(position, row, &data) {
+            match self.expression.evaluate(&|condition| condition.matches(position, row, &data)) {
                 Some(true) => found.push(position),
                 Some(false) => {}
                 None => undecided.push(position),
@@ -211,12 +227,14 @@ impl Filter {
         }
         let mut texts = Vec::with_capacity(self.texts.len());
         for (scope, text) in &self.texts {
-            texts.push(search(request, rows, &undecided, (scope, text)).await?);
+            let query = CompiledQuery::new(Expression::Test(scope.criterion(text)));
+            texts.push(search(request, rows, &undecided, &query).await?);
         }
         data.texts = Some(texts);
         for position in undecided {
             request.budget.pause().await;
-            if self.condition.matches(position, &rows.list[position], &data) == Some(true) {
+            let row = &rows.list[position];
+            if self.expression.evaluate(&|condition| condition.matches(position, row, &data)) == Some(true) {
                 found.push(position);
             }
         }
@@ -235,12 +253,12 @@ impl Filter {
     }
 }
 
-/// Searches the rows at the positions `wanted`, and returns the positions of the rows that contain `text`.
+/// Searches the rows at the positions `wanted`, and returns the positions of the rows that match.
 async fn search(
     request: &Request<'_>,
     rows: &EmailRows,
     wanted: &[usize],
-    (scope, text): (&TextScope, &str),
+    query: &CompiledQuery,
 ) -> MethodResult<HashSet<usize>> {
     // All copies of an Email have the same text, so only one copy is searched.
     let mut by_mailbox: HashMap<usize, UidSet> = HashMap::new();
@@ -251,10 +269,11 @@ async fn search(
     let mut found = HashMap::new();
     for (at, uids) in by_mailbox {
         let (mailbox, snapshot) = &rows.mailboxes[at];
-        let key = MailboxKey { account: request.id(), mailbox: *mailbox };
-        let context = &request.context.mail;
+        let context = request.context.mailboxes();
+        let loader = MessageLoader { context, account: request.id(), mailbox: *mailbox };
+        let search = MailboxSearch { loader, known: snapshot, query };
         request.budget.pause().await;
-        found.insert(at, Box::pin(text_search::find(context, key, (snapshot, &uids), (scope, text))).await?);
+        found.insert(at, Box::pin(search.among(&uids)).await?);
     }
     let is_found = |position: &&usize| {
         let (mailbox, uid) = rows.list[**position].copy;
@@ -275,53 +294,40 @@ impl Condition {
     /// Returns whether the Email matches, or `None` if that cannot be decided without searching for texts.
     fn matches(&self, position: usize, row: &Row, data: &KnownData<'_>) -> Option<bool> {
         let id = |at: usize| data.rows.mailboxes[at].0;
-        let mut unknown = false;
-        let mut any = |list: &[Self], wanted: bool| {
-            list.iter().any(|one| {
-                let answer = one.matches(position, row, data);
-                unknown |= answer.is_none();
-                answer == Some(wanted)
-            })
-        };
-        let (found, otherwise) = match self {
-            Self::All(list) => (any(list, false), true),
-            Self::Any(list) => (any(list, true), false),
-            Self::None(list) => (any(list, true), true),
-            Self::InMailbox(wanted) => return Some(row.mailboxes().any(|at| Some(id(at)) == *wanted)),
-            Self::InOther(others) => return Some(row.mailboxes().any(|at| !others.contains(&id(at)))),
-            Self::Before(time) => return Some(row.received_ms < *time),
-            Self::Since(time) => return Some(row.received_ms >= *time),
-            Self::AtLeast(octets) => return Some(row.size_octets >= *octets),
-            Self::Below(octets) => return Some(row.size_octets < *octets),
-            Self::Has(flag) => return Some(flag.is_in(&row.flags)),
-            Self::HasAttachment(wanted) => return Some(row.has_attachment == *wanted),
+        Some(match self {
+            Self::InMailbox(wanted) => row.mailboxes().any(|at| Some(id(at)) == *wanted),
+            Self::InOther(others) => row.mailboxes().any(|at| !others.contains(&id(at))),
+            Self::Before(time) => row.received_ms < *time,
+            Self::Since(time) => row.received_ms >= *time,
+            Self::AtLeast(octets) => row.size_octets >= *octets,
+            Self::Below(octets) => row.size_octets < *octets,
+            Self::Has(flag) => flag.is_in(&row.flags),
+            Self::HasAttachment(wanted) => row.has_attachment == *wanted,
             Self::InThread(quantity, flag) => {
                 let flags =
                     data.threads.get(&row.thread).into_iter().flatten().map(|at| &data.rows.list[*at].flags);
-                return Some(quantity.holds(flags, flag));
+                quantity.holds(flags, flag)
             }
-            Self::Text(number) => return data.texts.as_ref().map(|texts| texts[*number].contains(&position)),
-        };
-        match (found, unknown) {
-            (true, _) => Some(!otherwise),
-            (false, true) => None,
-            (false, false) => Some(otherwise),
-        }
+            Self::Text(number) => data.texts.as_ref()?[*number].contains(&position),
+        })
     }
+}
 
-    /// Returns whether this condition, or one nested in it, satisfies `wanted`.
-    fn any(&self, wanted: &dyn Fn(&Self) -> bool) -> bool {
-        let inner = match self {
-            Self::All(list) | Self::Any(list) | Self::None(list) => &list[..],
-            _ => &[],
-        };
-        wanted(self) || inner.iter().any(|one| one.any(wanted))
+impl TextScope {
+    /// Returns the criterion for a text in this scope.
+    fn criterion(&self, text: &str) -> Criterion {
+        match self {
+            Self::Field(name) if text.is_empty() => Criterion::HasField(name.clone()),
+            Self::Field(name) => Criterion::Field { name: name.clone(), text: text.to_owned() },
+            Self::Body => Criterion::Body(text.to_owned()),
+            Self::Anywhere => Criterion::Text(text.to_owned()),
+        }
     }
 }
 
 impl Quantity {
     /// Returns whether all, some or none of `flags` contain `flag`, as this quantity requires.
-    pub(super) fn holds<'f>(self, mut flags: impl Iterator<Item = &'f Arc<Flags>>, flag: &Flag) -> bool {
+    pub(crate) fn holds<'f>(self, mut flags: impl Iterator<Item = &'f Arc<Flags>>, flag: &Flag) -> bool {
         match self {
             Self::All => flags.all(|flags| flag.is_in(flags)),
             Self::Some => flags.any(|flags| flag.is_in(flags)),

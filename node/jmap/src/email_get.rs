@@ -6,25 +6,22 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use sterna_gateway_message::Summary;
-use sterna_node_imap::cmd::message_loader::{LoadedMessage, LoadedSummary, MessageLoader};
+use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords, read_references};
 use sterna_storage_stores::mailstore::MessageReader;
 
-use super::blobs::{BlobId, hold_summary};
-use super::email_properties::{EmailProperties, MessageOctets, MessageView, PropertyArguments};
-use super::email_rows::EmailRows;
-use super::emails::Email;
-use super::error::{MethodError, MethodResult};
-use super::folders::Folders;
-use super::ids::{self, EmailId, ThreadId};
-use super::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
-use super::message_list::read_references;
-use super::objects::{GetArguments, object_of};
-use super::request::{Request, arguments};
-use super::request_budget::Output;
-use super::state::EmailState;
-use super::{dates, keywords};
-use crate::emails::JMAP_PARALLEL_READS;
-use crate::objects::JMAP_OBJECTS_IN_GET;
+use crate::blobs::{BlobId, hold_summary};
+use crate::email_properties::{EmailProperties, MessageOctets, MessageView, PropertyArguments};
+use crate::email_rows::EmailRows;
+use crate::emails::{Email, JMAP_PARALLEL_READS};
+use crate::error::{MethodError, MethodResult};
+use crate::folders::Folders;
+use crate::ids::{self, EmailId, ThreadId};
+use crate::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
+use crate::objects::{GetArguments, JMAP_OBJECTS_IN_GET, object_of};
+use crate::request::{Request, arguments};
+use crate::request_budget::Output;
+use crate::state::EmailState;
+use crate::{dates, keywords};
 
 #[derive(Deserialize)]
 struct Arguments {
@@ -33,7 +30,7 @@ struct Arguments {
     properties: PropertyArguments,
 }
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { ids, properties } = arguments(given)?;
     let properties = EmailProperties::new(properties, true)?;
     let folders = request.folders().await?;
@@ -74,14 +71,14 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
 }
 
 /// Returns the requested properties of an Email, which are charged to `output`.
-pub(super) async fn object(
+pub(crate) async fn object(
     request: &Request<'_>,
     properties: &EmailProperties,
     folders: &Folders,
     email: &Email,
     output: &Output,
 ) -> MethodResult {
-    let context = &*request.context.mail;
+    let context = request.context.mailboxes();
     output.add(properties.names_octets()).await?;
     let mut out = Map::new();
     out.insert("id".to_owned(), email.id.to_string().into());
@@ -89,7 +86,7 @@ pub(super) async fn object(
     if properties.needs_summary() {
         let loaded = load_summary(request, email).await?;
         let summary = loaded.get()?;
-        let references = read_references(context, &email.record, &summary).await?;
+        let references = read_references(context.store, None, &email.record, &summary).await?;
         thread = Some(ThreadId::new(email.id, &summary, references.as_deref()));
         let reader: Option<MessageReader> = match properties.needs_octets() {
             true => Some(context.store.read(&email.record).await?),
@@ -124,18 +121,18 @@ pub(super) async fn object(
 }
 
 /// Returns the Thread of an Email.
-pub(super) async fn thread_of(request: &Request<'_>, email: &Email) -> MethodResult<ThreadId> {
+pub(crate) async fn thread_of(request: &Request<'_>, email: &Email) -> MethodResult<ThreadId> {
     let loaded = load_summary(request, email).await?;
     let summary = loaded.get()?;
-    let references = read_references(&request.context.mail, &email.record, &summary).await?;
+    let references = read_references(request.store(), None, &email.record, &summary).await?;
     Ok(ThreadId::new(email.id, &summary, references.as_deref()))
 }
 
 async fn load_summary(request: &Request<'_>, email: &Email) -> MethodResult<LoadedSummary> {
     let (mailbox, uid) = (email.record.mailbox, email.record.uid);
-    let source = MessageLoader { context: &request.context.mail, account: request.id(), mailbox };
-    let message = LoadedMessage { uid, record: Some(email.record.clone()), summary: None };
-    source.summary(&message).await?.ok_or_else(|| MethodError::new("serverUnavailable"))
+    let loader = MessageLoader { context: request.context.mailboxes(), account: request.id(), mailbox };
+    let message = MessageRecords { uid, record: Some(email.record.clone()), summary: None };
+    loader.summary(&message).await?.ok_or_else(|| MethodError::new("serverUnavailable"))
 }
 
 fn mailbox_ids(folders: &Folders, email: &Email) -> Value {
@@ -152,7 +149,7 @@ struct ParseArguments {
     properties: PropertyArguments,
 }
 
-pub(super) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ParseArguments { blob_ids, properties } = arguments(given)?;
     let properties = EmailProperties::new(properties, false)?;
     if blob_ids.len() > JMAP_OBJECTS_IN_GET {
@@ -204,7 +201,7 @@ pub(super) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResu
     ]))
 }
 
-pub(super) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&["id", "emailIds"])?;
     let state = EmailState::of(&request.folders().await?).encode();

@@ -36,7 +36,7 @@ struct EmailImport {
     received_at: Option<String>,
 }
 
-pub(super) async fn import(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { if_in_state, emails } = arguments(given)?;
     if emails.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new("requestTooLarge"));

@@ -10,16 +10,16 @@ use serde_json::{Map, Value};
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::transfer_encoding::Decoder;
 use sterna_gateway_message::{Kind, Part, Summary, charset};
-use sterna_node_imap::IMAP_HEADER_OCTETS;
+use sterna_node_mailbox::message_loader::READ_HEADER_OCTETS;
 use sterna_storage_stores::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
-use super::body_parts::{PartProperties, PartWriter, body_lists, has_attachment};
-use super::error::{MethodError, MethodResult};
-use super::header_forms::{self, HeaderProperty};
-use super::json_size::{SMALL_OBJECT_OCTETS, names_octets};
-use super::objects::{distinct_properties, object_of};
-use super::request_budget::Output;
+use crate::body_parts::{PartProperties, PartWriter, body_lists, has_attachment};
+use crate::error::{MethodError, MethodResult};
+use crate::header_forms::{self, HeaderProperty};
+use crate::json_size::{SMALL_OBJECT_OCTETS, names_octets};
+use crate::objects::{distinct_properties, object_of};
+use crate::request_budget::Output;
 
 /// Maximum size of one text part in `bodyValues`, in octets. Longer parts are cut and marked as truncated.
 const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
@@ -53,7 +53,7 @@ const CONTENT: [&str; 19] = [
 /// Arguments of `Email/get` and `Email/parse` that select properties.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct PropertyArguments {
+pub(crate) struct PropertyArguments {
     #[serde(deserialize_with = "distinct_properties")]
     properties: Option<Vec<String>>,
     #[serde(deserialize_with = "distinct_properties")]
@@ -67,8 +67,8 @@ pub(super) struct PropertyArguments {
 
 /// The properties that a client requests.
 #[derive(Debug, Clone)]
-pub(super) struct EmailProperties {
-    pub(super) metadata: Vec<String>,
+pub(crate) struct EmailProperties {
+    pub(crate) metadata: Vec<String>,
     content: Vec<String>,
     headers: Vec<HeaderProperty>,
     parts: PartProperties,
@@ -87,7 +87,7 @@ struct ValueOptions {
 impl EmailProperties {
     /// Parses the requested properties. If the client names no properties, a default list applies.
     /// `with_metadata` says whether that list includes the properties in `METADATA`.
-    pub(super) fn new(arguments: PropertyArguments, with_metadata: bool) -> MethodResult<Self> {
+    pub(crate) fn new(arguments: PropertyArguments, with_metadata: bool) -> MethodResult<Self> {
         let usual = || {
             let metadata = METADATA.iter().filter(|_| with_metadata);
             // The last two properties of `CONTENT` are returned only on request.
@@ -117,14 +117,14 @@ impl EmailProperties {
 
     /// Returns whether the summary is needed, which is the case if the client requests a content property, a
     /// header field or `threadId`.
-    pub(super) fn needs_summary(&self) -> bool {
+    pub(crate) fn needs_summary(&self) -> bool {
         !self.content.is_empty()
             || !self.headers.is_empty()
             || self.metadata.iter().any(|name| name == "threadId")
     }
 
     /// Returns the memory of an object with these properties, without that of their values.
-    pub(super) fn names_octets(&self) -> usize {
+    pub(crate) fn names_octets(&self) -> usize {
         let headers = self.headers.iter().map(|header| &header.property);
         names_octets(self.metadata.iter().chain(&self.content).chain(headers))
     }
@@ -139,7 +139,7 @@ impl EmailProperties {
     }
 
     /// Returns whether the octets of the message must be read.
-    pub(super) fn needs_octets(&self) -> bool {
+    pub(crate) fn needs_octets(&self) -> bool {
         let ValueOptions { text, html, all, .. } = self.values;
         let needs_values = self.has("bodyValues") && (text || html || all);
         !self.headers.is_empty() || self.has("headers") || self.needs_part_headers() || needs_values
@@ -147,7 +147,7 @@ impl EmailProperties {
 }
 
 /// Octets of a message.
-pub(super) enum MessageOctets<'m> {
+pub(crate) enum MessageOctets<'m> {
     /// A stored message, and the length of its local header in octets. The local header consists of the
     /// fields that were prepended for this recipient on delivery.
     Stored(&'m MessageReader, u64),
@@ -177,32 +177,32 @@ impl MessageOctets<'_> {
         let range = &summary.structure.root().header;
         match self {
             Self::Stored(reader, added) => {
-                reader.read_all(0..(range.end + added).min(IMAP_HEADER_OCTETS)).await
+                reader.read_all(0..(range.end + added).min(READ_HEADER_OCTETS)).await
             }
-            _ => self.read(range, IMAP_HEADER_OCTETS).await,
+            _ => self.read(range, READ_HEADER_OCTETS).await,
         }
     }
 }
 
 /// A message whose properties are requested.
-pub(super) struct MessageView<'m> {
-    pub(super) summary: &'m Summary<'m>,
-    pub(super) octets: MessageOctets<'m>,
-    pub(super) blob: &'m str,
+pub(crate) struct MessageView<'m> {
+    pub(crate) summary: &'m Summary<'m>,
+    pub(crate) octets: MessageOctets<'m>,
+    pub(crate) blob: &'m str,
     /// Is charged for the values.
-    pub(super) output: &'m Output,
+    pub(crate) output: &'m Output,
 }
 
 impl MessageView<'_> {
     /// Adds the requested properties to `out`.
-    pub(super) async fn write(
+    pub(crate) async fn write(
         &self,
         properties: &EmailProperties,
         out: &mut Map<String, Value>,
     ) -> MethodResult<()> {
         let (structure, output) = (&self.summary.structure, self.output);
         let header_octets =
-            |part: &Part<'_>| IMAP_HEADER_OCTETS.min(part.header.end - part.header.start) as usize;
+            |part: &Part<'_>| READ_HEADER_OCTETS.min(part.header.end - part.header.start) as usize;
         let mut held = output.budget().hold(0).await?;
         let mut header = Bytes::new();
         if !properties.headers.is_empty() || properties.has("headers") {
@@ -213,7 +213,7 @@ impl MessageView<'_> {
         if properties.needs_part_headers() {
             for (index, part) in structure.parts().iter().enumerate() {
                 held.add(header_octets(part)).await?;
-                headers.insert(index, self.octets.read(&part.header, IMAP_HEADER_OCTETS).await?);
+                headers.insert(index, self.octets.read(&part.header, READ_HEADER_OCTETS).await?);
             }
         }
         let writer = PartWriter {

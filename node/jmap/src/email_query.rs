@@ -72,7 +72,7 @@ impl QueryArguments {
     }
 }
 
-pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { query, window } = arguments(given)?;
     let Results { state, emails, _held, .. } = query.run(request).await?;
     let _ids = request.budget.hold(emails.len().min(JMAP_QUERY_IDS) * ID_OCTETS).await?;
@@ -95,7 +95,7 @@ struct ChangesArguments {
 /// updated Email as added if it matches now. If the query collapses Threads or uses their keywords, the other
 /// Emails of a changed Thread count as updated too, because any of them may have entered the results, left
 /// them or moved.
-pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, JMAP_OBJECTS_IN_GET).await?;
     if changes.has_more {

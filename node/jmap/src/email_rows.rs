@@ -14,32 +14,32 @@ use super::request_budget::Held;
 
 /// The values of one Email by which queries filter and sort.
 #[derive(Debug, Clone)]
-pub(super) struct Row {
-    pub(super) id: EmailId,
-    pub(super) thread: ThreadId,
-    pub(super) has_attachment: bool,
-    pub(super) received_ms: i64,
-    pub(super) sent_s: i64,
-    pub(super) size_octets: u64,
+pub(crate) struct Row {
+    pub(crate) id: EmailId,
+    pub(crate) thread: ThreadId,
+    pub(crate) has_attachment: bool,
+    pub(crate) received_ms: i64,
+    pub(crate) sent_s: i64,
+    pub(crate) size_octets: u64,
     /// The union of the flags of all copies.
-    pub(super) flags: Arc<Flags>,
+    pub(crate) flags: Arc<Flags>,
     /// One copy of the Email: the position of its mailbox in [`EmailRows::mailboxes`], and its UID.
-    pub(super) copy: (usize, Uid),
+    pub(crate) copy: (usize, Uid),
     /// The other copies of the Email.
-    pub(super) more_copies: Vec<(usize, Uid)>,
+    pub(crate) more_copies: Vec<(usize, Uid)>,
 }
 
 impl Row {
     /// Returns the positions of the mailboxes that contain the Email.
-    pub(super) fn mailboxes(&self) -> impl Iterator<Item = usize> + '_ {
+    pub(crate) fn mailboxes(&self) -> impl Iterator<Item = usize> + '_ {
         std::iter::once(self.copy.0).chain(self.more_copies.iter().map(|(mailbox, _)| *mailbox))
     }
 }
 
 /// The rows of a query, and snapshots of the mailboxes that contain their Emails.
-pub(super) struct EmailRows {
-    pub(super) list: Vec<Row>,
-    pub(super) mailboxes: Vec<(MailboxId, Arc<Snapshot>)>,
+pub(crate) struct EmailRows {
+    pub(crate) list: Vec<Row>,
+    pub(crate) mailboxes: Vec<(MailboxId, Arc<Snapshot>)>,
     _held: Held,
 }
 
@@ -48,7 +48,7 @@ const ROW_OCTETS: usize = size_of::<Row>() + 48;
 
 impl EmailRows {
     /// Reads the Emails of all mailboxes, or of a single one.
-    pub(super) async fn read(request: &Request<'_>, only: Option<MailboxId>) -> MethodResult<Self> {
+    pub(crate) async fn read(request: &Request<'_>, only: Option<MailboxId>) -> MethodResult<Self> {
         let (context, account, mut finder) = (request.context, request.id(), request.finder());
         let mut mailboxes = Vec::new();
         let wanted = match only {
@@ -63,7 +63,7 @@ impl EmailRows {
         let (mut list, mut known) = (Vec::<Row>::with_capacity(messages), HashMap::with_capacity(messages));
         for (position, (mailbox, snapshot)) in mailboxes.iter().enumerate() {
             let key = MailboxKey { account, mailbox: *mailbox };
-            let messages = context.lists.read(&context.mail, key, snapshot, &request.budget).await?;
+            let messages = context.lists.read(context.mailboxes(), key, snapshot, &request.budget).await?;
             for message in snapshot.messages() {
                 request.budget.pause().await;
                 let Some(listed) = messages.get(message.uid) else { continue };

@@ -21,7 +21,7 @@ use super::objects::{SetArguments, SetResults};
 use super::request::{Request, arguments};
 use super::{dates, state};
 
-pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let mut given: SetArguments = arguments(given)?;
     let folders = request.folders().await?;
     let old = state::EmailState::of(&folders);
@@ -240,7 +240,7 @@ impl Changes {
             let source = MailboxKey { account, mailbox: *from };
             let moved = store.move_to(source, target(*to, quota), &group.uids).await;
             let moved = moved.map(|moved| {
-                if let Some(teacher) = &request.context.mail.teacher {
+                if let Some(teacher) = &request.context.services.teacher {
                     teacher.moved(Moved { account, from: *from, to: *to, uids: moved.target });
                 }
             });

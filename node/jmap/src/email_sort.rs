@@ -21,7 +21,7 @@ use super::request::Request;
 use super::request_budget::Held;
 
 /// Properties by which a client can sort.
-pub(super) const SORT_OPTIONS: [&str; 9] = [
+pub(crate) const SORT_OPTIONS: [&str; 9] = [
     "receivedAt",
     "sentAt",
     "size",
@@ -36,7 +36,7 @@ pub(super) const SORT_OPTIONS: [&str; 9] = [
 /// One sort criterion of a query.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Comparator {
+pub(crate) struct Comparator {
     property: String,
     #[serde(default = "yes")]
     is_ascending: bool,
@@ -50,7 +50,7 @@ fn yes() -> bool {
 
 impl Comparator {
     /// Returns whether the sort key depends on the other Emails of the Thread.
-    pub(super) fn needs_threads(&self) -> bool {
+    pub(crate) fn needs_threads(&self) -> bool {
         self.property.contains("InThread")
     }
 }
@@ -69,7 +69,7 @@ enum Key {
 }
 
 /// Returns the positions of the rows in the requested order, or newest first if no order was requested.
-pub(super) async fn sorted(
+pub(crate) async fn sorted(
     request: &Request<'_>,
     rows: &EmailRows,
     mut found: Vec<usize>,

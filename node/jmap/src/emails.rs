@@ -17,28 +17,28 @@ use super::ids::EmailId;
 use super::request_budget::{Held, RequestBudget};
 
 /// Number of messages that one call reads from the store at the same time.
-pub(super) const JMAP_PARALLEL_READS: usize = 16;
+pub(crate) const JMAP_PARALLEL_READS: usize = 16;
 
 /// A message in a mailbox.
 #[derive(Debug, Clone)]
-pub(super) struct MessageCopy {
-    pub(super) mailbox: MailboxId,
-    pub(super) uid: Uid,
-    pub(super) flags: Arc<Flags>,
+pub(crate) struct MessageCopy {
+    pub(crate) mailbox: MailboxId,
+    pub(crate) uid: Uid,
+    pub(crate) flags: Arc<Flags>,
 }
 
 /// An Email with at least one copy.
-pub(super) struct Email {
-    pub(super) id: EmailId,
-    pub(super) copies: Vec<MessageCopy>,
+pub(crate) struct Email {
+    pub(crate) id: EmailId,
+    pub(crate) copies: Vec<MessageCopy>,
     /// Metadata of the first copy.
-    pub(super) record: MessageMetadata,
+    pub(crate) record: MessageMetadata,
     _held: Held,
 }
 
 impl Email {
     /// Returns the union of the flags of all copies.
-    pub(super) fn flags(&self) -> Flags {
+    pub(crate) fn flags(&self) -> Flags {
         let mut all = Flags::default();
         for copy in &self.copies {
             all.system = all.system.union(copy.flags.system);
@@ -50,7 +50,7 @@ impl Email {
 
 /// Finds Emails of an account. Keeps the snapshot of each mailbox, so that a method call sees a consistent
 /// state.
-pub(super) struct EmailFinder<'s> {
+pub(crate) struct EmailFinder<'s> {
     store: &'s MailStore,
     account: AccountId,
     budget: RequestBudget,
@@ -58,12 +58,12 @@ pub(super) struct EmailFinder<'s> {
 }
 
 impl<'s> EmailFinder<'s> {
-    pub(super) fn new(store: &'s MailStore, account: AccountId, budget: RequestBudget) -> Self {
+    pub(crate) fn new(store: &'s MailStore, account: AccountId, budget: RequestBudget) -> Self {
         Self { store, account, budget, snapshots: HashMap::new() }
     }
 
     /// Returns the current messages of a mailbox, or `None` if it was deleted.
-    pub(super) async fn snapshot(&mut self, mailbox: MailboxId) -> Result<Option<Arc<Snapshot>>> {
+    pub(crate) async fn snapshot(&mut self, mailbox: MailboxId) -> Result<Option<Arc<Snapshot>>> {
         if let Some(known) = self.snapshots.get(&mailbox) {
             return Ok(known.clone());
         }
@@ -77,7 +77,7 @@ impl<'s> EmailFinder<'s> {
     }
 
     /// Returns the Emails in the same order as `ids`, with `None` for each Email that does not exist.
-    pub(super) async fn find(&mut self, ids: &[EmailId]) -> MethodResult<Vec<Option<Email>>> {
+    pub(crate) async fn find(&mut self, ids: &[EmailId]) -> MethodResult<Vec<Option<Email>>> {
         let (store, account) = (self.store, self.account);
         let mut found = Vec::with_capacity(ids.len());
         for step in ids.chunks(JMAP_PARALLEL_READS) {

@@ -1,42 +1,42 @@
 //! Errors of method calls, and errors for single objects in `/set` calls (RFC 8620 §3.6.2, §5.3).
 
 use serde_json::{Map, Value, json};
-use sterna_node_imap::response::CommandError;
+use sterna_node_mailbox::error::MailboxError;
 use sterna_storage_types::Error;
 
 /// Longest description of an error, in octets. A description may quote the request.
 const DESCRIPTION_OCTETS: usize = 500;
 
 /// Cuts the description of an error to its longest length.
-pub(super) fn shortened(description: impl Into<String>) -> String {
+pub(crate) fn shortened(description: impl Into<String>) -> String {
     let description = description.into();
     description[..description.floor_char_boundary(DESCRIPTION_OCTETS)].to_owned()
 }
 
 /// Why a method call failed.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct MethodError {
+pub(crate) struct MethodError {
     kind: &'static str,
     description: Option<String>,
 }
 
-pub(super) type MethodResult<T = Value> = Result<T, MethodError>;
+pub(crate) type MethodResult<T = Value> = Result<T, MethodError>;
 
 impl MethodError {
-    pub(super) fn new(kind: &'static str) -> Self {
+    pub(crate) fn new(kind: &'static str) -> Self {
         Self { kind, description: None }
     }
 
-    pub(super) fn described(kind: &'static str, description: impl Into<String>) -> Self {
+    pub(crate) fn described(kind: &'static str, description: impl Into<String>) -> Self {
         Self { kind, description: Some(shortened(description)) }
     }
 
-    pub(super) fn invalid(description: impl Into<String>) -> Self {
+    pub(crate) fn invalid(description: impl Into<String>) -> Self {
         Self::described("invalidArguments", description)
     }
 
     /// Returns the arguments of the `error` response.
-    pub(super) fn into_value(self) -> Value {
+    pub(crate) fn into_value(self) -> Value {
         match self.description {
             Some(description) => json!({"type": self.kind, "description": description}),
             None => json!({"type": self.kind}),
@@ -55,16 +55,11 @@ impl From<Error> for MethodError {
     }
 }
 
-impl From<CommandError> for MethodError {
-    fn from(error: CommandError) -> Self {
+impl From<MailboxError> for MethodError {
+    fn from(error: MailboxError) -> Self {
         match error {
-            CommandError::Refused(status) if status.code.as_deref() == Some("UNAVAILABLE") => {
-                Self::new("serverUnavailable")
-            }
-            error => {
-                tracing::error!(?error, "JMAP search failed");
-                Self::new("serverFail")
-            }
+            MailboxError::Storage(error) => error.into(),
+            MailboxError::ShortOfMemory(_) | MailboxError::Disconnected(_) => Self::new("serverUnavailable"),
         }
     }
 }
@@ -77,10 +72,10 @@ impl From<sterna_gateway_net::budget::Exhausted> for MethodError {
 
 /// Why an object was not created, changed or destroyed.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct SetError(Map<String, Value>);
+pub(crate) struct SetError(Map<String, Value>);
 
 impl SetError {
-    pub(super) fn new(kind: &str, description: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: &str, description: impl Into<String>) -> Self {
         Self(Map::from_iter([
             ("type".to_owned(), kind.into()),
             ("description".to_owned(), shortened(description).into()),
@@ -88,7 +83,7 @@ impl SetError {
     }
 
     /// Returns the error for an object with invalid properties.
-    pub(super) fn invalid<P: Into<Value>>(
+    pub(crate) fn invalid<P: Into<Value>>(
         properties: impl IntoIterator<Item = P>,
         description: impl Into<String>,
     ) -> Self {
@@ -96,16 +91,16 @@ impl SetError {
         Self::new("invalidProperties", description).with("properties", properties)
     }
 
-    pub(super) fn not_found() -> Self {
+    pub(crate) fn not_found() -> Self {
         Self::new("notFound", "there is no such object")
     }
 
-    pub(super) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+    pub(crate) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.0.insert(name.to_owned(), value.into());
         self
     }
 
-    pub(super) fn into_value(self) -> Value {
+    pub(crate) fn into_value(self) -> Value {
         Value::Object(self.0)
     }
 }

@@ -8,28 +8,28 @@ use sterna_storage_types::{AccountId, MailboxId, Result};
 
 /// A mailbox of the store, with the properties that JMAP derives for it.
 #[derive(Debug, Clone)]
-pub(super) struct Folder {
-    pub(super) mailbox: Mailbox,
-    pub(super) counters: Counters,
-    pub(super) id: String,
+pub(crate) struct Folder {
+    pub(crate) mailbox: Mailbox,
+    pub(crate) counters: Counters,
+    pub(crate) id: String,
     /// The last level of the mailbox's name.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Identifier of the parent mailbox.
-    pub(super) parent: Option<String>,
-    pub(super) role: Option<&'static str>,
+    pub(crate) parent: Option<String>,
+    pub(crate) role: Option<&'static str>,
 }
 
 /// All mailboxes of an account, sorted by name.
 #[derive(Debug, Clone)]
-pub(super) struct Folders {
-    pub(super) list: Vec<Folder>,
+pub(crate) struct Folders {
+    pub(crate) list: Vec<Folder>,
     /// Positions in `list`, by JMAP identifier and by identifier in the store.
     by_id: HashMap<String, usize>,
     by_mailbox: HashMap<MailboxId, usize>,
 }
 
 /// Returns the role for a special use.
-pub(super) fn role(special_use: SpecialUse) -> &'static str {
+pub(crate) fn role(special_use: SpecialUse) -> &'static str {
     match special_use {
         SpecialUse::All => "all",
         SpecialUse::Archive => "archive",
@@ -42,13 +42,13 @@ pub(super) fn role(special_use: SpecialUse) -> &'static str {
 }
 
 /// Returns the special use for a role, or `None` if that role cannot be assigned to a mailbox.
-pub(super) fn special_use(wanted: &str) -> Option<SpecialUse> {
+pub(crate) fn special_use(wanted: &str) -> Option<SpecialUse> {
     use SpecialUse::{All, Archive, Drafts, Flagged, Junk, Sent, Trash};
     [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)
 }
 
 /// Returns the `sortOrder` of a mailbox with this role.
-pub(super) fn sort_order(role: Option<&str>) -> u32 {
+pub(crate) fn sort_order(role: Option<&str>) -> u32 {
     let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
     let position = role.and_then(|role| roles.iter().position(|one| *one == role));
     position.map_or(100, |position| 10 * (position as u32 + 1))
@@ -56,7 +56,7 @@ pub(super) fn sort_order(role: Option<&str>) -> u32 {
 
 impl Folders {
     /// Reads all mailboxes of an account, with their counters.
-    pub(super) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
+    pub(crate) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
         Ok(Self::new(account, store.counted_mailboxes(account).await?))
     }
 
@@ -95,19 +95,19 @@ impl Folders {
     }
 
     /// Finds a mailbox by its JMAP identifier.
-    pub(super) fn find(&self, id: &str) -> Option<&Folder> {
+    pub(crate) fn find(&self, id: &str) -> Option<&Folder> {
         self.by_id.get(id).map(|at| &self.list[*at])
     }
 
     /// Finds a mailbox by its identifier in the store.
-    pub(super) fn of(&self, mailbox: MailboxId) -> Option<&Folder> {
+    pub(crate) fn of(&self, mailbox: MailboxId) -> Option<&Folder> {
         self.by_mailbox.get(&mailbox).map(|at| &self.list[*at])
     }
 }
 
 impl Folder {
     /// Returns the mailbox's `sortOrder`, which puts mailboxes with a role first.
-    pub(super) fn sort_order(&self) -> u32 {
+    pub(crate) fn sort_order(&self) -> u32 {
         sort_order(self.role)
     }
 }

@@ -14,14 +14,14 @@ use super::request_budget::Output;
 const FIELD_NAME_OCTETS: usize = 255;
 
 /// Returns the most memory that it takes to parse header text of this length into texts, or into lists of texts.
-pub(super) fn max_parsed_octets(length: usize) -> usize {
+pub(crate) fn max_parsed_octets(length: usize) -> usize {
     // Two octets can be an item of a list, with its place in the list, which may have twice the places it needs.
     SMALL_OBJECT_OCTETS + 48 * length
 }
 
 /// How a field is parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(crate) enum Form {
     Raw,
     Text,
     Addresses,
@@ -33,19 +33,19 @@ pub(super) enum Form {
 
 /// A header field that a client requests or sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct HeaderProperty {
+pub(crate) struct HeaderProperty {
     /// The property as the client has written it.
-    pub(super) property: String,
-    pub(super) field: String,
-    pub(super) form: Form,
+    pub(crate) property: String,
+    pub(crate) field: String,
+    pub(crate) form: Form,
     /// Whether the property refers to all fields with this name, not only the last one.
-    pub(super) all: bool,
+    pub(crate) all: bool,
 }
 
 impl HeaderProperty {
     /// Parses a property. Returns `None` if it does not name a header field. Fails if the form is not allowed
     /// for that field.
-    pub(super) fn parse(property: &str) -> MethodResult<Option<Self>> {
+    pub(crate) fn parse(property: &str) -> MethodResult<Option<Self>> {
         let Some(rest) = property.strip_prefix("header:") else { return Ok(None) };
         let invalid = || MethodError::invalid(format!("{property} is not a valid property"));
         let (rest, all) = rest.strip_suffix(":all").map_or((rest, false), |rest| (rest, true));
@@ -69,7 +69,7 @@ impl HeaderProperty {
     }
 
     /// Returns the property's value for a header section.
-    pub(super) async fn value(&self, section: &[u8], output: &Output) -> MethodResult {
+    pub(crate) async fn value(&self, section: &[u8], output: &Output) -> MethodResult {
         output.budget().pause().await;
         let mut named: Vec<Field<'_>> =
             header::fields(section).filter(|field| field.is(&self.field)).collect();
@@ -123,7 +123,7 @@ fn value(form: Form, field: &Field<'_>) -> Value {
 }
 
 /// Returns the text after the colon, still folded.
-pub(super) fn raw(value: &[u8]) -> String {
+pub(crate) fn raw(value: &[u8]) -> String {
     String::from_utf8_lossy(value).replace('\0', "")
 }
 
@@ -133,7 +133,7 @@ pub fn text(unfolded: &[u8]) -> String {
 }
 
 /// Returns a list of `EmailAddress`, without the markers for the start and end of groups.
-pub(super) fn addresses(list: &[HeaderAddress<'_>]) -> Value {
+pub(crate) fn addresses(list: &[HeaderAddress<'_>]) -> Value {
     list.iter().filter(|entry| entry.host.is_some()).map(email_address).collect()
 }
 
@@ -184,13 +184,13 @@ fn groups(list: &[HeaderAddress<'_>]) -> Value {
 }
 
 /// Returns message identifiers without their brackets; null if there is none.
-pub(super) fn message_ids(value: Option<&[u8]>) -> Value {
+pub(crate) fn message_ids(value: Option<&[u8]>) -> Value {
     let ids: Vec<String> = value.map(|value| references::message_ids(value).collect()).unwrap_or_default();
     if ids.is_empty() { Value::Null } else { ids.into() }
 }
 
 /// Returns the date of a Date field; null if it is invalid.
-pub(super) fn sent_date(value: Option<&[u8]>) -> Value {
+pub(crate) fn sent_date(value: Option<&[u8]>) -> Value {
     let date = value.and_then(date::with_zone);
     date.map_or(Value::Null, |(time, zone)| dates::with_zone(time, zone).into())
 }
@@ -207,7 +207,7 @@ fn urls(value: &[u8]) -> Value {
 }
 
 /// Returns all fields of a section as `EmailHeader`.
-pub(super) async fn all(section: &[u8], output: &Output) -> MethodResult {
+pub(crate) async fn all(section: &[u8], output: &Output) -> MethodResult {
     // An octet that is not UTF-8 becomes three, and the text is copied.
     let max_octets = header::fields(section).count() * SMALL_OBJECT_OCTETS + 9 * section.len();
     let field = |field: Field<'_>| json!({"name": raw(field.name), "value": raw(field.value)});

@@ -16,14 +16,14 @@ pub const ADMIN_SEARCHED_RECORDS: usize = 20_000;
 
 /// An address from which the account sends.
 #[derive(Debug, Clone)]
-pub(super) struct Identity {
-    pub(super) id: String,
-    pub(super) address: Address,
+pub(crate) struct Identity {
+    pub(crate) id: String,
+    pub(crate) address: Address,
 }
 
 /// Returns the account's address, then the aliases that deliver to the account.
-pub(super) async fn identities(request: &Request<'_>) -> MethodResult<Vec<Identity>> {
-    let (directory, own) = (&request.context.mail.directory, &request.account.address);
+pub(crate) async fn identities(request: &Request<'_>) -> MethodResult<Vec<Identity>> {
+    let (directory, own) = (&request.context.services.directory, &request.account.address);
     let mut addresses = vec![own.clone()];
     let mut after = None;
     for _ in 0..ADMIN_SEARCHED_RECORDS / DIRECTORY_PAGE_ITEMS {
@@ -64,7 +64,7 @@ async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>>
     Ok(identities(request).await?.into_iter().map(object).collect())
 }
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
     let objects = objects(request).await?;
@@ -72,7 +72,7 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
-pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     // The response has no ids, so it fits any valid limit.
     let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
     match state::of_content(&objects(request).await?) == since_state {
@@ -81,7 +81,7 @@ pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     }
 }
 
-pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: SetArguments = arguments(given)?;
     let state = state::of_content(&objects(request).await?);
     given.check(&state)?;
@@ -96,7 +96,7 @@ pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
 }
 
 /// Returns the identity that a client names.
-pub(super) async fn find(request: &Request<'_>, id: Option<&str>) -> Result<Identity, SetError> {
+pub(crate) async fn find(request: &Request<'_>, id: Option<&str>) -> Result<Identity, SetError> {
     let all = identities(request).await?;
     let found = all.into_iter().find(|identity| Some(&*identity.id) == id);
     found.ok_or_else(|| SetError::invalid([json!("identityId")], "there is no such identity"))

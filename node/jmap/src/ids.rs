@@ -13,18 +13,18 @@ use std::fmt;
 use std::str::FromStr;
 
 use sterna_gateway_message::{Summary, references};
-use sterna_node_imap::cmd::object_id;
+use sterna_node_mailbox::object_id;
 use sterna_storage_stores::mailstore::MessageMetadata;
 use sterna_storage_types::{AccountId, BodyId};
 
 /// Returns the identifier of an account.
-pub(super) fn account(id: AccountId) -> String {
+pub(crate) fn account(id: AccountId) -> String {
     format!("A{}", id.0)
 }
 
 /// Resolves an id. An ordinary id is returned unchanged; `#` followed by a creation id resolves to the id of
 /// the created object.
-pub(super) fn resolve<'i>(created: &'i HashMap<String, String>, id: &'i str) -> Option<&'i str> {
+pub(crate) fn resolve<'i>(created: &'i HashMap<String, String>, id: &'i str) -> Option<&'i str> {
     match id.strip_prefix('#') {
         Some(name) => created.get(name).map(String::as_str),
         None => Some(id),
@@ -33,25 +33,25 @@ pub(super) fn resolve<'i>(created: &'i HashMap<String, String>, id: &'i str) -> 
 
 /// Identifier of an Email. All copies of a message have the same identifier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct EmailId([u8; 24]);
+pub(crate) struct EmailId([u8; 24]);
 
 impl EmailId {
-    pub(super) fn new(record: &MessageMetadata, local_header: &[u8]) -> Self {
+    pub(crate) fn new(record: &MessageMetadata, local_header: &[u8]) -> Self {
         Self(object_id::email_octets(record, local_header))
     }
 
     /// Returns the body that all copies share.
-    pub(super) fn body(self) -> BodyId {
+    pub(crate) fn body(self) -> BodyId {
         BodyId(*self.0.first_chunk().expect("the id has at least 16 octets"))
     }
 
     /// Returns the digits of the identifier, without the leading type letter.
-    pub(super) fn digits(self) -> String {
+    pub(crate) fn digits(self) -> String {
         self.to_string().split_off(1)
     }
 
     /// Parses the output of [`Self::digits`].
-    pub(super) fn from_digits(digits: &str) -> Option<Self> {
+    pub(crate) fn from_digits(digits: &str) -> Option<Self> {
         let mut octets = [0; 24];
         if digits.len() != 48 || !digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
             return None;
@@ -82,12 +82,12 @@ impl FromStr for EmailId {
 /// Message-ID in References. Any node can therefore compute the identifier from a single message. The
 /// identifier never changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct ThreadId(u64);
+pub(crate) struct ThreadId(u64);
 
 impl ThreadId {
     /// Computes the Thread of an Email. `references` holds the identifiers in the message's References field.
     /// The caller needs to pass it only if `summary` lacks these identifiers.
-    pub(super) fn new(email: EmailId, summary: &Summary<'_>, references: Option<&str>) -> Self {
+    pub(crate) fn new(email: EmailId, summary: &Summary<'_>, references: Option<&str>) -> Self {
         let answered = references.or(summary.references.as_deref()).unwrap_or_default();
         let first = answered.split(' ').find(|id| !id.is_empty()).map(str::to_owned);
         let own = || summary.envelope.message_id.as_deref().and_then(|id| references::message_ids(id).next());

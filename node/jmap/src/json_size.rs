@@ -17,9 +17,9 @@ const SCALAR_TEXT_OCTETS: usize = 24;
 const RESERVED_KEY: &str = "$serde_json::private::";
 
 /// Memory of an identifier in an array.
-pub(super) const ID_OCTETS: usize = 2 * size_of::<Value>() + 64;
+pub(crate) const ID_OCTETS: usize = 2 * size_of::<Value>() + 64;
 /// Memory of an object in an array, if it has a few short members.
-pub(super) const SMALL_OBJECT_OCTETS: usize = 1024;
+pub(crate) const SMALL_OBJECT_OCTETS: usize = 1024;
 
 /// Returns the memory of an allocation, which the allocator rounds up.
 fn allocation_octets(octets: usize) -> usize {
@@ -35,14 +35,14 @@ fn object_octets(members: usize) -> usize {
 }
 
 /// Returns the memory of an object with these names, without that of its values.
-pub(super) fn names_octets<'n>(names: impl Iterator<Item = &'n String>) -> usize {
+pub(crate) fn names_octets<'n>(names: impl Iterator<Item = &'n String>) -> usize {
     let (members, octets) =
         names.fold((0, 0), |(members, octets), name| (members + 1, octets + allocation_octets(name.len())));
     object_octets(members) + octets
 }
 
 /// Returns the memory that a value has allocated.
-pub(super) fn memory_octets(value: &Value) -> usize {
+pub(crate) fn memory_octets(value: &Value) -> usize {
     match value {
         Value::String(text) => allocation_octets(text.capacity()),
         Value::Array(items) => {
@@ -56,7 +56,7 @@ pub(super) fn memory_octets(value: &Value) -> usize {
 }
 
 /// Returns at least the length of a value's text.
-pub(super) fn text_octets(value: &Value) -> usize {
+pub(crate) fn text_octets(value: &Value) -> usize {
     match value {
         Value::String(text) => quoted_octets(text),
         Value::Array(items) => 2 + items.iter().map(|item| text_octets(item) + 1).sum::<usize>(),
@@ -71,7 +71,7 @@ pub(super) fn text_octets(value: &Value) -> usize {
 }
 
 /// Returns the length of a string with its quotes and escapes.
-pub(super) fn quoted_octets(text: &str) -> usize {
+pub(crate) fn quoted_octets(text: &str) -> usize {
     let mut octets = text.len() + 2;
     for octet in text.as_bytes() {
         match *octet {
@@ -85,7 +85,7 @@ pub(super) fn quoted_octets(text: &str) -> usize {
 
 /// Returns the memory that the parsed text would take, without building any value. Returns `None` as soon as
 /// that is more than `max_octets`. Fails if the text is not JSON.
-pub(super) fn parsed_octets(text: &[u8], max_octets: usize) -> serde_json::Result<Option<usize>> {
+pub(crate) fn parsed_octets(text: &[u8], max_octets: usize) -> serde_json::Result<Option<usize>> {
     let octets = Cell::new(0);
     let counter = Counter { octets: &octets, max_octets, is_key: false };
     let counted = counter.deserialize(&mut serde_json::Deserializer::from_slice(text));

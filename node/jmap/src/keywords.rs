@@ -13,14 +13,14 @@ const SYSTEM: [(&str, SystemFlag); 4] = [
 
 /// A JMAP keyword, which the store represents as either a system flag or an IMAP keyword.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Flag {
+pub(crate) enum Flag {
     System(SystemFlag),
     Keyword(Keyword),
 }
 
 impl Flag {
     /// Parses a keyword, ignoring case. Returns `None` if it is invalid.
-    pub(super) fn parse(keyword: &str) -> Option<Self> {
+    pub(crate) fn parse(keyword: &str) -> Option<Self> {
         let keyword = keyword.to_ascii_lowercase();
         match SYSTEM.iter().find(|(name, _)| *name == keyword) {
             Some((_, flag)) => Some(Self::System(*flag)),
@@ -29,7 +29,7 @@ impl Flag {
     }
 
     /// Returns whether `flags` contains this keyword.
-    pub(super) fn is_in(&self, flags: &Flags) -> bool {
+    pub(crate) fn is_in(&self, flags: &Flags) -> bool {
         match self {
             Self::System(flag) => flags.contains(*flag),
             Self::Keyword(keyword) => flags.keywords.contains(keyword),
@@ -37,7 +37,7 @@ impl Flag {
     }
 
     /// Adds this keyword to `flags`.
-    pub(super) fn insert(self, flags: &mut Flags) {
+    pub(crate) fn insert(self, flags: &mut Flags) {
         match self {
             Self::System(flag) => flags.system = flags.system.with(flag),
             Self::Keyword(keyword) => drop(flags.keywords.insert(keyword)),
@@ -45,7 +45,7 @@ impl Flag {
     }
 
     /// Removes this keyword from `flags`.
-    pub(super) fn remove(&self, flags: &mut Flags) {
+    pub(crate) fn remove(&self, flags: &mut Flags) {
         match self {
             Self::System(flag) => flags.system = flags.system.minus(SystemFlags::EMPTY.with(*flag)),
             Self::Keyword(keyword) => drop(flags.keywords.remove(keyword)),
@@ -54,7 +54,7 @@ impl Flag {
 }
 
 /// Returns the keywords as JSON.
-pub(super) fn to_value(flags: &Flags) -> Value {
+pub(crate) fn to_value(flags: &Flags) -> Value {
     let system = SYSTEM.iter().filter(|(_, flag)| flags.contains(*flag)).map(|(name, _)| (*name).to_owned());
     let keywords = flags.keywords.iter().map(|keyword| keyword.as_str().to_ascii_lowercase());
     let all: Map<String, Value> = system.chain(keywords).map(|name| (name, true.into())).collect();
@@ -62,7 +62,7 @@ pub(super) fn to_value(flags: &Flags) -> Value {
 }
 
 /// Reads keywords from JSON. Returns `None` if any keyword is invalid.
-pub(super) fn from_value(value: &Value) -> Option<Flags> {
+pub(crate) fn from_value(value: &Value) -> Option<Flags> {
     let mut flags = Flags::default();
     for (keyword, is_set) in value.as_object()? {
         if *is_set != true {

@@ -80,7 +80,7 @@ mod websocket;
 
 pub mod web_push;
 
-pub use context::JmapContext;
+pub use context::{JmapConfig, JmapContext, JmapServices};
 pub use identity::ADMIN_SEARCHED_RECORDS;
 pub use push_worker::PushWorker;
 pub use routes::routes;

@@ -34,9 +34,9 @@ const PROPERTIES: [&str; 11] = [
 ];
 
 /// The properties that count a mailbox's Emails and Threads.
-pub(super) const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
+pub(crate) const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
     let folders = request.folders().await?;
@@ -81,7 +81,7 @@ fn object(folder: &Folder, counts: Counts) -> Map<String, Value> {
 }
 
 /// Returns the owner's rights.
-pub(super) fn rights(is_inbox: bool) -> Value {
+pub(crate) fn rights(is_inbox: bool) -> Value {
     json!({
         "mayReadItems": true,
         "mayAddItems": true,
@@ -114,7 +114,7 @@ async fn counts(
         let Some(snapshot) = finder.snapshot(id).await? else { continue };
         let mailbox = MailboxKey { account: request.id(), mailbox: id };
         let list = match with_threads {
-            true => Some(context.lists.read(&context.mail, mailbox, &snapshot, &request.budget).await?),
+            true => Some(context.lists.read(context.mailboxes(), mailbox, &snapshot, &request.budget).await?),
             false => None,
         };
         held.add(if with_threads { snapshot.len() as usize * 4 * size_of::<ThreadId>() } else { 0 }).await?;
@@ -146,7 +146,7 @@ async fn counts(
     Ok(counts)
 }
 
-pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
     let cannot = || MethodError::new("cannotCalculateChanges");
     let old = MailboxState::decode(&since_state).ok_or_else(cannot)?;
@@ -205,7 +205,7 @@ fn yes() -> bool {
     true
 }
 
-pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryArguments = arguments(given)?;
     let folders = request.folders().await?;
     let state = MailboxState::of(&folders).encode();
@@ -225,7 +225,7 @@ struct QueryChangesArguments {
 
 /// Runs `Mailbox/queryChanges`. If the state has changed, reports every mailbox of the old state as removed,
 /// and every current result as added. This is cheap because an account has few mailboxes.
-pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryChangesArguments = arguments(given)?;
     let old = MailboxState::decode(&given.since_query_state);
     let old = old.ok_or_else(|| MethodError::new("cannotCalculateChanges"))?;

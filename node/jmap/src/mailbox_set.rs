@@ -21,7 +21,7 @@ struct Arguments {
     set: SetArguments,
 }
 
-pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { on_destroy_remove_emails, set } = arguments(given)?;
     let mut folders = request.folders().await?;
     let old = MailboxState::of(&folders).encode();

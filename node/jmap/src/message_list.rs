@@ -8,17 +8,17 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use moka::sync::Cache;
-use sterna_gateway_message::{Section, Summary, date, references};
-use sterna_node_imap::cmd::message_loader::{LoadedMessage, MessageLoader};
-use sterna_node_imap::{IMAP_HEADER_OCTETS, ImapContext};
+use sterna_node_mailbox::columns::sent_date;
+use sterna_node_mailbox::context::MailboxContext;
+use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords, read_references};
 use sterna_storage_stores::mailstore::{MessageMetadata, Snapshot};
 use sterna_storage_types::{MailboxKey, Uid};
 
-use super::body_parts::has_attachment;
-use super::error::MethodResult;
-use super::ids::{EmailId, ThreadId};
-use super::permits::Permits;
-use super::request_budget::RequestBudget;
+use crate::body_parts::has_attachment;
+use crate::error::MethodResult;
+use crate::ids::{EmailId, ThreadId};
+use crate::permits::Permits;
+use crate::request_budget::RequestBudget;
 
 /// Batch size for adding messages to the cached message list of a mailbox.
 const JMAP_LIST_STEP: usize = 512;
@@ -27,21 +27,21 @@ const JMAP_LIST_CACHE_OCTETS: u64 = 64 << 20;
 
 /// A message in a list.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ListedMessage {
-    pub(super) uid: Uid,
-    pub(super) has_attachment: bool,
-    pub(super) id: EmailId,
-    pub(super) thread: ThreadId,
+pub(crate) struct ListedMessage {
+    pub(crate) uid: Uid,
+    pub(crate) has_attachment: bool,
+    pub(crate) id: EmailId,
+    pub(crate) thread: ThreadId,
     /// Internal date, in milliseconds.
-    pub(super) received_ms: i64,
+    pub(crate) received_ms: i64,
     /// Time in the `Date` header field, in seconds.
-    pub(super) sent_s: i64,
-    pub(super) size_octets: u64,
+    pub(crate) sent_s: i64,
+    pub(crate) size_octets: u64,
 }
 
 /// The messages of a mailbox, by UID. The list may still contain expunged messages.
 #[derive(Debug, Default)]
-pub(super) struct MessageList {
+pub(crate) struct MessageList {
     /// Greater than every UID that was read for this list.
     uid_next: u32,
     messages: Vec<ListedMessage>,
@@ -49,7 +49,7 @@ pub(super) struct MessageList {
 
 impl MessageList {
     /// Returns the message with this UID.
-    pub(super) fn get(&self, uid: Uid) -> Option<&ListedMessage> {
+    pub(crate) fn get(&self, uid: Uid) -> Option<&ListedMessage> {
         self.messages.binary_search_by_key(&uid, |message| message.uid).ok().map(|at| &self.messages[at])
     }
 
@@ -59,7 +59,7 @@ impl MessageList {
 }
 
 /// This node's cache of message lists.
-pub(super) struct MessageLists {
+pub(crate) struct MessageLists {
     lists: Cache<MailboxKey, Arc<MessageList>>,
     /// A request holds the permit of a mailbox while it extends the list, so that two requests do not both load
     /// the same messages from the store.
@@ -77,9 +77,9 @@ impl Default for MessageLists {
 
 impl MessageLists {
     /// Returns a list with all messages of the snapshot.
-    pub(super) async fn read(
+    pub(crate) async fn read(
         &self,
-        context: &ImapContext,
+        context: MailboxContext<'_>,
         mailbox: MailboxKey,
         snapshot: &Snapshot,
         budget: &RequestBudget,
@@ -113,7 +113,7 @@ impl MessageLists {
 
 /// Reads a batch of messages with UIDs that are close to each other.
 async fn read_step(
-    context: &ImapContext,
+    context: MailboxContext<'_>,
     mailbox: MailboxKey,
     uids: &[Uid],
     messages: &mut Vec<ListedMessage>,
@@ -132,49 +132,30 @@ async fn read_step(
         }
         let Some((_, (header, summary))) = next.as_ref().filter(|(other, _)| *other == uid) else { continue };
         budget.pause().await;
-        let source = MessageLoader { context, account, mailbox: id };
-        let message = LoadedMessage { uid, record: Some(record), summary: Some(summary.clone()) };
-        messages.extend(list(source, message, header).await?);
+        let loader = MessageLoader { context, account, mailbox: id };
+        let message = MessageRecords { uid, record: Some(record), summary: Some(summary.clone()) };
+        messages.extend(list(loader, message, header).await?);
     }
     Ok(())
 }
 
 async fn list(
-    source: MessageLoader<'_>,
-    message: LoadedMessage,
+    loader: MessageLoader<'_>,
+    message: MessageRecords,
     local_header: &[u8],
 ) -> MethodResult<Option<ListedMessage>> {
-    let Some(loaded) = source.summary(&message).await? else { return Ok(None) };
-    let LoadedMessage { uid, record: Some(record), .. } = message else { return Ok(None) };
+    let Some(loaded) = loader.summary(&message).await? else { return Ok(None) };
+    let MessageRecords { uid, record: Some(record), .. } = message else { return Ok(None) };
     let summary = loaded.get()?;
     let id = EmailId::new(&record, local_header);
-    let references = read_references(source.context, &record, &summary).await?;
-    let sent = summary.envelope.date.as_deref().and_then(date::timestamp);
+    let references = read_references(loader.context.store, None, &record, &summary).await?;
     Ok(Some(ListedMessage {
         uid,
         has_attachment: has_attachment(&summary.structure),
         id,
         thread: ThreadId::new(id, &summary, references.as_deref()),
         received_ms: record.internal_date.as_millis(),
-        sent_s: sent.unwrap_or(record.internal_date).as_secs(),
+        sent_s: sent_date(&record, Some(&summary)).as_secs(),
         size_octets: record.size_octets,
     }))
-}
-
-/// Reads the message identifiers in a message's References (or In-Reply-To) field. Returns `None` without
-/// reading if the summary already has the references. Only summaries written by older releases lack them.
-pub(super) async fn read_references(
-    context: &ImapContext,
-    record: &MessageMetadata,
-    summary: &Summary<'_>,
-) -> MethodResult<Option<String>> {
-    if summary.references.is_some() {
-        return Ok(None);
-    }
-    let reader = context.store.read(record).await?;
-    let added = u64::from(record.local_header_octets);
-    let range = Section::Header.range(&summary.structure, added).unwrap_or(0..0);
-    let end = range.end.min(IMAP_HEADER_OCTETS).min(reader.len());
-    let header = reader.read_all(range.start.min(end)..end).await?;
-    Ok(Some(references::from_header(&header, &summary.envelope)))
 }

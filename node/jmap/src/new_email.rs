@@ -15,7 +15,7 @@ use super::ids::{EmailId, ThreadId};
 use super::request::Request;
 
 /// Reads `mailboxIds`. At least one mailbox must be given.
-pub(super) fn mailboxes(
+pub(crate) fn mailboxes(
     request: &Request<'_>,
     folders: &Folders,
     value: Option<&Value>,
@@ -30,19 +30,19 @@ pub(super) fn mailboxes(
 }
 
 /// An Email to be stored.
-pub(super) struct NewEmail {
-    pub(super) message: Bytes,
+pub(crate) struct NewEmail {
+    pub(crate) message: Bytes,
     /// A stored body with the same content as `message`, if there is one.
-    pub(super) stored: Option<BodyRef>,
+    pub(crate) stored: Option<BodyRef>,
     /// The mailboxes in which the Email is stored; at least one.
-    pub(super) mailboxes: BTreeSet<MailboxId>,
-    pub(super) flags: Flags,
-    pub(super) received: Timestamp,
+    pub(crate) mailboxes: BTreeSet<MailboxId>,
+    pub(crate) flags: Flags,
+    pub(crate) received: Timestamp,
 }
 
 /// Stores an Email, and returns the properties that are reported to the client.
-pub(super) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value, SetError> {
-    let (store, account, context) = (request.store(), request.id(), &request.context.mail);
+pub(crate) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value, SetError> {
+    let (store, account) = (request.store(), request.id());
     let mut mailboxes = new.mailboxes.into_iter();
     let Some(first) = mailboxes.next() else {
         return Err(SetError::invalid(["mailboxIds"], "no mailbox is given"));
@@ -55,7 +55,7 @@ pub(super) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value,
     let stored = if summary.len() > SUMMARY_OCTETS { Bytes::new() } else { summary.clone() };
     let body = match new.stored {
         Some(body) => BodySource::Shared(body),
-        None => context.bodies.write(request.account.domain, &new.message).await?.into(),
+        None => request.context.services.bodies.write(request.account.domain, &new.message).await?.into(),
     };
     let message = NewMessage {
         body,

@@ -12,21 +12,21 @@ use super::request::arguments;
 
 /// Maximum number of objects that one call returns (`maxObjectsInGet`). The same limit applies to the number
 /// of changes that `/changes` returns.
-pub(super) const JMAP_OBJECTS_IN_GET: usize = 1_000;
+pub(crate) const JMAP_OBJECTS_IN_GET: usize = 1_000;
 /// Maximum objects that one call creates, changes and destroys (`maxObjectsInSet`).
-pub(super) const JMAP_OBJECTS_IN_SET: usize = 1_000;
+pub(crate) const JMAP_OBJECTS_IN_SET: usize = 1_000;
 /// Maximum identifiers that a query returns.
-pub(super) const JMAP_QUERY_IDS: usize = 100_000;
+pub(crate) const JMAP_QUERY_IDS: usize = 100_000;
 
 /// Maximum different names in `properties` and in `bodyProperties`. An Email has 26 besides its header fields.
 const PROPERTIES_IN_LIST: usize = 256;
 /// Maximum comparators in `sort`. There are nine properties to sort by.
 const SORT_CRITERIA: usize = 16;
 /// Longest text in a condition of a filter, in octets.
-pub(super) const FILTER_TEXT_OCTETS: usize = 4096;
+pub(crate) const FILTER_TEXT_OCTETS: usize = 4096;
 
 /// Reads a list of properties, and drops repeated names. Fails if there are too many different ones.
-pub(super) fn distinct_properties<'de, D: Deserializer<'de>>(
+pub(crate) fn distinct_properties<'de, D: Deserializer<'de>>(
     from: D,
 ) -> Result<Option<Vec<String>>, D::Error> {
     let Some(given) = Option::<Vec<String>>::deserialize(from)? else { return Ok(None) };
@@ -40,7 +40,7 @@ pub(super) fn distinct_properties<'de, D: Deserializer<'de>>(
 }
 
 /// Fails if a query has too many comparators.
-pub(super) fn check_sort<T>(sort: &[T]) -> MethodResult<()> {
+pub(crate) fn check_sort<T>(sort: &[T]) -> MethodResult<()> {
     match sort.len() > SORT_CRITERIA {
         true => Err(MethodError::described("unsupportedSort", "too many comparators")),
         false => Ok(()),
@@ -48,22 +48,22 @@ pub(super) fn check_sort<T>(sort: &[T]) -> MethodResult<()> {
 }
 
 /// Returns an object with these members. Unlike `json!`, it does not copy the values.
-pub(super) fn object_of<const N: usize>(members: [(&str, Value); N]) -> Value {
+pub(crate) fn object_of<const N: usize>(members: [(&str, Value); N]) -> Value {
     members.into_iter().collect()
 }
 
 /// Arguments of `/get`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct GetArguments {
-    pub(super) ids: Option<Vec<String>>,
+pub(crate) struct GetArguments {
+    pub(crate) ids: Option<Vec<String>>,
     #[serde(deserialize_with = "distinct_properties")]
-    pub(super) properties: Option<Vec<String>>,
+    pub(crate) properties: Option<Vec<String>>,
 }
 
 impl GetArguments {
     /// Fails if a property is unknown, or too many objects are requested.
-    pub(super) fn check(&self, properties: &[&str]) -> MethodResult<()> {
+    pub(crate) fn check(&self, properties: &[&str]) -> MethodResult<()> {
         if self.ids.as_ref().is_some_and(|ids| ids.len() > JMAP_OBJECTS_IN_GET) {
             return Err(MethodError::new("requestTooLarge"));
         }
@@ -75,13 +75,13 @@ impl GetArguments {
     }
 
     /// Returns whether the client has requested this property. By default, all properties are requested.
-    pub(super) fn wants(&self, property: &str) -> bool {
+    pub(crate) fn wants(&self, property: &str) -> bool {
         self.properties.as_ref().is_none_or(|names| names.iter().any(|name| name == property))
     }
 
     /// Returns the response with the objects that are named in `ids`. `objects` must contain all objects of
     /// the type.
-    pub(super) fn select(self, account: &str, state: &str, objects: Vec<Map<String, Value>>) -> Value {
+    pub(crate) fn select(self, account: &str, state: &str, objects: Vec<Map<String, Value>>) -> Value {
         let id = |object: &Map<String, Value>| object["id"].as_str().unwrap_or_default().to_owned();
         let mut not_found = Vec::new();
         let selected: Vec<Map<String, Value>> = match &self.ids {
@@ -114,15 +114,15 @@ impl GetArguments {
 }
 
 /// Arguments of `/changes`.
-pub(super) struct ChangesArguments {
-    pub(super) since_state: String,
+pub(crate) struct ChangesArguments {
+    pub(crate) since_state: String,
     /// Limit on the number of ids in the response; at least 1.
-    pub(super) most: usize,
+    pub(crate) most: usize,
 }
 
 impl ChangesArguments {
     /// Reads the arguments. Fails if `maxChanges` is 0 (RFC 8620 §5.2).
-    pub(super) fn parse(given: Value) -> MethodResult<Self> {
+    pub(crate) fn parse(given: Value) -> MethodResult<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Arguments {
@@ -141,16 +141,16 @@ impl ChangesArguments {
 /// Arguments of `/set`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct SetArguments {
-    pub(super) if_in_state: Option<String>,
-    pub(super) create: Option<Map<String, Value>>,
-    pub(super) update: Option<Map<String, Value>>,
-    pub(super) destroy: Option<Vec<String>>,
+pub(crate) struct SetArguments {
+    pub(crate) if_in_state: Option<String>,
+    pub(crate) create: Option<Map<String, Value>>,
+    pub(crate) update: Option<Map<String, Value>>,
+    pub(crate) destroy: Option<Vec<String>>,
 }
 
 impl SetArguments {
     /// Fails if there are too many objects, or if the state differs from the one that the client expects.
-    pub(super) fn check(&self, state: &str) -> MethodResult<()> {
+    pub(crate) fn check(&self, state: &str) -> MethodResult<()> {
         let count = self.create.as_ref().map_or(0, Map::len)
             + self.update.as_ref().map_or(0, Map::len)
             + self.destroy.as_ref().map_or(0, Vec::len);
@@ -162,7 +162,7 @@ impl SetArguments {
 }
 
 /// Fails if the client expects a state other than the current one.
-pub(super) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<()> {
+pub(crate) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<()> {
     match expected {
         Some(expected) if expected != state => Err(MethodError::new("stateMismatch")),
         _ => Ok(()),
@@ -171,24 +171,24 @@ pub(super) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<(
 
 /// Results of `/set`.
 #[derive(Debug, Default)]
-pub(super) struct SetResults {
-    pub(super) created: Map<String, Value>,
-    pub(super) updated: Map<String, Value>,
-    pub(super) destroyed: Vec<String>,
-    pub(super) not_created: Map<String, Value>,
-    pub(super) not_updated: Map<String, Value>,
-    pub(super) not_destroyed: Map<String, Value>,
+pub(crate) struct SetResults {
+    pub(crate) created: Map<String, Value>,
+    pub(crate) updated: Map<String, Value>,
+    pub(crate) destroyed: Vec<String>,
+    pub(crate) not_created: Map<String, Value>,
+    pub(crate) not_updated: Map<String, Value>,
+    pub(crate) not_destroyed: Map<String, Value>,
 }
 
 impl SetResults {
-    pub(super) fn update(&mut self, id: String, result: Result<Value, SetError>) {
+    pub(crate) fn update(&mut self, id: String, result: Result<Value, SetError>) {
         match result {
             Ok(changed) => self.updated.insert(id, changed),
             Err(error) => self.not_updated.insert(id, error.into_value()),
         };
     }
 
-    pub(super) fn destroy(&mut self, id: String, result: Result<(), SetError>) {
+    pub(crate) fn destroy(&mut self, id: String, result: Result<(), SetError>) {
         match result {
             Ok(()) => self.destroyed.push(id),
             Err(error) => drop(self.not_destroyed.insert(id, error.into_value())),
@@ -196,7 +196,7 @@ impl SetResults {
     }
 
     /// Returns the response to `/set`. `old` and `new` are the states before and after the call.
-    pub(super) fn into_value(self, account: &str, (old, new): (&str, &str)) -> Value {
+    pub(crate) fn into_value(self, account: &str, (old, new): (&str, &str)) -> Value {
         let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };
         let destroyed = if self.destroyed.is_empty() { Value::Null } else { self.destroyed.into() };
         object_of([
@@ -216,7 +216,7 @@ impl SetResults {
 /// Which part of a query's results a client gets.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Window {
+pub(crate) struct Window {
     position: i64,
     anchor: Option<String>,
     anchor_offset: i64,
@@ -226,7 +226,7 @@ pub(super) struct Window {
 
 impl Window {
     /// Returns the response of a query with these results.
-    pub(super) fn response<T: ToString>(&self, account: &str, state: &str, results: &[T]) -> MethodResult {
+    pub(crate) fn response<T: ToString>(&self, account: &str, state: &str, results: &[T]) -> MethodResult {
         let total = results.len() as i64;
         let start = match &self.anchor {
             Some(anchor) => {

@@ -19,29 +19,29 @@ use super::push_states::{States, TYPES};
 
 /// Interval at which an event stream looks for changes that it was not notified of, and checks whether its
 /// account still exists.
-pub(super) const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long changes are collected before a client is notified of them.
-pub(super) const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
+pub(crate) const JMAP_PUSH_DELAY: Duration = Duration::from_millis(200);
 /// Maximum number of mailboxes that one event stream watches. Changes in further mailboxes are found only by
 /// polling, every [`JMAP_PUSH_CHECK_INTERVAL`].
 const JMAP_WATCHED_MAILBOXES: usize = 100;
 
 /// Which events a client has requested.
 #[derive(Debug, Clone)]
-pub(super) struct PushOptions {
+pub(crate) struct PushOptions {
     /// Types of objects to report; `None` means all types.
-    pub(super) types: Option<Vec<String>>,
+    pub(crate) types: Option<Vec<String>>,
     /// Whether the stream ends after the first change.
-    pub(super) ends_after_change: bool,
+    pub(crate) ends_after_change: bool,
     /// Interval between pings; `None` means that no pings are sent.
-    pub(super) ping: Option<Duration>,
+    pub(crate) ping: Option<Duration>,
     /// Id of the last state that the client has seen, if it was connected before.
-    pub(super) last_id: Option<String>,
+    pub(crate) last_id: Option<String>,
 }
 
 /// An event to send to the client.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum PushEvent {
+pub(crate) enum PushEvent {
     /// A `StateChange`, and the id of the new state.
     Change(Value, String),
     /// Shows that the connection works.
@@ -64,7 +64,7 @@ struct Watcher {
 /// Returns the stream of events for a client. The stream starts at the last state that the client has seen,
 /// or now if there is no such state. The stream ends when the server shuts down or the session ends, which is
 /// checked before each event.
-pub(super) async fn events(
+pub(crate) async fn events(
     context: Arc<JmapContext>,
     account: Arc<Account>,
     mut options: PushOptions,
@@ -107,7 +107,7 @@ impl Watcher {
             }
             let ping_at = self.options.ping.map(|interval| self.last_event + interval);
             let check_at = Instant::now() + JMAP_PUSH_CHECK_INTERVAL;
-            let drain = self.context.mail.drain.clone();
+            let drain = self.context.services.drain.clone();
             tokio::select! {
                 () = drain.started() => return None,
                 () = any_change(&mut self.watched) => {
@@ -127,7 +127,7 @@ impl Watcher {
 
     /// Returns `None` if the session has ended.
     async fn check_session(&mut self) -> Option<()> {
-        match session_validity::check(&self.context.mail.directory, &self.account).await {
+        match session_validity::check(&self.context.services.directory, &self.account).await {
             SessionValidity::Revoked => return None,
             SessionValidity::Valid(account) => self.account = account,
             SessionValidity::Unknown => {}
@@ -139,7 +139,7 @@ impl Watcher {
     async fn changed(&mut self) -> Result<Option<PushEvent>> {
         // The watches are set before the states are read, so that no change is missed.
         self.watch().await?;
-        let new = budget::long_work(States::read(&self.context.mail.store, self.account.id)).await?;
+        let new = budget::long_work(States::read(&self.context.services.store, self.account.id)).await?;
         // A client that has named no earlier state gets no initial event. Such a client fetches the current
         // states itself.
         let old = self.known.replace(new.clone());
@@ -153,7 +153,7 @@ impl Watcher {
     }
 
     async fn watch(&mut self) -> Result<()> {
-        let store = &self.context.mail.store;
+        let store = &self.context.services.store;
         let mailboxes = store.mailboxes(self.account.id).await?;
         self.watched.retain(|(view, _)| mailboxes.iter().any(|mailbox| mailbox.id == view.mailbox()));
         // Mailboxes beyond the limit are not watched. Their changes are found by the periodic check.

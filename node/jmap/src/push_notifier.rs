@@ -21,25 +21,25 @@ use crate::push::JMAP_PUSH_CHECK_INTERVAL;
 use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError};
 
 /// How long changes are collected before a push message is sent.
-pub(super) const PUSH_DELAY: Duration = Duration::from_secs(1);
+pub(crate) const PUSH_DELAY: Duration = Duration::from_secs(1);
 /// Delay after the first failed push message of a subscription. Each further failure doubles it.
 const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
 /// Maximum delay between retries of a push message.
 const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
 
 /// State that all notifiers of a node share.
-pub(super) struct NotifierContext {
-    pub(super) store: MailStore,
-    pub(super) directory: Directory,
-    pub(super) client: PushClient,
+pub(crate) struct NotifierContext {
+    pub(crate) store: MailStore,
+    pub(crate) directory: Directory,
+    pub(crate) client: PushClient,
     /// Limits the number of accounts that are read at the same time.
-    pub(super) reads: Semaphore,
+    pub(crate) reads: Semaphore,
     /// Limits the number of accounts that are watched.
-    pub(super) watched: Arc<Semaphore>,
+    pub(crate) watched: Arc<Semaphore>,
 }
 
 /// Notifies the subscriptions of an account.
-pub(super) struct Notifier {
+pub(crate) struct Notifier {
     context: Arc<NotifierContext>,
     account: AccountId,
     watch_permit: Option<OwnedSemaphorePermit>,
@@ -48,12 +48,12 @@ pub(super) struct Notifier {
 }
 
 impl Notifier {
-    pub(super) fn new(context: Arc<NotifierContext>, account: AccountId) -> Self {
+    pub(crate) fn new(context: Arc<NotifierContext>, account: AccountId) -> Self {
         Self { context, account, watch_permit: None, retries: HashMap::new() }
     }
 
     /// Runs until it is cancelled.
-    pub(super) async fn run(mut self) {
+    pub(crate) async fn run(mut self) {
         loop {
             // The watch is set before the states are read, so that no change is missed.
             let (began, watch) = (Instant::now(), self.watch().await);

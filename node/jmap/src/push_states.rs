@@ -10,17 +10,17 @@ use super::state::{EmailState, MailboxState};
 
 /// The types that change with the mail. Add new types only at the end, because subscriptions store
 /// [`States::hashes`] in this order.
-pub(super) const TYPES: [&str; 4] = ["Email", "Thread", "Mailbox", "EmailDelivery"];
+pub(crate) const TYPES: [&str; 4] = ["Email", "Thread", "Mailbox", "EmailDelivery"];
 
 /// States of all types that change with the mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct States {
+pub(crate) struct States {
     email: String,
     mailbox: String,
 }
 
 impl States {
-    pub(super) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
+    pub(crate) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
         let folders = Folders::read(store, account).await?;
         Ok(Self { email: EmailState::of(&folders).encode(), mailbox: MailboxState::of(&folders).encode() })
     }
@@ -41,7 +41,7 @@ impl States {
     }
 
     /// Returns a hash of each type's state.
-    pub(super) fn hashes(&self) -> Vec<u64> {
+    pub(crate) fn hashes(&self) -> Vec<u64> {
         let hash = |(_, state): (_, String)| {
             u64::from_be_bytes(
                 *blake3::hash(state.as_bytes()).as_bytes().first_chunk().expect("the hash has 32 octets"),
@@ -52,7 +52,7 @@ impl States {
 
     /// Returns a `StateChange` for the changed types among `types`, or `None` if none has changed. A type has
     /// changed if its current hash differs from its hash in `known`.
-    pub(super) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
+    pub(crate) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
         let (hashes, mut changed) = (self.hashes(), Map::new());
         for (at, (name, state)) in self.by_type().into_iter().enumerate() {
             if known.get(at) != hashes.get(at)
@@ -66,11 +66,11 @@ impl States {
     }
 
     /// Returns an id for `Last-Event-ID`.
-    pub(super) fn id(&self) -> String {
+    pub(crate) fn id(&self) -> String {
         format!("{}.{}", self.email, self.mailbox)
     }
 
-    pub(super) fn from_id(id: &str) -> Option<Self> {
+    pub(crate) fn from_id(id: &str) -> Option<Self> {
         let (email, mailbox) = id.split_once('.')?;
         Some(Self { email: email.to_owned(), mailbox: mailbox.to_owned() })
     }

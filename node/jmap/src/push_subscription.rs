@@ -47,7 +47,7 @@ struct Keys {
 /// - App password: the server checks separately whether the app password still exists.
 /// - Token: the hash changes when the account's sessions are ended. The revocation of a single token cannot
 ///   be detected, because the identity provider does not report it.
-pub(super) fn credential_mark(account: &Account, credential: Credential) -> [u8; 16] {
+pub(crate) fn credential_mark(account: &Account, credential: Credential) -> [u8; 16] {
     let text = match credential {
         Credential::Password => {
             let hash = account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str());
@@ -84,7 +84,7 @@ fn without_account(mut response: Value) -> Value {
     response
 }
 
-pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     if given.properties.iter().flatten().any(|name| name == "url" || name == "keys") {
         return Err(MethodError::described("forbidden", "url and keys are never returned"));
@@ -106,7 +106,7 @@ pub(super) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     Ok(without_account(given.select("", "", objects)))
 }
 
-pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given = SetArguments { if_in_state: None, ..arguments(given)? };
     given.check("")?;
     let mut results = SetResults::default();
@@ -230,8 +230,12 @@ fn add(all: &mut PushSubscriptions, new: &PushSubscription, now: Timestamp) -> R
 
 async fn create(request: &Request<'_>, object: &Value) -> Result<PushSubscription, SetError> {
     let forbidden = |text: &str| SetError::new("forbidden", text);
-    let client =
-        request.context.push.as_ref().ok_or_else(|| forbidden("push is off: use the event source"))?;
+    let client = request
+        .context
+        .services
+        .push
+        .as_ref()
+        .ok_or_else(|| forbidden("push is off: use the event source"))?;
     if request.credential == Credential::TemporaryPassword {
         return Err(forbidden("a temporary password cannot subscribe"));
     }
@@ -241,9 +245,9 @@ async fn create(request: &Request<'_>, object: &Value) -> Result<PushSubscriptio
     client.check(&new.url).await.map_err(|reason| SetError::invalid(["url"], reason))?;
     request.store().change_push_subscriptions(request.id(), |all| add(all, &new, now)).await??;
     tracing::info!(account = %request.account.address, "push subscription created");
-    let (mail, send) =
-        (&request.context.mail, send_verification(client.clone(), request.account.clone(), new.clone()));
-    mail.drain.spawn(mail.budget.metered(Payer::Account(request.id()), send));
+    let (services, send) =
+        (&request.context.services, send_verification(client.clone(), request.account.clone(), new.clone()));
+    services.drain.spawn(services.budget.metered(Payer::Account(request.id()), send));
     Ok(new)
 }
 

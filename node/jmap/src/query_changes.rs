@@ -7,19 +7,19 @@ use super::error::{MethodError, MethodResult};
 use super::ids;
 
 /// How the results of a query differ between two states.
-pub(super) struct QueryChanges {
-    pub(super) old_state: String,
-    pub(super) new_state: String,
-    pub(super) removed: Vec<String>,
+pub(crate) struct QueryChanges {
+    pub(crate) old_state: String,
+    pub(crate) new_state: String,
+    pub(crate) removed: Vec<String>,
     /// Objects with `id` and `index`.
-    pub(super) added: Vec<Value>,
+    pub(crate) added: Vec<Value>,
     /// Number of results; `None` if the client has not asked for it.
-    pub(super) total: Option<usize>,
+    pub(crate) total: Option<usize>,
 }
 
 impl QueryChanges {
     /// Returns the response. Fails with `tooManyChanges` if there are more than `max_changes` changes.
-    pub(super) fn response(self, account: AccountId, max_changes: Option<usize>) -> MethodResult {
+    pub(crate) fn response(self, account: AccountId, max_changes: Option<usize>) -> MethodResult {
         if max_changes.is_some_and(|most| self.removed.len() + self.added.len() > most) {
             return Err(MethodError::new("tooManyChanges"));
         }

@@ -52,7 +52,7 @@ fn state_of(objects: &[Map<String, Value>]) -> String {
     format!("{}.{used}", state::of_content(&quota))
 }
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
     let objects = objects(request).await?;
@@ -60,7 +60,7 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
-pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     // The response has at most one id, so it fits any valid limit.
     let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
     changes_between(&ids::account(request.id()), &since_state, &state_of(&objects(request).await?))
@@ -104,7 +104,7 @@ async fn results(
 
 /// Runs `Quota/query`. There is at most one result, and it always has the same id, so the number of results
 /// can serve as the query state.
-pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     struct Arguments {
         filter: Option<Map<String, Value>>,
@@ -119,7 +119,7 @@ pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResu
 }
 
 /// Runs `Quota/queryChanges` (RFC 9425 §4.5, RFC 8620 §5.6).
-pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Arguments {

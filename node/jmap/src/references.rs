@@ -14,7 +14,7 @@ const REFERENCES_IN_CALL: usize = 64;
 const PATH_OCTETS: usize = 1024;
 
 /// A response: name, arguments, call id.
-pub(super) type Response = (String, Value, String);
+pub(crate) type Response = (String, Value, String);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -26,7 +26,7 @@ struct ResultReference {
 
 /// Resolves result references: an argument named `#name` becomes `name`, with a copy of the value that it refers
 /// to. Each copy is charged to `copies` before it is made.
-pub(super) async fn resolve(
+pub(crate) async fn resolve(
     mut arguments: Map<String, Value>,
     responses: &[Response],
     copies: &Output,

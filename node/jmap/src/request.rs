@@ -20,58 +20,58 @@ use super::ids;
 use super::request_budget::RequestBudget;
 
 /// A request whose calls are being processed.
-pub(super) struct Request<'c> {
-    pub(super) context: &'c JmapContext,
-    pub(super) account: Arc<Account>,
+pub(crate) struct Request<'c> {
+    pub(crate) context: &'c JmapContext,
+    pub(crate) account: Arc<Account>,
     /// The credential with which the client has logged in.
-    pub(super) credential: Credential,
-    pub(super) peer: &'c Peer,
+    pub(crate) credential: Credential,
+    pub(crate) peer: &'c Peer,
     /// Ids of the created objects, by creation id (RFC 8620 §5.3).
-    pub(super) created: HashMap<String, String>,
-    pub(super) budget: RequestBudget,
+    pub(crate) created: HashMap<String, String>,
+    pub(crate) budget: RequestBudget,
     /// Octets that `Blob/get` and `Blob/upload` have read from stored files.
-    pub(super) read_octets: AtomicU64,
+    pub(crate) read_octets: AtomicU64,
 }
 
 impl<'c> Request<'c> {
-    pub(super) fn id(&self) -> AccountId {
+    pub(crate) fn id(&self) -> AccountId {
         self.account.id
     }
 
-    pub(super) fn store(&self) -> &'c MailStore {
-        &self.context.mail.store
+    pub(crate) fn store(&self) -> &'c MailStore {
+        &self.context.services.store
     }
 
-    pub(super) fn finder(&self) -> EmailFinder<'c> {
+    pub(crate) fn finder(&self) -> EmailFinder<'c> {
         EmailFinder::new(self.store(), self.id(), self.budget.clone())
     }
 
-    pub(super) fn blobs(&self) -> BlobReader<'_> {
+    pub(crate) fn blobs(&self) -> BlobReader<'_> {
         BlobReader {
-            context: &self.context.mail,
+            context: self.context.mailboxes(),
             account: self.id(),
             created: &self.created,
             budget: &self.budget,
         }
     }
 
-    pub(super) async fn folders(&self) -> MethodResult<Folders> {
+    pub(crate) async fn folders(&self) -> MethodResult<Folders> {
         self.budget.pause().await;
         Ok(Folders::read(self.store(), self.id()).await?)
     }
 
     /// Like [`ids::resolve`], for the objects that this request has created.
-    pub(super) fn resolve<'i>(&'i self, id: &'i str) -> Option<&'i str> {
+    pub(crate) fn resolve<'i>(&'i self, id: &'i str) -> Option<&'i str> {
         ids::resolve(&self.created, id)
     }
 
     /// Returns the quotas of the account and its domain.
-    pub(super) async fn quota(&self) -> MethodResult<Quota> {
-        Ok(Quota::of(&self.context.mail.directory, &self.account).await?)
+    pub(crate) async fn quota(&self) -> MethodResult<Quota> {
+        Ok(Quota::of(&self.context.services.directory, &self.account).await?)
     }
 }
 
 /// Reads the arguments of a method. Unknown arguments are ignored.
-pub(super) fn arguments<T: DeserializeOwned>(arguments: Value) -> MethodResult<T> {
+pub(crate) fn arguments<T: DeserializeOwned>(arguments: Value) -> MethodResult<T> {
     serde_json::from_value(arguments).map_err(|error| MethodError::invalid(error.to_string()))
 }

@@ -20,10 +20,10 @@ use super::json_size::memory_octets;
 
 /// Maximum total size of the responses to a request, in octets. A method call fails if its response would
 /// take the total over this limit.
-pub(super) const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
+pub(crate) const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
 /// Timeout for each of three waits in a request: for memory from the node's budget, for other requests of the
 /// same account to finish, and for the next piece of the HTTP body.
-pub(super) const JMAP_WAIT: Duration = Duration::from_secs(30);
+pub(crate) const JMAP_WAIT: Duration = Duration::from_secs(30);
 
 /// How long a request computes before it lets other work run.
 const TIME_SLICE: Duration = Duration::from_millis(10);
@@ -32,7 +32,7 @@ const STEP_OCTETS: usize = 16 << 10;
 
 /// The budget of one request. Clones share it. All futures that charge it run in one task.
 #[derive(Clone)]
-pub(super) struct RequestBudget(Arc<Counters>);
+pub(crate) struct RequestBudget(Arc<Counters>);
 
 struct Counters {
     /// Shrinks only in [`RequestBudget::trim`], so memory that one step releases is there for the next step.
@@ -50,7 +50,7 @@ struct Counters {
 impl RequestBudget {
     /// Runs the work of a request beside the async workers, in the turns of the task's payer. This is the only
     /// source of a `RequestBudget`, without which no request is parsed and no method runs.
-    pub(super) async fn run<F: Future>(node: &Budget, work: impl FnOnce(Self) -> F) -> F::Output {
+    pub(crate) async fn run<F: Future>(node: &Budget, work: impl FnOnce(Self) -> F) -> F::Output {
         let counters = Counters {
             reservation: tokio::sync::Mutex::new(node.empty_reservation()),
             reserved_octets: AtomicUsize::new(0),
@@ -64,7 +64,7 @@ impl RequestBudget {
     }
 
     /// Ends the turn if the request has computed for a whole time slice. Call it in each long loop.
-    pub(super) async fn pause(&self) {
+    pub(crate) async fn pause(&self) {
         if self.0.slice_start.lock().elapsed() < TIME_SLICE {
             return;
         }
@@ -81,19 +81,19 @@ impl RequestBudget {
     }
 
     /// Charges memory until the result is dropped. Fails if the memory does not become free in time.
-    pub(super) async fn hold(&self, octets: usize) -> MethodResult<Held> {
+    pub(crate) async fn hold(&self, octets: usize) -> MethodResult<Held> {
         let mut held = Held { budget: self.clone(), octets: 0 };
         held.add(octets).await?;
         Ok(held)
     }
 
     /// Returns an empty charge for values of a response.
-    pub(super) fn output(&self) -> Output {
+    pub(crate) fn output(&self) -> Output {
         Output { budget: self.clone(), octets: AtomicUsize::new(0) }
     }
 
     /// Fails if the responses have exceeded their limit, or would do so at `total_octets`.
-    pub(super) fn check_output(&self, total_octets: usize) -> MethodResult<()> {
+    pub(crate) fn check_output(&self, total_octets: usize) -> MethodResult<()> {
         if total_octets > JMAP_RESPONSE_OCTETS {
             self.0.is_output_full.store(true, Relaxed);
         }
@@ -104,7 +104,7 @@ impl RequestBudget {
     }
 
     /// Returns the memory that is no longer charged to the node.
-    pub(super) async fn trim(&self) {
+    pub(crate) async fn trim(&self) {
         let mut reservation = self.0.reservation.lock().await;
         reservation.shrink_to(self.0.charged_octets.load(Relaxed));
         self.0.reserved_octets.store(reservation.octets(), Relaxed);
@@ -127,19 +127,19 @@ impl RequestBudget {
 }
 
 /// Charged memory; released when dropped.
-pub(super) struct Held {
+pub(crate) struct Held {
     budget: RequestBudget,
     octets: usize,
 }
 
 impl Held {
     /// Returns the budget of the request.
-    pub(super) fn budget(&self) -> &RequestBudget {
+    pub(crate) fn budget(&self) -> &RequestBudget {
         &self.budget
     }
 
     /// Charges `octets` more.
-    pub(super) async fn add(&mut self, octets: usize) -> MethodResult<()> {
+    pub(crate) async fn add(&mut self, octets: usize) -> MethodResult<()> {
         self.budget.pause().await;
         self.budget.charge(octets).await?;
         self.octets += octets;
@@ -147,19 +147,19 @@ impl Held {
     }
 
     /// Charges at least `octets` in all.
-    pub(super) async fn grow_to(&mut self, octets: usize) -> MethodResult<()> {
+    pub(crate) async fn grow_to(&mut self, octets: usize) -> MethodResult<()> {
         self.add(octets.saturating_sub(self.octets)).await
     }
 
     /// Releases all but `octets`.
-    pub(super) fn shrink_to(&mut self, octets: usize) {
+    pub(crate) fn shrink_to(&mut self, octets: usize) {
         let less = self.octets.saturating_sub(octets);
         self.budget.0.charged_octets.fetch_sub(less, Relaxed);
         self.octets -= less;
     }
 
     /// Returns the octets, which stay charged for as long as any part of them is in use.
-    pub(super) fn attach(mut self, octets: Vec<u8>) -> Bytes {
+    pub(crate) fn attach(mut self, octets: Vec<u8>) -> Bytes {
         self.shrink_to(octets.capacity());
         Bytes::from_owner(HeldOctets { octets, _held: self })
     }
@@ -173,7 +173,7 @@ impl Drop for Held {
 
 /// Splits charged octets into pieces for an HTTP response. The connection copies what it is given into a buffer
 /// and drops it, which would end the charge of a whole response before the client has read it.
-pub(super) fn in_pieces(octets: Bytes) -> impl Iterator<Item = Bytes> {
+pub(crate) fn in_pieces(octets: Bytes) -> impl Iterator<Item = Bytes> {
     const PIECE_OCTETS: usize = 64 << 10;
     let length = octets.len();
     (0..length).step_by(PIECE_OCTETS).map(move |start| octets.slice(start..length.min(start + PIECE_OCTETS)))
@@ -191,24 +191,24 @@ impl AsRef<[u8]> for HeldOctets {
 }
 
 /// Charged memory that also counts towards the size limit of the responses; released when dropped.
-pub(super) struct Output {
+pub(crate) struct Output {
     budget: RequestBudget,
     octets: AtomicUsize,
 }
 
 impl Output {
     /// Returns the budget of the request.
-    pub(super) fn budget(&self) -> &RequestBudget {
+    pub(crate) fn budget(&self) -> &RequestBudget {
         &self.budget
     }
 
     /// Returns the charged octets.
-    pub(super) fn octets(&self) -> usize {
+    pub(crate) fn octets(&self) -> usize {
         self.octets.load(Relaxed)
     }
 
     /// Charges `octets` more. Fails if the responses would be too large, or the node is short of memory.
-    pub(super) async fn add(&self, octets: usize) -> MethodResult<()> {
+    pub(crate) async fn add(&self, octets: usize) -> MethodResult<()> {
         let total = &self.budget.0.output_octets;
         self.budget.check_output(total.load(Relaxed).saturating_add(octets))?;
         self.budget.charge(octets).await?;
@@ -220,7 +220,7 @@ impl Output {
 
     /// Builds a value whose size is not known yet, and charges that size. `max_octets` is the most memory that
     /// `build` can use.
-    pub(super) async fn build(&self, max_octets: usize, build: impl FnOnce() -> Value) -> MethodResult {
+    pub(crate) async fn build(&self, max_octets: usize, build: impl FnOnce() -> Value) -> MethodResult {
         let held = self.budget.hold(max_octets).await?;
         let value = build();
         drop(held);
@@ -239,7 +239,7 @@ impl Drop for Output {
 
 /// Returns the output of a request with plenty of memory.
 #[cfg(test)]
-pub(super) async fn test_output() -> Output {
+pub(crate) async fn test_output() -> Output {
     RequestBudget::run(&Budget::new(1 << 30), async |budget| budget.output()).await
 }
 

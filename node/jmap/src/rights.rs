@@ -9,7 +9,7 @@ use super::ids;
 /// What a caller must be allowed to do. A caller has the rights on accounts only for its own account: mailboxes
 /// that others share with it are not served by JMAP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Right {
+pub(crate) enum Right {
     /// Read what belongs to the caller's login. No account is named.
     Login,
     /// Change the push subscriptions of the caller's credential. No account is named.
@@ -24,7 +24,7 @@ pub(super) enum Right {
 
 impl Right {
     /// Fails unless the caller has this right on the account that it names.
-    pub(super) fn check(self, caller: AccountId, named: Option<&str>) -> MethodResult<()> {
+    pub(crate) fn check(self, caller: AccountId, named: Option<&str>) -> MethodResult<()> {
         match (self, named) {
             (Self::Login | Self::Subscribe, _) => Ok(()),
             (_, Some(id)) if id == ids::account(caller) => Ok(()),
@@ -34,7 +34,7 @@ impl Right {
     }
 
     /// Returns whether the right allows changes.
-    pub(super) fn allows_changes(self) -> bool {
+    pub(crate) fn allows_changes(self) -> bool {
         !matches!(self, Self::Login | Self::Read)
     }
 }

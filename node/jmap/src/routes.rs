@@ -30,18 +30,17 @@ use sterna_gateway_smtp::Peer;
 use sterna_storage_stores::directory::Account;
 use sterna_storage_types::{Credential, Error, Secret};
 
-use super::api::{self, Caller, Failure, RequestError, RequestObject};
-use super::blobs::{BlobId, BlobReader, store_upload};
-use super::context::JmapContext;
-use super::cross_site::OtherSites;
-use super::error::MethodError;
-use super::push::{self, PushEvent, PushOptions};
-use super::request_budget::{RequestBudget, in_pieces};
-use super::rights::Right;
-use super::session::session;
-use super::websocket;
+use crate::api::{self, Caller, Failure, RequestError, RequestObject};
+use crate::blobs::{BlobId, BlobReader, store_upload};
 use crate::capabilities::JMAP_REQUEST_OCTETS;
-use crate::request_budget::JMAP_WAIT;
+use crate::context::JmapContext;
+use crate::cross_site::OtherSites;
+use crate::error::MethodError;
+use crate::push::{self, PushEvent, PushOptions};
+use crate::request_budget::{JMAP_WAIT, RequestBudget, in_pieces};
+use crate::rights::Right;
+use crate::session::session;
+use crate::websocket;
 
 /// Whether requests come through the public HTTPS port.
 #[derive(Clone, Copy)]
@@ -95,7 +94,7 @@ async fn check_origin(
     next: Next,
 ) -> Response {
     let base = base(&context, is_public, request.headers());
-    match other_sites.refusal(request.headers(), &base, &context.upload_origins) {
+    match other_sites.refusal(request.headers(), &base, &context.config.upload_origins) {
         Some(reason) => problem(StatusCode::FORBIDDEN, reason),
         None => next.run(request).await,
     }
@@ -159,8 +158,8 @@ async fn authenticate(
     if !is_secure(is_public, request.headers()) && !may_log_in_without_tls(&context, peer) {
         return problem(StatusCode::FORBIDDEN, "the password would travel without encryption: use HTTPS");
     }
-    let verified = context.mail.authenticator.authenticate(&credentials, peer, Protocol::Jmap).await;
-    context.mail.authenticator.login_ended(Protocol::Jmap, peer, &verified);
+    let verified = context.services.authenticator.authenticate(&credentials, peer, Protocol::Jmap).await;
+    context.services.authenticator.login_ended(Protocol::Jmap, peer, &verified);
     match verified {
         Ok(Accepted::Continue(_)) => unauthorized(&context, "log in with a password or a token"),
         Ok(Accepted::Account(account, credential)) => {
@@ -192,7 +191,7 @@ fn unauthorized(context: &JmapContext, detail: &str) -> Response {
     let mut response = problem(StatusCode::UNAUTHORIZED, detail);
     let basic = HeaderValue::from_static("Basic realm=\"mail\", charset=\"UTF-8\"");
     response.headers_mut().append(header::WWW_AUTHENTICATE, basic);
-    if context.mail.authenticator.mechanisms(None).list().any(|one| one == Mechanism::OAuthBearer) {
+    if context.services.authenticator.mechanisms(None).list().any(|one| one == Mechanism::OAuthBearer) {
         response.headers_mut().append(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
     response
@@ -216,7 +215,8 @@ fn credentials(headers: &HeaderMap) -> Option<Credentials> {
 /// Returns whether the client may send a password without TLS. That is allowed from this machine and from
 /// trusted networks.
 fn may_log_in_without_tls(context: &JmapContext, peer: IpAddr) -> bool {
-    peer.to_canonical().is_loopback() || context.mail.trusts(peer)
+    peer.to_canonical().is_loopback()
+        || context.config.trusted_networks.iter().any(|network| network.contains(peer))
 }
 
 fn forwarded<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
@@ -235,7 +235,8 @@ fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
         !host.is_empty() && host.bytes().all(is_allowed)
     };
     let proxied = forwarded(headers, "x-forwarded-host").filter(|_| !is_public);
-    let host = proxied.or_else(|| forwarded(headers, "host")).filter(is_host).unwrap_or(&context.host_name);
+    let host =
+        proxied.or_else(|| forwarded(headers, "host")).filter(is_host).unwrap_or(&context.config.host_name);
     let scheme = if is_secure(is_public, headers) { "https" } else { "http" };
     format!("{scheme}://{host}")
 }
@@ -294,7 +295,7 @@ async fn call(
             Err(Failure::Unavailable(error)) => unavailable(&error),
         }
     };
-    RequestBudget::run(&context.mail.budget, work).await
+    RequestBudget::run(&context.services.budget, work).await
 }
 
 /// Reads a request body into memory, and charges it as it arrives.
@@ -355,7 +356,7 @@ async fn upload(
         Err(error) => return discard(&mut pieces, context.message_octets(), unavailable(&error)).await,
     };
     let stored =
-        RequestBudget::run(&context.mail.budget, |budget| store_body(&context, &account, budget, pieces));
+        RequestBudget::run(&context.services.budget, |budget| store_body(&context, &account, budget, pieces));
     let (blob, size) = match stored.await {
         Ok(stored) => stored,
         Err(response) => return *response,
@@ -373,7 +374,7 @@ async fn store_body(
     budget: RequestBudget,
     mut pieces: BodyDataStream,
 ) -> Result<(BlobId, u64), Box<Response>> {
-    let mut writer = context.mail.bodies.writer(account.domain);
+    let mut writer = context.services.bodies.writer(account.domain);
     let mut held = budget.hold(0).await.map_err(|error| unavailable(&error))?;
     while let Some(piece) = next(&mut pieces).await? {
         let size = writer.size() + piece.len() as u64;
@@ -386,7 +387,7 @@ async fn store_body(
         writer.write(&piece).await.map_err(|error| unavailable(&error.into()))?;
     }
     let size = writer.size();
-    match store_upload(&context.mail.store, account.id, writer).await {
+    match store_upload(&context.services.store, account.id, writer).await {
         Ok(blob) => Ok((blob, size)),
         Err(error @ Error::OverQuota(_)) => {
             Err(problem(StatusCode::TOO_MANY_REQUESTS, error.to_string()).into())
@@ -410,20 +411,22 @@ async fn download(
 ) -> Response {
     let not_found = || problem(StatusCode::NOT_FOUND, "there is no such file");
     let Ok(blob) = blob.parse::<BlobId>() else { return not_found() };
-    let (mail, account, blob) = (&*context.mail, account.id, &blob);
+    let mailboxes = context.mailboxes();
+    let account = account.id;
+    let blob = &blob;
     let open = |budget: RequestBudget| async move {
-        let blobs = BlobReader { context: mail, account, created: &HashMap::new(), budget: &budget };
+        let blobs = BlobReader { context: mailboxes, account, created: &HashMap::new(), budget: &budget };
         let file = blobs.open(blob).await;
         budget.trim().await;
         file
     };
-    let file = match RequestBudget::run(&mail.budget, open).await {
+    let file = match RequestBudget::run(mailboxes.budget, open).await {
         Ok(Some(file)) => file,
         Ok(None) => return not_found(),
         Err(error) => return unavailable(&error),
     };
     let length = file.octets();
-    let stream = match file.stream(&context.mail).await {
+    let stream = match file.stream(mailboxes.budget).await {
         Ok(stream) => stream,
         Err(error) => return unavailable(&error.into()),
     };

@@ -7,7 +7,7 @@ use super::{capabilities, ids, state};
 
 /// Returns the session object. All URLs in it are absolute and begin with `base`, because some clients do not
 /// accept relative URLs.
-pub(super) fn session(account: &Account, base: &str, message_octets: u64) -> Value {
+pub(crate) fn session(account: &Account, base: &str, message_octets: u64) -> Value {
     let (id, address) = (ids::account(account.id), account.address.to_string());
     let mut session = json!({
         "capabilities": capabilities::server(message_octets, base),

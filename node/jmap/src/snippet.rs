@@ -6,21 +6,18 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::search::displayed_text;
-use sterna_node_imap::cmd::text_search::TextScope;
 
-use super::email_filter::Filter;
-use super::email_get;
-use super::email_properties::EmailProperties;
-use super::emails::Email;
-use super::error::{MethodError, MethodResult};
-use super::folders::Folders;
-use super::ids::{self, EmailId};
-use super::json_size::SMALL_OBJECT_OCTETS;
-use super::objects::object_of;
-use super::request::{Request, arguments};
-use super::request_budget::Output;
-use crate::emails::JMAP_PARALLEL_READS;
-use crate::objects::JMAP_OBJECTS_IN_GET;
+use crate::email_filter::{Filter, TextScope};
+use crate::email_get;
+use crate::email_properties::EmailProperties;
+use crate::emails::{Email, JMAP_PARALLEL_READS};
+use crate::error::{MethodError, MethodResult};
+use crate::folders::Folders;
+use crate::ids::{self, EmailId};
+use crate::json_size::SMALL_OBJECT_OCTETS;
+use crate::objects::{JMAP_OBJECTS_IN_GET, object_of};
+use crate::request::{Request, arguments};
+use crate::request_budget::Output;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -36,7 +33,7 @@ const PREVIEW_OCTETS: usize = 255;
 /// Number of characters that a preview shows before the first match.
 const CHARACTERS_BEFORE: usize = 40;
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { filter, email_ids } = arguments(given)?;
     if email_ids.len() > JMAP_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge"));

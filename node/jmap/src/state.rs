@@ -23,33 +23,33 @@ fn decode_text(text: &str) -> Option<Vec<u8>> {
 
 /// State of all Emails and Threads of an account.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct EmailState {
+pub(crate) struct EmailState {
     /// The mailboxes, sorted by UIDVALIDITY, which identifies a mailbox.
-    pub(super) mailboxes: Vec<KnownMailbox>,
+    pub(crate) mailboxes: Vec<KnownMailbox>,
     /// Set if the client has received only some of a mailbox's changes. Identifies the last change that the
     /// client received.
-    pub(super) partial: Option<ReportedChange>,
+    pub(crate) partial: Option<ReportedChange>,
 }
 
 /// What a client knows of a mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct KnownMailbox {
-    pub(super) uid_validity: u32,
-    pub(super) uid_next: u32,
-    pub(super) modseq: u64,
+pub(crate) struct KnownMailbox {
+    pub(crate) uid_validity: u32,
+    pub(crate) uid_next: u32,
+    pub(crate) modseq: u64,
 }
 
 /// A change of a message. Changes are ordered by MODSEQ, then by UID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReportedChange {
-    pub(super) uid_validity: u32,
-    pub(super) modseq: u64,
-    pub(super) uid: u32,
+pub(crate) struct ReportedChange {
+    pub(crate) uid_validity: u32,
+    pub(crate) modseq: u64,
+    pub(crate) uid: u32,
 }
 
 impl EmailState {
     /// Returns the current state, computed from the counters of the mailboxes.
-    pub(super) fn of(folders: &Folders) -> Self {
+    pub(crate) fn of(folders: &Folders) -> Self {
         let known = |folder: &super::folders::Folder| KnownMailbox {
             uid_validity: folder.mailbox.uid_validity,
             uid_next: folder.counters.uid_next,
@@ -61,21 +61,21 @@ impl EmailState {
     }
 
     /// Returns what the client knows of a mailbox.
-    pub(super) fn mailbox(&self, uid_validity: u32) -> Option<KnownMailbox> {
+    pub(crate) fn mailbox(&self, uid_validity: u32) -> Option<KnownMailbox> {
         let found = self.mailboxes.binary_search_by_key(&uid_validity, |mailbox| mailbox.uid_validity);
         found.ok().map(|at| self.mailboxes[at])
     }
 
     /// Returns whether a client that holds `state` knows all changes up to `self`. The comparison ignores
     /// UIDNEXT, because a file upload raises UIDNEXT without changing any Email.
-    pub(super) fn is_known_by(&self, state: &str) -> bool {
+    pub(crate) fn is_known_by(&self, state: &str) -> bool {
         let changes = |state: &Self| -> Vec<_> {
             state.mailboxes.iter().map(|mailbox| (mailbox.uid_validity, mailbox.modseq)).collect()
         };
         Self::decode(state).is_some_and(|known| known.partial.is_none() && changes(&known) == changes(self))
     }
 
-    pub(super) fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         let mut out = Writer(vec![EMAIL]);
         out.number(self.mailboxes.len() as u64);
         let mut before = 0;
@@ -94,7 +94,7 @@ impl EmailState {
     }
 
     /// Decodes a state. Returns `None` if the text is not an Email state.
-    pub(super) fn decode(text: &str) -> Option<Self> {
+    pub(crate) fn decode(text: &str) -> Option<Self> {
         let octets = decode_text(text)?;
         let mut from = Reader(octets.strip_prefix(&[EMAIL])?);
         let (count, mut mailboxes, mut uid_validity) = (from.number()?, Vec::new(), 0u32);
@@ -118,23 +118,23 @@ impl EmailState {
 /// State of all Mailboxes. For each Mailbox it contains two hashes: a hash of the message counters, and a
 /// hash of the other properties.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct MailboxState(Vec<HashedMailbox>);
+pub(crate) struct MailboxState(Vec<HashedMailbox>);
 
 /// What a client knows of a Mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct HashedMailbox {
-    pub(super) uid_validity: u32,
+pub(crate) struct HashedMailbox {
+    pub(crate) uid_validity: u32,
     /// 24-bit hash of the properties other than the counts.
-    pub(super) properties: u32,
+    pub(crate) properties: u32,
     /// 24-bit hash of HIGHESTMODSEQ and the three message counts: total, unseen and deleted. The counts alone
     /// would not reveal changes of `$draft` or of Threads. An unread Thread can span several mailboxes. So
     /// for a non-empty mailbox other than the trash, the hash also covers HIGHESTMODSEQ of all other such
     /// mailboxes.
-    pub(super) counts: u32,
+    pub(crate) counts: u32,
 }
 
 impl MailboxState {
-    pub(super) fn of(folders: &Folders) -> Self {
+    pub(crate) fn of(folders: &Folders) -> Self {
         let hash = |text: String| {
             let hash = blake3::hash(text.as_bytes());
             let [first, second, third, ..] = *hash.as_bytes();
@@ -170,7 +170,7 @@ impl MailboxState {
 
     /// Returns an intermediate state between `self` and `target`. Of the mailboxes that differ between the
     /// two, at most `most` are brought up to date.
-    pub(super) fn towards(&self, target: &Self, mut most: usize) -> Self {
+    pub(crate) fn towards(&self, target: &Self, mut most: usize) -> Self {
         let all: BTreeSet<u32> = self.iter().chain(target.iter()).map(|known| known.uid_validity).collect();
         let next = |uid_validity: u32| {
             let (old, new) = (self.mailbox(uid_validity), target.mailbox(uid_validity));
@@ -183,16 +183,16 @@ impl MailboxState {
         Self(all.into_iter().filter_map(next).collect())
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &HashedMailbox> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &HashedMailbox> {
         self.0.iter()
     }
 
-    pub(super) fn mailbox(&self, uid_validity: u32) -> Option<HashedMailbox> {
+    pub(crate) fn mailbox(&self, uid_validity: u32) -> Option<HashedMailbox> {
         let found = self.0.binary_search_by_key(&uid_validity, |mailbox| mailbox.uid_validity);
         found.ok().map(|at| self.0[at])
     }
 
-    pub(super) fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         let mut out = Writer(vec![MAILBOX]);
         let mut before = 0;
         for mailbox in &self.0 {
@@ -206,7 +206,7 @@ impl MailboxState {
     }
 
     /// Decodes a state. Returns `None` if the text is not a Mailbox state.
-    pub(super) fn decode(text: &str) -> Option<Self> {
+    pub(crate) fn decode(text: &str) -> Option<Self> {
         let octets = decode_text(text)?;
         let mut from = Reader(octets.strip_prefix(&[MAILBOX])?);
         let (mut mailboxes, mut uid_validity) = (Vec::new(), 0u32);
@@ -220,13 +220,13 @@ impl MailboxState {
 }
 
 /// Returns the state for objects that rarely change. The state is a hash of their content.
-pub(super) fn of_content(content: &impl serde::Serialize) -> String {
+pub(crate) fn of_content(content: &impl serde::Serialize) -> String {
     let text = serde_json::to_vec(content).unwrap_or_default();
     URL_SAFE_NO_PAD.encode(&blake3::hash(&text).as_bytes()[..9])
 }
 
 /// Returns the response to `/changes` for the case that nothing has changed.
-pub(super) fn no_changes(account: &str, state: &str) -> serde_json::Value {
+pub(crate) fn no_changes(account: &str, state: &str) -> serde_json::Value {
     serde_json::json!({
         "accountId": account,
         "oldState": state,

@@ -60,7 +60,7 @@ struct EnvelopeAddress {
 }
 
 /// Runs `EmailSubmission/set`. Returns its response, and the response of the implicit `Email/set`, if any.
-pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult<(Value, Option<Value>)> {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult<(Value, Option<Value>)> {
     let given: Arguments = arguments(given)?;
     given.set.check(STATE)?;
     if given.on_success_destroy_email.as_ref().is_some_and(|keys| keys.len() > JMAP_OBJECTS_IN_SET) {
@@ -118,7 +118,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
     }
     let octets = usize::try_from(email.record.size_octets).unwrap_or(usize::MAX);
     // An extra eighth is reserved, because a CR may have to be added before each bare LF.
-    let memory = context.mail.budget.reserve(octets + octets / 8, JMAP_WAIT).await;
+    let memory = context.services.budget.reserve(octets + octets / 8, JMAP_WAIT).await;
     let memory = memory.map_err(MethodError::from)?;
     let stored = request.budget.hold(octets).await?;
     let message = read(request, &email).await?;
@@ -130,12 +130,16 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
     };
     let (sender, parameters) = mail_from(&envelope.mail_from)?;
     let recipients = rcpt_to(&envelope.rcpt_to)?;
-    if recipients.len() > context.recipients {
+    if recipients.len() > context.config.recipients {
         let error = SetError::new("tooManyRecipients", "the message has too many recipients");
-        return Err(error.with("maxRecipients", context.recipients));
+        return Err(error.with("maxRecipients", context.config.recipients));
     }
     let outgoing = OutgoingMessage { sender, parameters, recipients, message, memory };
-    let sent = context.submission.send((&context.host_name, request.peer), request.account.clone(), outgoing);
+    let sent = context.services.submission.send(
+        (&context.config.host_name, request.peer),
+        request.account.clone(),
+        outgoing,
+    );
     let queue_id = Box::pin(sent).await.map_err(|error| refusal(error, &envelope.rcpt_to))?;
     let thread = thread_of(request, &email).await?;
     let created = json!({
@@ -277,7 +281,7 @@ fn refusal(error: SendError, recipients: &[EnvelopeAddress]) -> SetError {
     }
 }
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     if given.ids.as_ref().is_some_and(|ids| ids.len() > JMAP_OBJECTS_IN_GET) {
         return Err(MethodError::new("requestTooLarge"));
@@ -285,7 +289,7 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(given.select(&ids::account(request.id()), STATE, Vec::new()))
 }
 
-pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     // The response has no ids, so it fits any valid limit.
     let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
     match since_state == STATE {
@@ -294,12 +298,12 @@ pub(super) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     }
 }
 
-pub(super) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let window: Window = arguments(given)?;
     window.response::<String>(&ids::account(request.id()), STATE, &[])
 }
 
-pub(super) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct QueryChangesArguments {

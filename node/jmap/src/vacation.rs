@@ -169,7 +169,7 @@ impl Note {
 
 /// Returns the settings that are stored in the script, and whether the script is active.
 async fn load(request: &Request<'_>) -> MethodResult<(Stored, bool)> {
-    let directory = &request.context.mail.directory;
+    let directory = &request.context.services.directory;
     let scripts = directory.scripts(request.id()).await?;
     let other = scripts.iter().find(|script| script.is_active && script.name != SCRIPT);
     let is_active = scripts.iter().any(|script| script.is_active && script.name == SCRIPT);
@@ -181,7 +181,7 @@ async fn load(request: &Request<'_>) -> MethodResult<(Stored, bool)> {
     Ok((stored, is_active))
 }
 
-pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
     let (stored, is_active) = load(request).await?;
@@ -190,7 +190,7 @@ pub(super) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(given.select(&ids::account(request.id()), &state, vec![object]))
 }
 
-pub(super) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: SetArguments = arguments(given)?;
     let (stored, is_active) = load(request).await?;
     let old = state::of_content(&stored.note.object(is_active));
@@ -250,7 +250,7 @@ async fn update(request: &Request<'_>, patch: Map<String, Value>) -> Result<Valu
     let text = stored.write();
     let parsed = parse_within_budget(&text, || Script::parse(&text).map(drop)).await?;
     parsed.map_err(|error| SetError::invalid(["textBody"], error.to_string()))?;
-    let directory = &request.context.mail.directory;
+    let directory = &request.context.services.directory;
     directory.put_script(request.id(), &FilterScript { name: SCRIPT.to_owned(), text }).await?;
     directory.activate_script(request.id(), Some(SCRIPT)).await?;
     tracing::info!(account = %request.account.address, active = stored.note.active, "absence note changed");

@@ -43,7 +43,7 @@ const FRAME_OCTETS: usize = 64 << 10;
 
 /// Returns the value of `Sec-WebSocket-Accept` if the request is a WebSocket handshake with the subprotocol
 /// `jmap` (RFC 6455 §4.2).
-pub(super) fn accept_key(headers: &HeaderMap) -> Option<String> {
+pub(crate) fn accept_key(headers: &HeaderMap) -> Option<String> {
     let has = |name: HeaderName, word: &str| {
         let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).any(|one| one.trim().eq_ignore_ascii_case(word))
@@ -58,13 +58,13 @@ pub(super) fn accept_key(headers: &HeaderMap) -> Option<String> {
 }
 
 /// A client that has logged in during the WebSocket handshake.
-pub(super) struct Session {
-    pub(super) context: Arc<JmapContext>,
-    pub(super) account: Arc<Account>,
-    pub(super) credential: Credential,
-    pub(super) peer: Peer,
+pub(crate) struct Session {
+    pub(crate) context: Arc<JmapContext>,
+    pub(crate) account: Arc<Account>,
+    pub(crate) credential: Credential,
+    pub(crate) peer: Peer,
     /// The state string of the client's session object.
-    pub(super) state: Value,
+    pub(crate) state: Value,
 }
 
 #[derive(Deserialize)]
@@ -78,7 +78,7 @@ type Events = BoxStream<'static, PushEvent>;
 
 impl Session {
     /// Serves the connection until the client leaves, its login becomes invalid, or the server shuts down.
-    pub(super) async fn run(mut self, stream: impl AsyncRead + AsyncWrite + Unpin) {
+    pub(crate) async fn run(mut self, stream: impl AsyncRead + AsyncWrite + Unpin) {
         let most = Some(JMAP_SOCKET_MESSAGE_OCTETS);
         let config = WebSocketConfig::default().read_buffer_size(4096).write_buffer_size(0);
         let config = config.max_message_size(most).max_frame_size(most);
@@ -96,7 +96,7 @@ impl Session {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         const LOGGED_OUT: Option<(CloseCode, &str)> = Some((CloseCode::Policy, "log in again"));
-        let (drain, period) = (self.context.mail.drain.clone(), JMAP_PUSH_CHECK_INTERVAL);
+        let (drain, period) = (self.context.services.drain.clone(), JMAP_PUSH_CHECK_INTERVAL);
         let (mut events, mut is_silent): (Events, _) = (stream::pending().boxed(), false);
         let mut pings = interval_at(Instant::now() + period, period);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -149,7 +149,7 @@ impl Session {
     }
 
     async fn is_valid(&mut self) -> bool {
-        match session_validity::check(&self.context.mail.directory, &self.account).await {
+        match session_validity::check(&self.context.services.directory, &self.account).await {
             SessionValidity::Valid(account) => self.account = account,
             SessionValidity::Revoked => return false,
             SessionValidity::Unknown => {}
@@ -166,7 +166,7 @@ impl Session {
                     budget.trim().await;
                     handled
                 };
-                RequestBudget::run(&self.context.mail.budget, work).await
+                RequestBudget::run(&self.context.services.budget, work).await
             }
             Err(error) => Err(error.into()),
         };
@@ -227,8 +227,11 @@ impl Session {
     /// needs the same lock would deadlock.
     fn in_own_task(&self, events: impl Stream<Item = PushEvent> + Send + 'static) -> Events {
         let (sender, receiver) = futures::channel::mpsc::channel(0);
-        let forward =
-            self.context.mail.budget.metered(Payer::Account(self.account.id), events.map(Ok).forward(sender));
+        let forward = self
+            .context
+            .services
+            .budget
+            .metered(Payer::Account(self.account.id), events.map(Ok).forward(sender));
         let task = AbortOnDropHandle::new(tokio::spawn(forward));
         let keep_task = move |event| {
             let _until_the_end = &task;

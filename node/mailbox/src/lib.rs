@@ -1,7 +1,26 @@
-//! What the protocols for reading mail share: the search index, mailbox names, and streams of bodies.
+//! Reads, searches, sorts and threads a mailbox, for all protocols. Memory and processor time are charged to
+//! the budget here; rights are checked by the protocol, before it names a mailbox.
+//!
+//! In reading order: `context`, `error`; `memory`, `pacer` and `progress` (what long work must observe);
+//! `message_loader` (records and summaries), `object_id`; `columns` and `column_loader` (the values that are
+//! compared); `query`, `sort`, `thread`; `search` (the text of messages, and the task that writes the search
+//! index); `body_stream`, `line_ends`, `mailbox_name`, `printable` (forms in which protocols send mail and
+//! names).
 
 pub mod body_stream;
+mod column_loader;
+pub mod columns;
+pub mod context;
+pub mod error;
 pub mod line_ends;
 pub mod mailbox_name;
+pub mod memory;
+pub mod message_loader;
+pub mod object_id;
+pub mod pacer;
 pub mod printable;
+pub mod progress;
+pub mod query;
 pub mod search;
+pub mod sort;
+pub mod thread;

@@ -4,13 +4,13 @@
 
 use bytes::Bytes;
 use sterna_gateway_message::offload::{self, OFFLOAD_FROM_OCTETS};
+use sterna_node_mailbox::pacer::long_work_if;
 use sterna_storage_stores::mailstore::{BodySource, NewMessage, Rights, SpecialUse};
 use sterna_storage_types::{FlagMask, MailboxKey, Timestamp, Uid};
 
 use super::access::try_create;
 use super::context::CommandContext;
 use super::copy::sequences;
-use super::pacer::long_work_if;
 use super::{own_seen, sent_copy};
 use crate::codec::command::{AppendArguments, AppendOptions, Replaced};
 use crate::codec::frame::LiteralHead;

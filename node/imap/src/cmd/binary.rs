@@ -10,13 +10,12 @@ use futures::stream::BoxStream;
 use sterna_gateway_message::transfer_encoding::Decoder;
 use sterna_gateway_message::{Part, Structure};
 use sterna_gateway_net::budget::Budget;
-use sterna_node_mailbox::body_stream;
+use sterna_node_mailbox::pacer::Pacer;
+use sterna_node_mailbox::{body_stream, memory};
 use sterna_storage_stores::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
 use super::context::CommandContext;
-use super::memory;
-use super::pacer::Pacer;
 use super::section::{abort_literal, partial_range};
 use crate::codec::command::Partial;
 use crate::codec::writer;

@@ -4,12 +4,12 @@ use std::num::{NonZeroU32, NonZeroU64};
 
 use futures::TryStreamExt as _;
 use sterna_gateway_net::budget::Budget;
+use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
 use sterna_node_mailbox::{body_stream, mailbox_name};
 use sterna_storage_stores::mailstore::{MessageMetadata, MessageReader};
 use sterna_storage_types::{Error, MailboxKey, Uid};
 
 use super::context::CommandContext;
-use super::message_loader::{LoadedMessage, MessageLoader};
 use super::section::{self, Content};
 use crate::codec::command::{Partial, Section};
 use crate::codec::cursor::Cursor;
@@ -113,9 +113,9 @@ async fn locate(call: &mut CommandContext<'_>, part: PartUrl) -> CommandResult<O
         Err(error) => return Err(error.into()),
     };
     let (reader, prefix) = (store.read(&record).await?, u64::from(record.local_header_octets));
-    let loader = MessageLoader { context: call.context, account, mailbox };
+    let loader = MessageLoader { context: call.context.mailboxes(), account, mailbox };
     let content = if section::needs_structure(&part.section) {
-        let loaded = LoadedMessage { uid, record: Some(record), summary: None };
+        let loaded = MessageRecords { uid, record: Some(record), summary: None };
         let Some(summarized) = loader.summary(&loaded).await? else { return Ok(None) };
         let summary = summarized.get()?;
         section::find(&part.section, Some(&summary.structure), (&reader, prefix), &call.context.budget)

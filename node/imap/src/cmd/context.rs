@@ -4,10 +4,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
+use sterna_node_mailbox::memory;
+use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_storage_stores::mailstore::{MessageEntry, Snapshot, UserView};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Uid, UidSet};
 
-use super::memory;
 use crate::codec::writer;
 use crate::context::ImapContext;
 use crate::driver::Output;
@@ -32,7 +33,7 @@ pub(crate) struct CommandContext<'c> {
     pub tag: &'c str,
 }
 
-impl CommandContext<'_> {
+impl<'c> CommandContext<'c> {
     /// Returns the user's account.
     pub(crate) fn user(&self) -> AccountId {
         self.session.account().id
@@ -48,10 +49,16 @@ impl CommandContext<'_> {
         self.session.selected().mailbox
     }
 
+    /// Returns the loader for the messages of the open mailbox.
+    pub(crate) fn loader(&mut self) -> MessageLoader<'c> {
+        MessageLoader { context: self.context.mailboxes(), account: self.account(), mailbox: self.mailbox() }
+    }
+
     /// Reserves memory for the lists of UIDs that a command makes from these messages of the open mailbox.
     pub(crate) async fn hold_for(&self, uids: &UidSet) -> CommandResult<Reservation> {
         let known = self.session.selected.as_ref().map_or(0, |selected| selected.client_view.len());
-        memory::hold(&self.context.budget, uids.len().min(known.into()) as usize * UID_LIST_OCTETS).await
+        let octets = uids.len().min(known.into()) as usize * UID_LIST_OCTETS;
+        Ok(memory::hold(&self.context.budget, octets).await?)
     }
 
     /// Sends the changes of the open mailbox, without refreshing the node's view first.

@@ -1,10 +1,10 @@
 //! CREATE (RFC 9051 §6.3.4), optionally with a special-use attribute (RFC 6154 §3).
 
+use sterna_node_mailbox::object_id;
 use sterna_storage_stores::mailstore::SpecialUse;
 
 use super::access::Permitted;
 use super::context::CommandContext;
-use super::object_id;
 use crate::response::{CommandResult, StatusResponse};
 
 /// Creates the mailbox and its missing superiors.

@@ -5,6 +5,11 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use sterna_gateway_message::Summary;
 use sterna_gateway_net::budget::Reservation;
+use sterna_node_mailbox::message_loader::{
+    LoadedSummary, MessageLoader, MessageRecords, RequiredData, UidBatch, batches,
+};
+use sterna_node_mailbox::object_id;
+use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{
     FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
 };
@@ -12,9 +17,7 @@ use sterna_storage_types::{Flags, ModSeq, SystemFlag, UidSet};
 
 use super::binary::EncodedPart;
 use super::context::CommandContext;
-use super::message_loader::{LoadedMessage, LoadedSummary, MessageLoader, RequiredData, UidBatch, runs};
-use super::pacer::Pacer;
-use super::{object_id, resync, section};
+use super::{resync, section};
 use crate::codec::command::{Fetch, FetchItem, SectionName};
 use crate::codec::sequence_set::SequenceSet;
 use crate::codec::{date, message_data, writer};
@@ -113,15 +116,15 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
     }
     let mut failure = None;
     let known = Arc::clone(&call.session.selected().client_view);
-    let source = MessageLoader { context: call.context, account: call.account(), mailbox: call.mailbox() };
-    let ahead = if plan.octets { source.room_ahead(uids.len()) } else { None };
+    let loader = call.loader();
+    let ahead = if plan.octets { loader.room_ahead(uids.len()) } else { None };
     if ahead.is_some() {
         call.out.begin_large_writes();
     }
     let mut pacer = Pacer::new();
-    for run in runs(&known, &uids) {
+    for batch in batches(&known, &uids) {
         pacer.step().await;
-        let refused = from_store(call, &plan, source, ahead.as_ref(), &run).await?;
+        let refused = from_store(call, &plan, loader, ahead.as_ref(), &batch).await?;
         failure = failure.or(refused);
     }
     call.out.end_large_writes().await?;
@@ -215,26 +218,26 @@ fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, 
 async fn from_store(
     call: &mut CommandContext<'_>,
     plan: &Plan,
-    source: MessageLoader<'_>,
+    loader: MessageLoader<'_>,
     ahead: Option<&Reservation>,
-    run: &UidBatch,
+    batch: &UidBatch,
 ) -> CommandResult<Option<StatusResponse>> {
     let known = Arc::clone(&call.session.selected().client_view);
     let (mut failure, mut given) = (None, UidSet::new());
-    let (facts, _held) = source.read(run, plan.wanted).await?;
-    let mut readers = plan.octets.then(|| source.octets(facts.iter(), ahead));
+    let (messages, _held) = loader.read(batch, plan.wanted).await?;
+    let mut readers = plan.octets.then(|| loader.octets(messages.iter(), ahead));
     let mut pacer = Pacer::new();
-    for facts in &facts {
+    for records in &messages {
         pacer.step().await;
-        let reader = match (&mut readers, &facts.record) {
+        let reader = match (&mut readers, &records.record) {
             (Some(readers), Some(_)) => readers.next().await,
             _ => None,
         };
-        match (FetchResponse { plan, facts, source, known: &known }).write(call, reader).await {
+        match (FetchResponse { plan, records, loader, known: &known }).write(call, reader).await {
             Ok(WriteResult { text, refused }) => {
                 failure = failure.or(refused);
                 if text {
-                    given.insert(facts.uid);
+                    given.insert(records.uid);
                 }
             }
             Err(CommandError::Refused(status)) => failure = failure.or(Some(status)),
@@ -264,8 +267,8 @@ async fn mark_seen(call: &mut CommandContext<'_>, known: &Snapshot, given: &UidS
 /// Writes the FETCH response of one message.
 struct FetchResponse<'a> {
     plan: &'a Plan,
-    facts: &'a LoadedMessage,
-    source: MessageLoader<'a>,
+    records: &'a MessageRecords,
+    loader: MessageLoader<'a>,
     known: &'a Snapshot,
 }
 
@@ -305,32 +308,34 @@ impl FetchResponse<'_> {
         call: &mut CommandContext<'_>,
         reader: Option<sterna_storage_types::Result<MessageReader>>,
     ) -> CommandResult<WriteResult> {
-        let Some(message) = self.known.by_uid(self.facts.uid) else { return Ok(WriteResult::nothing(None)) };
+        let Some(message) = self.known.by_uid(self.records.uid) else {
+            return Ok(WriteResult::nothing(None));
+        };
         let gone = || StatusResponse::no("EXPUNGEISSUED", "Some of the messages are gone");
-        let record = self.facts.record.clone();
+        let record = self.records.record.clone();
         if self.plan.wanted.records && record.is_none() {
             return Ok(WriteResult::nothing(Some(gone())));
         }
         let reader = reader.transpose()?;
         let summarized = match self.plan.wanted.summaries {
-            true => Some(self.source.summary(self.facts).await?.ok_or_else(gone)?),
+            true => Some(self.loader.summary(self.records).await?.ok_or_else(gone)?),
             false => None,
         };
-        let material = FetchInput { record, reader, summarized };
-        self.write_items(call, message, &material).await
+        let input = FetchInput { record, reader, summarized };
+        self.write_items(call, message, &input).await
     }
 
     async fn write_items(
         &self,
         call: &mut CommandContext<'_>,
         message: MessageEntry<'_>,
-        material: &FetchInput,
+        input: &FetchInput,
     ) -> CommandResult<WriteResult> {
-        let summary = match &material.summarized {
+        let summary = match &input.summarized {
             Some(summarized) => Some(summarized.get()?),
             None => None,
         };
-        let data = MessageData { entry: message, input: material, summary: summary.as_ref() };
+        let data = MessageData { entry: message, input, summary: summary.as_ref() };
         let start = call.out.buffer.len();
         open_fetch(call.out.buffer, message, call.session.enabled);
         let (mut given, mut separator) = (WriteResult::nothing(None), "");
@@ -374,11 +379,11 @@ impl FetchResponse<'_> {
         if reads_octets(item) {
             return self.write_octets(call, item, separator, data).await;
         }
-        let MessageData { entry: message, input: material, summary } = data;
+        let MessageData { entry: message, input, summary } = data;
         let is_recent = !call.session.enabled.rev2 && call.session.selected().is_recent(message.uid);
         let out = &mut *call.out.buffer;
         out.extend_from_slice(separator.as_bytes());
-        match (item, &material.record, summary) {
+        match (item, &input.record, summary) {
             (FetchItem::InternalDate, Some(record), _) => {
                 out.extend_from_slice(b"INTERNALDATE ");
                 date::write_date_time(out, record.internal_date);
@@ -421,8 +426,8 @@ impl FetchResponse<'_> {
         separator: &str,
         data: MessageData<'_>,
     ) -> CommandResult<()> {
-        let MessageData { input: material, summary, .. } = data;
-        let (Some(record), Some(reader)) = (&material.record, &material.reader) else { return Ok(()) };
+        let MessageData { input, summary, .. } = data;
+        let (Some(record), Some(reader)) = (&input.record, &input.reader) else { return Ok(()) };
         let prefix = u64::from(record.local_header_octets);
         let structure = summary.map(|summary| &summary.structure);
         match item {

@@ -2,13 +2,13 @@
 //! RFC 5819, RFC 6154).
 
 use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
+use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{MailboxName, Rights};
 use sterna_storage_types::MailboxKey;
 
 use super::context::CommandContext;
 use super::list_pattern::Pattern;
 use super::mailbox_tree::{MailboxNode, MailboxTree};
-use super::pacer::Pacer;
 use super::{acl, metadata, status};
 use crate::codec::command::{List, ListSelection};
 use crate::codec::writer;

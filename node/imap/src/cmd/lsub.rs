@@ -1,11 +1,11 @@
 //! LSUB (RFC 3501 §6.3.9), for clients without LIST (SUBSCRIBED).
 
+use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::Rights;
 
 use super::context::CommandContext;
 use super::list::patterns;
 use super::mailbox_tree::MailboxTree;
-use super::pacer::Pacer;
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
 

@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, HashSet};
 
 use sterna_gateway_net::budget::Reservation;
+use sterna_node_mailbox::memory::{self, UNRESERVED_OCTETS};
+use sterna_node_mailbox::pacer::{Pacer, long_work_if};
 use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights, SharedMailbox};
 use sterna_storage_types::AccountId;
 
 use super::context::CommandContext;
 use super::list_pattern::Pattern;
-use super::memory::{self, UNRESERVED_OCTETS};
-use super::pacer::{Pacer, long_work_if};
 use crate::response::{CommandResult, StatusResponse};
 use crate::session::mailbox_path::{self, OTHER_USERS, SHARED};
 

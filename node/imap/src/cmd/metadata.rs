@@ -3,6 +3,8 @@
 //! administrators' address.
 
 use sterna_gateway_net::budget::Reservation;
+use sterna_node_mailbox::memory;
+use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{
     METADATA_OCTETS, METADATA_VALUE_OCTETS, MetadataChange, MetadataEntry, Rights,
 };
@@ -10,8 +12,6 @@ use sterna_storage_types::{Error, MailboxKey};
 
 use super::access::Permitted;
 use super::context::CommandContext;
-use super::memory;
-use super::pacer::Pacer;
 use crate::codec::command::{GetMetadata, MetadataDepth, MetadataName};
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};

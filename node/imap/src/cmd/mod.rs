@@ -1,6 +1,5 @@
 //! Runs the commands on the mail store, one file per command. `context` is what every command receives;
-//! `dispatch` has `access` check the command's rights, and calls the module that implements the command. `memory`
-//! and `pacer` charge its memory and processor time to the account.
+//! `dispatch` has `access` check the command's rights, and calls the module that implements the command.
 
 mod access;
 mod acl;
@@ -8,7 +7,6 @@ mod append;
 mod binary;
 mod catenate;
 mod close;
-pub(crate) mod column_loader;
 pub(crate) mod context;
 mod copy;
 mod create;
@@ -18,28 +16,22 @@ mod enable;
 mod expunge;
 mod fetch;
 mod id;
-mod indexed_texts;
 mod list;
 mod list_pattern;
 mod lsub;
 mod mailbox_tree;
-pub(crate) mod memory;
-pub mod message_loader;
 mod metadata;
 mod multi_search;
 mod namespace;
 mod noop;
 pub(crate) mod notify;
-pub mod object_id;
 mod own_seen;
-pub(crate) mod pacer;
 mod progress;
 mod quota;
 mod rename;
 mod resync;
 mod search;
 mod search_key;
-mod search_messages;
 mod section;
 mod select;
 mod sent_copy;
@@ -48,9 +40,7 @@ mod sorted_results;
 mod status;
 mod store;
 mod subscribe;
-pub mod text_search;
 mod thread;
-mod thread_tree;
 mod uid_batches;
 
 pub(crate) use append::{AppendTarget, admit as admit_append, run as append, stage as stage_append};

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::mailbox_name;
+use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights};
 use sterna_storage_types::{AccountId, Error, UidSet};
 use tokio::sync::watch;
@@ -11,7 +12,6 @@ use tokio::sync::watch;
 use super::access::FoundMailbox;
 use super::context::CommandContext;
 use super::mailbox_tree::MailboxTree;
-use super::pacer::Pacer;
 use super::search::{self, EVERYTHING, SearchResponse};
 use crate::codec::command::{MultiSearch, RawName, SearchSource};
 use crate::response::{CommandResult, StatusResponse};

@@ -6,14 +6,14 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroU32;
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_node_mailbox::mailbox_name;
+use sterna_node_mailbox::pacer::Pacer;
+use sterna_node_mailbox::{mailbox_name, memory};
 use sterna_storage_stores::mailstore::{MailboxName, MetadataEntry, Rights};
 use sterna_storage_types::{Error, MailboxKey};
 
 use super::context::CommandContext;
 use super::mailbox_tree::MailboxTree;
-use super::pacer::Pacer;
-use super::{fetch, memory, metadata, status};
+use super::{fetch, metadata, status};
 use crate::codec::command::{Command, Fetch, RawName, StatusItem};
 use crate::codec::notify::{
     EventGroup, Events, IMAP_NOTIFY_MAILBOXES, KNOWN_EVENTS, NotifyMailboxes, NotifyRequest,

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use sterna_node_mailbox::memory;
+use sterna_node_mailbox::message_loader::BATCH_MESSAGES;
+use sterna_node_mailbox::pacer::long_work_if;
+use sterna_node_mailbox::progress::Progress;
+use sterna_node_mailbox::query::{CompiledQuery, MailboxSearch};
 use sterna_storage_stores::mailstore::Snapshot;
 use sterna_storage_types::{ModSeq, Uid, UidSet};
 
 use super::context::CommandContext;
-use super::memory;
-use super::message_loader::{IMAP_BATCH_MESSAGES, MessageLoader};
-use super::pacer::{Pacer, long_work_if};
-use super::search_key::CompiledSearch;
-use super::search_messages::match_in_store;
+use super::search_key;
 use crate::codec::command::{Search, SearchKey, SearchReturn};
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
@@ -110,44 +111,36 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
         return Err(StatusResponse::no("LIMIT", "Too many keys in one search").into());
     }
     let decode = |octets: &[u8]| encoding.decode_without_bom_handling(octets).0.into_owned();
-    let compiled = CompiledSearch::new(&search.key, call.session.selected(), &decode);
-    if compiled.texts.len() > IMAP_SEARCH_TEXTS || compiled.fields.len() > IMAP_SEARCH_HEADERS {
+    let query = CompiledQuery::new(search_key::query(&search.key, call.session.selected(), &decode));
+    let size = query.size();
+    if size.texts > IMAP_SEARCH_TEXTS || size.fields > IMAP_SEARCH_HEADERS {
         return Err(StatusResponse::no("LIMIT", "Too many texts in one search").into());
     }
     let known = Arc::clone(&call.session.selected().client_view);
     if matches!(search.key, SearchKey::All) {
         return Ok(all_uids(&known).await);
     }
-    let texts = compiled.envelopes.len() + compiled.fields.len() + compiled.texts.len();
-    let is_long = texts > SHORT_SEARCH_TEXTS || compiled.keys * known.len() as usize > SHORT_SEARCH_STEPS;
-    long_work_if(is_long, evaluate(call, &compiled, &known)).await
+    let texts = size.envelopes + size.fields + size.texts;
+    let is_long = texts > SHORT_SEARCH_TEXTS || size.keys * known.len() as usize > SHORT_SEARCH_STEPS;
+    long_work_if(is_long, evaluate(call, &query, &known)).await
 }
 
 async fn evaluate(
     call: &mut CommandContext<'_>,
-    compiled: &CompiledSearch,
+    query: &CompiledQuery,
     known: &Snapshot,
 ) -> CommandResult<UidSet> {
     let _held = call.hold_for(&UidSet::all()).await?;
-    let (mut found, mut open, mut pacer) = (UidSet::new(), UidSet::new(), Pacer::new());
-    for message in known.messages() {
-        pacer.spend(compiled.keys).await;
-        compiled.decide(message, (&[], None), &mut found, &mut open);
-    }
-    if !open.is_empty() {
-        let source =
-            MessageLoader { context: call.context, account: call.account(), mailbox: call.mailbox() };
-        match_in_store((source, Some(call)), compiled, known, &open, &mut found).await?;
-    }
-    Ok(found)
+    let search = MailboxSearch { loader: call.loader(), known, query };
+    Ok(search.all(&mut Progress::new(call)).await?)
 }
 
 /// Returns the UIDs of all messages.
 async fn all_uids(known: &Snapshot) -> UidSet {
     let mut all = UidSet::new();
-    for first in (1..=known.len()).step_by(IMAP_BATCH_MESSAGES) {
+    for first in (1..=known.len()).step_by(BATCH_MESSAGES) {
         tokio::task::consume_budget().await;
-        known.collect_uids(first..=first.saturating_add(IMAP_BATCH_MESSAGES as u32 - 1), &mut all);
+        known.collect_uids(first..=first.saturating_add(BATCH_MESSAGES as u32 - 1), &mut all);
     }
     all
 }
@@ -263,7 +256,7 @@ mod tests {
 
     use super::*;
 
-    const BATCH: u32 = IMAP_BATCH_MESSAGES as u32;
+    const BATCH: u32 = BATCH_MESSAGES as u32;
 
     #[tokio::test]
     async fn all_uids_keeps_gaps_across_batches() {

@@ -8,13 +8,12 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use sterna_gateway_message::{Section as Place, Structure, header};
 use sterna_gateway_net::budget::{Budget, Reservation};
-use sterna_node_mailbox::body_stream;
+use sterna_node_mailbox::message_loader::READ_HEADER_OCTETS;
+use sterna_node_mailbox::{body_stream, memory};
 use sterna_storage_stores::mailstore::MessageReader;
 use sterna_storage_types::{Error, Result};
 
-use super::column_loader::IMAP_HEADER_OCTETS;
 use super::context::CommandContext;
-use super::memory;
 use crate::codec::command::{Partial, Section, SectionText};
 use crate::codec::writer;
 use crate::response::{CommandError, CommandResult};
@@ -55,7 +54,7 @@ pub(super) async fn find(
     let Some(range) = place.range(structure, prefix_octets) else { return Ok(Content::Absent) };
     let range = range.start.min(reader.len())..range.end.min(reader.len());
     if let Some(SectionText::Fields { names, not }) = &section.text {
-        let end = range.end.min(range.start + IMAP_HEADER_OCTETS);
+        let end = range.end.min(range.start + READ_HEADER_OCTETS);
         // The header, and a subset whose buffer may be twice as long.
         let mut held = memory::hold(budget, (end - range.start) as usize * 3).await?;
         let subset = header::filter(&reader.read_all(range.start..end).await?, names, *not);

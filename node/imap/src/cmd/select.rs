@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use sterna_node_mailbox::object_id;
 use sterna_storage_stores::mailstore::Rights;
 use sterna_storage_types::UidSet;
 
 use super::access::Permitted;
 use super::context::CommandContext;
-use super::{object_id, resync};
+use super::resync;
 use crate::codec::resync::Resync;
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};

@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 use sterna_gateway_message::Summary;
+use sterna_node_mailbox::message_loader::{MessageLoader, RequiredData, UidBatch};
 use sterna_storage_stores::mailstore::AppendUid;
 use sterna_storage_types::MailboxKey;
 
 use super::context::CommandContext;
-use super::message_loader::{MessageLoader, RequiredData, UidBatch};
 use crate::response::CommandResult;
 
 /// Only this many of the mailbox's newest messages are searched for the server's copy.
@@ -28,7 +28,8 @@ pub(super) async fn find(
     if uids.is_empty() {
         return Ok(None);
     }
-    let loader = MessageLoader { context: call.context, account: key.account, mailbox: key.mailbox };
+    let loader =
+        MessageLoader { context: call.context.mailboxes(), account: key.account, mailbox: key.mailbox };
     let summaries = RequiredData { records: false, summaries: true };
     let (messages, _held) = loader.read(&UidBatch { uids }, summaries).await?;
     for message in messages {

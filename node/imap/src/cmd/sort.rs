@@ -1,35 +1,22 @@
-//! SORT and UID SORT (RFC 5256, RFC 5957, RFC 5267 §3). Sorts by precomputed ranks, which a `Column` stores
-//! for each sort key. The sorting itself reads no messages.
+//! SORT and UID SORT (RFC 5256, RFC 5957, RFC 5267 §3).
 
 use std::sync::Arc;
 
-use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::Snapshot;
-use sterna_storage_types::{Uid, UidSet};
+use sterna_node_mailbox::progress::Progress;
+use sterna_node_mailbox::sort::sorted;
 
-use super::column_loader::{ColumnLoader, Coverage, IMAP_OFFLOAD_MESSAGES};
 use super::context::CommandContext;
-use super::memory::grow;
-use super::message_loader::MessageLoader;
-use super::pacer::compute_if;
 use super::search::{self, save_result};
 use super::sorted_results::SortedResults;
-use crate::codec::sort::{Sort, SortCriterion};
-use crate::columns::{Column, ColumnKind};
+use crate::codec::sort::Sort;
 use crate::response::{CommandResult, StatusResponse};
-
-/// Memory needed per message during a sort: the message's UID, rank and position, and its share of the sort's
-/// buffer.
-const OCTETS_PER_MESSAGE: usize = 20;
-
-/// Sorting by a rank is about this many times faster than sorting by a text.
-const RANK_SPEEDUP: usize = 10;
 
 /// Searches, then answers with `SORT`, or with `ESEARCH` if the client gave return options.
 pub(super) async fn run(call: &mut CommandContext<'_>, sort: &Sort) -> CommandResult {
     let found = search::matching_or_reset(call, &sort.search).await?;
     let known = Arc::clone(&call.session.selected().client_view);
-    let (uids, _held) = sorted(call, &sort.criteria, &known, &found).await?;
+    let loader = call.loader();
+    let (uids, _held) = sorted(loader, &known, &found, &sort.criteria, &mut Progress::new(call)).await?;
     let results = SortedResults { uids: &uids, known: &known, uid: sort.search.uid };
     let by_modseq = search::is_by_modseq(&sort.search.key);
     match sort.search.returns {
@@ -45,51 +32,4 @@ pub(super) async fn run(call: &mut CommandContext<'_>, sort: &Sort) -> CommandRe
         }
     }
     Ok(StatusResponse::ok("SORT completed"))
-}
-
-async fn sorted(
-    call: &mut CommandContext<'_>,
-    criteria: &[SortCriterion],
-    known: &Snapshot,
-    found: &UidSet,
-) -> CommandResult<(Vec<Uid>, Reservation)> {
-    let (mut kinds, mut reversed) = (Vec::new(), Vec::new());
-    for SortCriterion { key, reverse } in criteria {
-        // A repeated sort key is skipped, because it would only compare values that are already known to be
-        // equal.
-        if !kinds.contains(&ColumnKind::Sort(*key)) {
-            kinds.push(ColumnKind::Sort(*key));
-            reversed.push(*reverse);
-        }
-    }
-    let source = MessageLoader { context: call.context, account: call.account(), mailbox: call.mailbox() };
-    let loader = ColumnLoader { source, known, coverage: Coverage::Whole };
-    let (columns, mut held) = loader.load(Some(call), &kinds, found).await?;
-    let found = columns.iter().fold(found.clone(), |set, column| column.covered(&set));
-    let messages = found.len() as usize;
-    let octets = held.octets() + messages * OCTETS_PER_MESSAGE;
-    grow(&mut held, octets).await?;
-    let work = messages * columns.len() / RANK_SPEEDUP;
-    let uids = compute_if(work >= IMAP_OFFLOAD_MESSAGES, move || in_order(&found, &columns, &reversed)).await;
-    held.shrink_to(size_of_val(uids.as_slice()));
-    Ok((uids, held))
-}
-
-/// Sorts messages, each of which must be in all columns. Messages that compare equal keep the order of the
-/// mailbox.
-fn in_order(found: &UidSet, columns: &[Arc<Column>], reversed: &[bool]) -> Vec<Uid> {
-    let uids: Vec<Uid> = found.iter().collect();
-    let mut order: Vec<u32> = (0..uids.len() as u32).collect();
-    // Runs one stable sort for each criterion, from the last criterion to the first.
-    for (column, is_reversed) in columns.iter().zip(reversed).rev() {
-        let flip = if *is_reversed { u32::MAX } else { 0 };
-        let ranks: Vec<u32> = column.entries(found).map(|(at, _)| column.rank(at) ^ flip).collect();
-        // The low half of a key is the current position, which makes the sort stable.
-        let key = |(at, position): (&u32, u64)| (u64::from(ranks[*at as usize]) << 32) | position;
-        let mut keys: Vec<u64> = order.iter().zip(0..).map(key).collect();
-        drop(ranks);
-        keys.sort_unstable();
-        order = keys.iter().map(|key| order[*key as u32 as usize]).collect();
-    }
-    order.into_iter().map(|at| uids[at as usize]).collect()
 }

@@ -1,10 +1,10 @@
 //! Writes the responses that list messages in sorted order (RFC 5256 §4, RFC 5267 §3).
 
+use sterna_node_mailbox::message_loader::BATCH_MESSAGES;
 use sterna_storage_stores::mailstore::Snapshot;
 use sterna_storage_types::Uid;
 
 use super::context::CommandContext;
-use super::message_loader::IMAP_BATCH_MESSAGES;
 use crate::codec::command::SearchReturn;
 use crate::codec::writer;
 use crate::response::CommandResult;
@@ -29,7 +29,7 @@ impl SortedResults<'_> {
         by_modseq: bool,
     ) -> CommandResult<()> {
         call.out.buffer.extend_from_slice(b"* SORT");
-        for batch in self.uids.chunks(IMAP_BATCH_MESSAGES) {
+        for batch in self.uids.chunks(BATCH_MESSAGES) {
             for uid in batch {
                 call.out.buffer.push(b' ');
                 writer::number(call.out.buffer, u64::from(self.number(*uid)));

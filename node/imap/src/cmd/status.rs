@@ -1,10 +1,10 @@
 //! STATUS (RFC 9051 §6.3.11, RFC 8438, RFC 7889 §4, RFC 7162 §3.1.7).
 
+use sterna_node_mailbox::object_id;
 use sterna_storage_types::MailboxKey;
 
 use super::access::Permitted;
 use super::context::CommandContext;
-use super::object_id;
 use crate::codec::command::StatusItem;
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};

@@ -1,5 +1,9 @@
 //! Parses SORT and THREAD (RFC 5256 §5; RETURN: RFC 5267; DISPLAY: RFC 5957).
 
+use sterna_node_mailbox::columns::SortKey;
+use sterna_node_mailbox::sort::SortCriterion;
+use sterna_node_mailbox::thread::ThreadAlgorithm;
+
 use super::command::Search;
 use super::cursor::{Cursor, Parse, SyntaxError};
 
@@ -15,38 +19,6 @@ pub struct Sort {
     pub search: Search,
 }
 
-/// `sort-criterion`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SortCriterion {
-    /// What is compared.
-    pub key: SortKey,
-    /// Whether the order is descending.
-    pub reverse: bool,
-}
-
-/// `sort-key`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum SortKey {
-    /// Internal date.
-    Arrival,
-    /// Local part (`addr-mailbox`) of the first Cc address.
-    Cc,
-    /// Date field.
-    Date,
-    /// Display name of the first From address, or the address itself if it has no name.
-    DisplayFrom,
-    /// Display name of the first To address, or the address itself if it has no name.
-    DisplayTo,
-    /// Local part (`addr-mailbox`) of the first From address.
-    From,
-    /// Size in octets.
-    Size,
-    /// Base subject.
-    Subject,
-    /// Local part (`addr-mailbox`) of the first To address.
-    To,
-}
-
 /// `THREAD` or `UID THREAD`.
 #[derive(Debug)]
 pub struct Thread {
@@ -54,18 +26,6 @@ pub struct Thread {
     pub algorithm: ThreadAlgorithm,
     /// Which messages to thread.
     pub search: Search,
-}
-
-/// `thread-alg`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ThreadAlgorithm {
-    /// Messages with the same base subject form a thread.
-    OrderedSubject,
-    /// Threads are linked by message identifiers, then merged by subject.
-    References,
-    /// Threads are linked by message identifiers only, and sorted by their newest internal date
-    /// (draft-ietf-morg-inthread §4).
-    Refs,
 }
 
 impl Cursor<'_> {

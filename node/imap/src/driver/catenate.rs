@@ -4,11 +4,11 @@
 use bytes::Bytes;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::line_ends::needs_repair;
+use sterna_node_mailbox::memory::MEMORY_TIMEOUT;
 
 use super::append::{Next, repair};
 use super::connection::{CloseReason, ImapConnection};
 use crate::cmd;
-use crate::cmd::memory::IMAP_BUDGET_TIMEOUT;
 use crate::codec::append::{PartsEnd, next_parts};
 use crate::codec::command::AppendOptions;
 use crate::codec::frame::{LiteralHead, literal_opening};
@@ -137,7 +137,7 @@ async fn make_room(
     }
     if octets > message.capacity() as u64 {
         let capacity = (message.capacity() as u64 * 2).clamp(octets, limit) as usize;
-        held.grow_to(capacity, IMAP_BUDGET_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())?;
+        held.grow_to(capacity, MEMORY_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())?;
         message.reserve_exact(capacity - message.len());
     }
     Ok(())

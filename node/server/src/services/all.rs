@@ -5,9 +5,8 @@ use std::sync::Arc;
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_node_admin::http::EarlyApi;
 use sterna_node_config::Config;
-use sterna_node_jmap::JmapContext;
 
-use super::{http, imap, managesieve, pop3, smtp};
+use super::{http, imap, jmap, managesieve, pop3, smtp};
 use crate::api_state::{api_state, spawn_doctor};
 use crate::client_admission::ClientAdmission;
 use crate::context::NodeContext;
@@ -34,9 +33,7 @@ pub(crate) fn bind(
     let imap = imap::bind(config, runtime, &mut ports)?;
     managesieve::bind(config, runtime, &mut ports)?;
     let (backup, early_api) = early.map_or((None, None), |early| (Some(early.mx), early.api));
-    let sending = (config.host_name().to_string(), config.smtp.recipients);
-    let origins = config.http.upload_origins.clone();
-    let jmap = Arc::new(JmapContext::new(imap, submission, sending, runtime.push.clone(), origins));
+    let jmap = jmap::build(config, runtime, &imap, submission);
     let admin = api_state(config, runtime, backup, jmap)?;
     spawn_doctor(config, runtime, &admin);
     http::bind_public(config, runtime, &admin, &mut ports)?;

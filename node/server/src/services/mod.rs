@@ -5,6 +5,7 @@ mod all;
 mod driver;
 mod http;
 mod imap;
+mod jmap;
 mod managesieve;
 mod pop3;
 mod smtp;

@@ -14,11 +14,11 @@ use super::kind::ColumnKind;
 
 /// Size of a node's cache of columns (the values by which SEARCH, SORT and THREAD compare messages), in
 /// octets.
-const IMAP_COLUMN_CACHE_OCTETS: u64 = 64 << 20;
+const COLUMN_CACHE_OCTETS: u64 = 64 << 20;
 /// Maximum memory for one column of one mailbox: enough for the subjects of about half a million messages.
-pub(crate) const IMAP_COLUMN_OCTETS: usize = 32 << 20;
+pub(crate) const COLUMN_OCTETS: usize = 32 << 20;
 /// Columns that no command has used for this long are evicted.
-const IMAP_COLUMN_IDLE: Duration = Duration::from_secs(3_600);
+const COLUMN_IDLE: Duration = Duration::from_secs(3_600);
 
 /// Memory that a cache entry takes in addition to its values.
 const ENTRY_OCTETS: usize = 512;
@@ -32,7 +32,8 @@ pub(crate) struct ColumnKey {
     pub(crate) kind: ColumnKind,
 }
 
-/// The columns that the sessions of this node have used recently.
+/// The columns that the sessions of this node have used recently. Cheap to clone; clones share it.
+#[derive(Clone)]
 pub struct ColumnCache {
     columns: Cache<ColumnKey, Arc<Column>>,
     /// The hasher that THREAD uses for message identifiers and subjects. Its seed is random, so that a sender
@@ -44,10 +45,10 @@ pub struct ColumnCache {
 impl Default for ColumnCache {
     fn default() -> Self {
         let columns = Cache::builder()
-            .max_capacity(IMAP_COLUMN_CACHE_OCTETS)
+            .max_capacity(COLUMN_CACHE_OCTETS)
             .weigher(|_, column: &Arc<Column>| (ENTRY_OCTETS + column.octets()) as u32)
             .eviction_policy(EvictionPolicy::lru())
-            .time_to_idle(IMAP_COLUMN_IDLE);
+            .time_to_idle(COLUMN_IDLE);
         Self { columns: columns.build(), hashes: RandomState::new() }
     }
 }
@@ -60,7 +61,7 @@ impl ColumnCache {
 
     /// Caches a column, unless it is too large.
     pub(crate) fn insert(&self, key: ColumnKey, column: &Arc<Column>) {
-        if column.octets() <= IMAP_COLUMN_OCTETS {
+        if column.octets() <= COLUMN_OCTETS {
             self.columns.insert(key, Arc::clone(column));
         }
     }

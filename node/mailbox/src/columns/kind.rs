@@ -8,9 +8,30 @@ use sterna_gateway_message::collation::unicode_casemap;
 use sterna_gateway_message::search::push_address;
 use sterna_gateway_message::{Summary, date, encoded_word, references};
 use sterna_storage_stores::mailstore::MessageMetadata;
-use sterna_storage_types::Uid;
+use sterna_storage_types::{Timestamp, Uid};
 
-use crate::codec::sort::SortKey;
+/// A value by which messages are sorted (RFC 5256 §3, RFC 5957).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum SortKey {
+    /// Internal date.
+    Arrival,
+    /// Local part (`addr-mailbox`) of the first Cc address.
+    Cc,
+    /// Date field.
+    Date,
+    /// Display name of the first From address, or the address itself if it has no name.
+    DisplayFrom,
+    /// Display name of the first To address, or the address itself if it has no name.
+    DisplayTo,
+    /// Local part (`addr-mailbox`) of the first From address.
+    From,
+    /// Size in octets.
+    Size,
+    /// Base subject.
+    Subject,
+    /// Local part (`addr-mailbox`) of the first To address.
+    To,
+}
 
 /// Which value of each message a column contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -63,7 +84,7 @@ impl ColumnKind {
         match self {
             Self::ARRIVAL => push_number(out, record.internal_date.as_millis()),
             Self::SIZE => push_number(out, i64::try_from(record.size_octets).unwrap_or(i64::MAX)),
-            Self::Sort(SortKey::Date) => push_number(out, sent_date(record, summary)),
+            Self::Sort(SortKey::Date) => push_number(out, sent_date(record, summary).as_millis()),
             Self::Sort(key) => out.extend_from_slice(sort_text(key, summary).as_bytes()),
             Self::Field(field) => summary.into_iter().for_each(|summary| field.write(summary, out)),
             Self::Thread => ThreadMessage::encode(from, out),
@@ -152,7 +173,7 @@ impl ThreadMessage {
         let subject = BaseSubject::new(subject.unwrap_or_default());
         let id = envelope.and_then(|envelope| envelope.message_id.as_deref());
         let id = id.and_then(|value| references::message_ids(value).next()).unwrap_or_default();
-        push_number(out, sent_date(from.record, from.summary));
+        push_number(out, sent_date(from.record, from.summary).as_millis());
         push_number(out, from.record.internal_date.as_millis());
         out.push(u8::from(subject.is_reply));
         let references = from.references.split(' ').filter(|id| !id.is_empty());
@@ -185,11 +206,10 @@ impl ThreadMessage {
     }
 }
 
-/// Returns the sent date in milliseconds, or the internal date if the message has no sent date
-/// (RFC 5256 §2.2).
-fn sent_date(record: &MessageMetadata, summary: Option<&Summary<'_>>) -> i64 {
+/// Returns the sent date, or the internal date if the message has no sent date (RFC 5256 §2.2).
+pub fn sent_date(record: &MessageMetadata, summary: Option<&Summary<'_>>) -> Timestamp {
     let field = summary.and_then(|summary| summary.envelope.date.as_deref());
-    field.and_then(date::timestamp).unwrap_or(record.internal_date).as_millis()
+    field.and_then(date::timestamp).unwrap_or(record.internal_date)
 }
 
 /// Returns the message's text for a sort key, in the form in which it is compared. The text is empty if the

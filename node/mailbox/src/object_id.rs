@@ -1,18 +1,15 @@
 //! Object identifiers (RFC 8474). They are computed from stored data, and are not stored themselves.
 
-use std::fmt::Write as _;
-
-pub(super) use sterna_gateway_message::mailbox_id as mailbox;
+use data_encoding::HEXLOWER;
+pub use sterna_gateway_message::mailbox_id as mailbox;
 use sterna_storage_stores::mailstore::MessageMetadata;
 
 /// Returns the EMAILID. A copy of a message has the same id as the original. Messages that differ in any
 /// immutable property have different ids. For example, when one mail is delivered to two recipients, the two
 /// messages share a body, but have different ids because their local headers differ. The local header
 /// consists of the fields that delivery prepends for each recipient.
-pub(super) fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
-    let mut id = String::from("M");
-    hex(&mut id, &email_octets(record, local_header));
-    id
+pub fn email(record: &MessageMetadata, local_header: &[u8]) -> String {
+    format!("M{}", HEXLOWER.encode(&email_octets(record, local_header)))
 }
 
 /// Returns the EMAILID before it is encoded as hexadecimal digits. It consists of the id of the body and a
@@ -27,14 +24,6 @@ pub fn email_octets(record: &MessageMetadata, local_header: &[u8]) -> [u8; 24] {
 }
 
 /// Returns the start of the EMAILID: the part that can be computed from the record, without the local header.
-pub(super) fn prefix(record: &MessageMetadata) -> String {
-    let mut id = String::from("M");
-    hex(&mut id, &record.body.0);
-    id
-}
-
-fn hex(text: &mut String, octets: &[u8]) {
-    for octet in octets {
-        write!(text, "{octet:02x}").expect("writing to memory cannot fail");
-    }
+pub(crate) fn prefix(record: &MessageMetadata) -> String {
+    format!("M{}", HEXLOWER.encode(&record.body.0))
 }

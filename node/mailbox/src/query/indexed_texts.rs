@@ -8,11 +8,11 @@ use sterna_storage_stores::mailstore::{
 };
 use sterna_storage_types::{MailboxKey, Uid, UidSet};
 
-use super::memory;
-use super::message_loader::MessageLoader;
-use super::pacer::Pacer;
-use super::search_key::CompiledSearch;
-use crate::response::CommandResult;
+use super::compiled::{CompiledQuery, KnownData};
+use crate::error::MailboxResult;
+use crate::memory;
+use crate::message_loader::MessageLoader;
+use crate::pacer::Pacer;
 
 /// Estimated length of the text that the index has for one message, in octets.
 const TEXT_OCTETS: usize = 4 * 1024;
@@ -27,15 +27,15 @@ impl IndexedTexts {
     /// Looks up all strings of the search. The result covers no message if the search has no strings, or if
     /// the index is switched off.
     pub(super) async fn look_up(
-        source: MessageLoader<'_>,
-        compiled: &CompiledSearch,
+        loader: MessageLoader<'_>,
+        query: &CompiledQuery,
         wanted: &UidSet,
-    ) -> CommandResult<Self> {
-        let MessageLoader { context, account, mailbox } = source;
-        if compiled.texts.is_empty() || !context.config.search_index {
+    ) -> MailboxResult<Self> {
+        let MessageLoader { context, account, mailbox } = loader;
+        if query.texts.is_empty() || !context.search_index {
             return Ok(Self { answer: IndexAnswer::default(), _held: None });
         }
-        let queries: Vec<_> = compiled
+        let queries: Vec<_> = query
             .texts
             .iter()
             .map(|text| TextQuery {
@@ -48,7 +48,7 @@ impl IndexedTexts {
         let answers = wanted.len() as usize * (queries.len() + 1) * size_of::<Uid>();
         let texts = (wanted.len() as usize * TEXT_OCTETS)
             .min(INDEX_READS_CONCURRENCY * BODY_READ_AHEAD_OCTETS as usize);
-        let mut held = memory::hold(&context.budget, answers + texts).await?;
+        let mut held = memory::hold(context.budget, answers + texts).await?;
         let answer = context.store.search_index(mailbox, SEARCHED_TEXT_VERSIONS, &queries, wanted).await?;
         held.shrink_to(answers);
         Ok(Self { answer, _held: Some(held) })
@@ -70,7 +70,7 @@ impl IndexedTexts {
     /// Returns the messages that remain undecided.
     pub(super) async fn decide(
         &self,
-        compiled: &CompiledSearch,
+        query: &CompiledQuery,
         known: &Snapshot,
         open: &UidSet,
         found: &mut UidSet,
@@ -81,8 +81,10 @@ impl IndexedTexts {
         let mut undecided = UidSet::new();
         let mut pacer = Pacer::new();
         for message in known.messages_in(open) {
-            pacer.spend(compiled.keys).await;
-            compiled.decide(message, (&[], self.of(message.uid).as_deref()), found, &mut undecided);
+            pacer.spend(query.keys).await;
+            let texts = self.of(message.uid);
+            let evidence = KnownData { texts: texts.as_deref(), ..query.evidence(message) };
+            query.decide(&evidence, found, &mut undecided);
         }
         undecided
     }

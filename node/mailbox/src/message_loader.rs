@@ -1,4 +1,4 @@
-//! Loads message records and summaries for FETCH and SEARCH: neighbouring messages are loaded with one range
+//! Loads message records and summaries in batches: neighbouring messages are loaded with one range
 //! read, other messages one by one. A batch is limited both in the number of messages and in octets.
 
 use std::ops::RangeInclusive;
@@ -7,70 +7,80 @@ use std::pin::pin;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
-use sterna_gateway_message::Summary;
 use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
-use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::{MessageMetadata, MessageReader, Snapshot};
+use sterna_gateway_message::{Section, Summary, references};
+use sterna_gateway_net::budget::{Budget, Reservation};
+use sterna_storage_stores::mailstore::{MailStore, MessageMetadata, MessageReader, Snapshot};
 use sterna_storage_types::{AccountId, Error, MailboxId, Result, Uid, UidSet};
 
-use super::memory::{self, IMAP_BUDGET_TIMEOUT, UNRESERVED_OCTETS};
-use super::pacer::compute_if;
-use crate::context::ImapContext;
-use crate::response::{CommandResult, StatusResponse};
+use crate::context::MailboxContext;
+use crate::error::MailboxResult;
+use crate::memory::{self, MEMORY_TIMEOUT, UNRESERVED_OCTETS};
+use crate::pacer::compute_if;
 
 /// Maximum number of messages that one FETCH or SEARCH holds at a time, with their records and summaries.
-pub(super) const IMAP_BATCH_MESSAGES: usize = 256;
+pub const BATCH_MESSAGES: usize = 256;
 /// Limit for the total size of the summaries that one FETCH holds at a time, in octets.
-const IMAP_BATCH_OCTETS: usize = 1 << 20;
+const BATCH_OCTETS: usize = 1 << 20;
 /// Size of the read-ahead for bodies in one FETCH or SEARCH of several messages, in octets. The memory comes
 /// from the node's budget. When the budget runs low, bodies are read one by one.
-pub const IMAP_READ_AHEAD_OCTETS: usize = 1024 * 1024;
+pub const MESSAGES_READ_AHEAD_OCTETS: usize = 1024 * 1024;
 /// Two requested messages are fetched from the store in one range read if their sequence numbers differ by at
 /// most this much.
-const IMAP_RANGE_GAP: u32 = 8;
+const RANGE_GAP: u32 = 8;
+/// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
+pub const READ_HEADER_OCTETS: u64 = 1 << 20;
 
 /// Loads messages of one mailbox. It also finds expunged messages, because a client may not know of an expunge
 /// yet. So each UID must come from a snapshot or a record, and never directly from a client.
 #[derive(Clone, Copy)]
 pub struct MessageLoader<'c> {
-    pub context: &'c ImapContext,
+    /// The store and the budget.
+    pub context: MailboxContext<'c>,
+    /// The account that owns the mailbox.
     pub account: AccountId,
+    /// The mailbox that contains the messages.
     pub mailbox: MailboxId,
 }
 
 /// Messages close to each other, which are read as one range.
-pub(super) struct UidBatch {
-    /// The UIDs in ascending order: at least one, and at most `IMAP_BATCH_MESSAGES`.
-    pub(super) uids: Vec<Uid>,
+pub struct UidBatch {
+    /// The UIDs in ascending order: at least one, and at most `BATCH_MESSAGES`.
+    pub uids: Vec<Uid>,
 }
 
 /// Which data to load.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct RequiredData {
-    pub(super) records: bool,
-    pub(super) summaries: bool,
+pub struct RequiredData {
+    /// Whether to load [`MessageRecords::record`].
+    pub records: bool,
+    /// Whether to load [`MessageRecords::summary`].
+    pub summaries: bool,
 }
 
 /// Data of one message. A field is `None` if it was not requested, or if the message no longer exists.
-pub struct LoadedMessage {
+pub struct MessageRecords {
+    /// UID in the mailbox of the loader.
     pub uid: Uid,
+    /// Size, dates and the reference to the body.
     pub record: Option<MessageMetadata>,
+    /// The summary in its stored form; empty if it was too large to be stored.
     pub summary: Option<Bytes>,
 }
 
 /// Splits the messages into batches, so that range reads return few messages that were not requested.
-pub(super) fn runs(known: &Snapshot, uids: &UidSet) -> Vec<UidBatch> {
-    let mut runs: Vec<UidBatch> = Vec::new();
+pub fn batches(known: &Snapshot, uids: &UidSet) -> Vec<UidBatch> {
+    let mut batches: Vec<UidBatch> = Vec::new();
     let mut last = 0;
     for message in known.messages_in(uids) {
-        let near = message.sequence - last <= IMAP_RANGE_GAP;
-        match runs.last_mut().filter(|run| near && run.uids.len() < IMAP_BATCH_MESSAGES) {
-            Some(run) => run.uids.push(message.uid),
-            None => runs.push(UidBatch { uids: vec![message.uid] }),
+        let near = message.sequence - last <= RANGE_GAP;
+        match batches.last_mut().filter(|batch| near && batch.uids.len() < BATCH_MESSAGES) {
+            Some(batch) => batch.uids.push(message.uid),
+            None => batches.push(UidBatch { uids: vec![message.uid] }),
         }
         last = message.sequence;
     }
-    runs
+    batches
 }
 
 impl UidBatch {
@@ -82,62 +92,62 @@ impl UidBatch {
 impl MessageLoader<'_> {
     /// Loads the data of each message of the batch, in order. Summaries for which no memory is free are left
     /// out, and [`Self::summary`] reads them one by one.
-    pub(super) async fn read(
+    pub async fn read(
         &self,
-        run: &UidBatch,
+        batch: &UidBatch,
         wanted: RequiredData,
-    ) -> Result<(Vec<LoadedMessage>, Reservation)> {
+    ) -> Result<(Vec<MessageRecords>, Reservation)> {
         let mut held = self.context.budget.empty_reservation();
-        let empty = |uid: &Uid| LoadedMessage { uid: *uid, record: None, summary: None };
-        let mut facts: Vec<LoadedMessage> = run.uids.iter().map(empty).collect();
-        if run.uids.len() > 1 {
-            let store = &self.context.store;
+        let empty = |uid: &Uid| MessageRecords { uid: *uid, record: None, summary: None };
+        let mut messages: Vec<MessageRecords> = batch.uids.iter().map(empty).collect();
+        if batch.uids.len() > 1 {
+            let store = self.context.store;
             if wanted.records {
-                let records = store.records(self.account, self.mailbox, run.range());
-                join(records, &mut facts, |facts, record| {
-                    facts.record = Some(record);
+                let records = store.records(self.account, self.mailbox, batch.range());
+                join(records, &mut messages, |message, record| {
+                    message.record = Some(record);
                     true
                 })
                 .await?;
             }
             if wanted.summaries {
-                let summaries = store.summaries_with_expunged(self.account, self.mailbox, run.range());
+                let summaries = store.summaries_with_expunged(self.account, self.mailbox, batch.range());
                 let mut octets = 0;
-                join(summaries, &mut facts, |facts, summary| {
+                join(summaries, &mut messages, |message, summary| {
                     octets += summary.len();
                     let fits = octets <= UNRESERVED_OCTETS
                         || held.try_grow_to(octets.next_multiple_of(UNRESERVED_OCTETS)).is_ok();
-                    facts.summary = fits.then_some(summary);
-                    fits && octets <= IMAP_BATCH_OCTETS
+                    message.summary = fits.then_some(summary);
+                    fits && octets <= BATCH_OCTETS
                 })
                 .await?;
             }
         }
         // Reads the records that are still missing, one by one. These belong to messages that have no close
         // neighbours, or that were expunged since the client's last update.
-        for message in &mut facts {
+        for message in &mut messages {
             if wanted.records && message.record.is_none() {
                 message.record = self.record(message.uid).await?;
             }
         }
-        Ok((facts, held))
+        Ok((messages, held))
     }
 
     /// Opens the messages in order, skipping messages without a loaded record. The size of the reservation
     /// `ahead` limits the read-ahead.
-    pub(super) fn octets<'f>(
+    pub fn octets<'f>(
         &self,
-        facts: impl Iterator<Item = &'f LoadedMessage>,
+        messages: impl Iterator<Item = &'f MessageRecords>,
         ahead: Option<&Reservation>,
     ) -> BoxStream<'static, Result<MessageReader>> {
-        let records: Vec<_> = facts.filter_map(|facts| facts.record.as_ref()).collect();
+        let records: Vec<_> = messages.filter_map(|message| message.record.as_ref()).collect();
         let ahead_octets = ahead.map_or(0, |held| held.octets() as u64);
         self.context.store.read_many(&records, ahead_octets).boxed()
     }
 
     /// Reserves memory for reading ahead, if there are several messages and the node has memory to spare.
-    pub(super) fn room_ahead(&self, messages: u64) -> Option<Reservation> {
-        if messages < 2 { None } else { self.context.budget.try_reserve_optional(IMAP_READ_AHEAD_OCTETS) }
+    pub fn room_ahead(&self, messages: u64) -> Option<Reservation> {
+        if messages < 2 { None } else { self.context.budget.try_reserve_optional(MESSAGES_READ_AHEAD_OCTETS) }
     }
 
     async fn record(&self, uid: Uid) -> Result<Option<MessageMetadata>> {
@@ -150,17 +160,18 @@ impl MessageLoader<'_> {
 
     /// Returns the summary of a message. If the summary was not loaded with the batch, it is read from the
     /// store, or else computed from the message itself.
-    pub async fn summary(&self, facts: &LoadedMessage) -> CommandResult<Option<LoadedSummary>> {
-        if let Some(stored) = facts.summary.clone().filter(|stored| !stored.is_empty()) {
+    pub async fn summary(&self, message: &MessageRecords) -> MailboxResult<Option<LoadedSummary>> {
+        if let Some(stored) = message.summary.clone().filter(|stored| !stored.is_empty()) {
             return self.hold_summary(stored).await.map(Some);
         }
-        let stored = self.context.store.summary_with_expunged(self.account, self.mailbox, facts.uid).await?;
+        let stored =
+            self.context.store.summary_with_expunged(self.account, self.mailbox, message.uid).await?;
         if let Some(stored) = stored.filter(|stored| !stored.is_empty()) {
             return self.hold_summary(stored).await.map(Some);
         }
-        let record = match &facts.record {
+        let record = match &message.record {
             Some(record) => record.clone(),
-            None => match self.record(facts.uid).await? {
+            None => match self.record(message.uid).await? {
                 Some(record) => record,
                 None => return Ok(None),
             },
@@ -168,11 +179,8 @@ impl MessageLoader<'_> {
         let reader = self.context.store.read(&record).await?;
         let prefix = u64::from(record.local_header_octets);
         let octets = usize::try_from(reader.len() - prefix).unwrap_or(usize::MAX);
-        let budget = &self.context.budget;
-        let mut held = budget
-            .reserve(octets, IMAP_BUDGET_TIMEOUT)
-            .await
-            .map_err(|_| StatusResponse::short_of_memory())?;
+        let budget = self.context.budget;
+        let mut held = budget.reserve(octets, MEMORY_TIMEOUT).await?;
         let message = reader.read_all(prefix..reader.len()).await?;
         let summarize = move || Summary::from_message(&message).encode_whole();
         let summary = compute_if(octets >= OFFLOAD_FROM_OCTETS, summarize).await;
@@ -183,10 +191,34 @@ impl MessageLoader<'_> {
         Ok(Some(LoadedSummary { octets: summary, _held: held }))
     }
 
-    async fn hold_summary(&self, stored: Bytes) -> CommandResult<LoadedSummary> {
-        let held = memory::hold(&self.context.budget, decoded_octets(&stored)).await?;
+    async fn hold_summary(&self, stored: Bytes) -> MailboxResult<LoadedSummary> {
+        let held = memory::hold(self.context.budget, decoded_octets(&stored)).await?;
         Ok(LoadedSummary { octets: stored, _held: held })
     }
+}
+
+/// Reads the message identifiers in a message's References (or In-Reply-To) field. Returns `None` without
+/// reading if the summary already has the references. Only summaries written by older releases lack them. If
+/// a budget is given, the header is charged to it.
+pub async fn read_references(
+    store: &MailStore,
+    budget: Option<&Budget>,
+    record: &MessageMetadata,
+    summary: &Summary<'_>,
+) -> MailboxResult<Option<String>> {
+    if summary.references.is_some() {
+        return Ok(None);
+    }
+    let reader = store.read(record).await?;
+    let prefix = u64::from(record.local_header_octets);
+    let range = Section::Header.range(&summary.structure, prefix).unwrap_or(0..0);
+    let end = range.end.min(READ_HEADER_OCTETS).min(reader.len());
+    let _held = match budget {
+        Some(budget) => Some(memory::hold(budget, end as usize).await?),
+        None => None,
+    };
+    let header = reader.read_all(range.start.min(end)..end).await?;
+    Ok(Some(references::from_header(&header, &summary.envelope)))
 }
 
 /// Returns the most memory that a summary takes while it is used. An address of four octets is decoded to about
@@ -198,18 +230,18 @@ fn decoded_octets(stored: &Bytes) -> usize {
 /// Assigns the results of a range read to the messages of the batch. Stops when `take` returns false.
 async fn join<T>(
     stream: impl Stream<Item = Result<(Uid, T)>> + Send,
-    facts: &mut [LoadedMessage],
-    mut take: impl FnMut(&mut LoadedMessage, T) -> bool,
+    messages: &mut [MessageRecords],
+    mut take: impl FnMut(&mut MessageRecords, T) -> bool,
 ) -> Result<()> {
     let mut stream = pin!(stream);
     let mut at = 0;
     while let Some(next) = stream.next().await {
         let (uid, value) = next?;
-        at += facts[at..].iter().take_while(|facts| facts.uid < uid).count();
-        match facts.get_mut(at) {
+        at += messages[at..].iter().take_while(|message| message.uid < uid).count();
+        match messages.get_mut(at) {
             None => break,
-            Some(facts) => {
-                if facts.uid == uid && !take(facts, value) {
+            Some(message) => {
+                if message.uid == uid && !take(message, value) {
                     break;
                 }
             }
@@ -227,7 +259,7 @@ pub struct LoadedSummary {
 
 impl LoadedSummary {
     /// Returns the length of the stored form.
-    pub(super) fn stored_octets(&self) -> usize {
+    pub(crate) fn stored_octets(&self) -> usize {
         self.octets.len()
     }
 

@@ -11,18 +11,25 @@ const SLICE: Duration = Duration::from_millis(2);
 const CLOCK_UNITS: usize = 4_096;
 
 /// Yields regularly within one loop.
-pub(crate) struct Pacer {
+pub struct Pacer {
     since: Instant,
     units: usize,
 }
 
+impl Default for Pacer {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Pacer {
-    pub(crate) fn new() -> Self {
+    /// Starts the first slice.
+    pub fn new() -> Self {
         Self { since: Instant::now(), units: 0 }
     }
 
     /// Yields if the slice is used up. Call it for each step of unknown length.
-    pub(crate) async fn step(&mut self) {
+    pub async fn step(&mut self) {
         self.units = 0;
         if self.since.elapsed() >= SLICE {
             tokio::task::yield_now().await;
@@ -31,7 +38,7 @@ impl Pacer {
     }
 
     /// Like [`Self::step`], but cheaper for short steps of known length.
-    pub(crate) async fn spend(&mut self, units: usize) {
+    pub async fn spend(&mut self, units: usize) {
         self.units += units;
         if self.units >= CLOCK_UNITS {
             self.step().await;
@@ -40,11 +47,11 @@ impl Pacer {
 }
 
 /// Calls `work` beside the async workers if it is long, and otherwise at once.
-pub(crate) async fn compute_if<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
+pub async fn compute_if<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     if is_long { budget::compute(work).await } else { work() }
 }
 
 /// Polls `work` beside the async workers if it is long, and otherwise on them.
-pub(crate) async fn long_work_if<F: Future>(is_long: bool, work: F) -> F::Output {
+pub async fn long_work_if<F: Future>(is_long: bool, work: F) -> F::Output {
     if is_long { budget::long_work(work).await } else { Box::pin(work).await }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use sterna_storage_types::Uid;
 
 use super::*;
 
@@ -12,12 +11,16 @@ fn numbered_message(position: usize, sent: i64, id: Option<u64>, references: &[u
     ThreadMessage { uid, sent, arrived: 0, subject: None, is_reply: false, id, references: references.into() }
 }
 
+/// Returns the threads in the notation of RFC 5256 §4.
 fn written(messages: Vec<ThreadMessage>, algorithm: ThreadAlgorithm) -> String {
+    let uids: Vec<Uid> = messages.iter().map(|message| message.uid).collect();
     let tree = ThreadTree::new(messages, algorithm);
-    let mut out = Vec::new();
-    let mut writer = ThreadWriter::begin(&tree, &mut out);
-    while writer.step(&mut out, &|message| message + 1) {}
-    String::from_utf8(out).expect("ASCII").trim_start().to_owned()
+    let text = |step| match step {
+        ThreadStep::Open => "(".to_owned(),
+        ThreadStep::Message(uid) => format!("{} ", uid.get()),
+        ThreadStep::Close => ")".to_owned(),
+    };
+    ThreadWalk::new(&tree, &uids).map(text).collect::<String>().replace(" )", ")")
 }
 
 /// A node of the model: a message, or a dummy.

@@ -4,16 +4,28 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use crate::codec::sort::ThreadAlgorithm;
-use crate::codec::writer;
+use sterna_storage_types::Uid;
+
 use crate::columns::ThreadMessage;
 
 /// Before THREAD links two threads, it checks at most this many ancestors for a loop. If the chain of
 /// ancestors is longer, the threads stay separate.
-const IMAP_THREAD_DEPTH: usize = 1_000;
+const THREAD_DEPTH: usize = 1_000;
 
 /// A node number that means "no node".
 const NONE: u32 = u32::MAX;
+
+/// How messages are arranged in threads (RFC 5256 §3).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ThreadAlgorithm {
+    /// Messages with the same base subject form a thread.
+    OrderedSubject,
+    /// Threads are linked by message identifiers, then merged by subject.
+    References,
+    /// Threads are linked by message identifiers only, and sorted by their newest internal date
+    /// (draft-ietf-morg-inthread §4).
+    Refs,
+}
 
 /// Messages arranged in threads. The node number of a message is its position in the mailbox. Dummies, which
 /// represent missing messages, have higher numbers.
@@ -170,7 +182,7 @@ impl Builder {
 
     /// Whether the node descends from `ancestor`. Also true if the node is too deep to check.
     fn may_descend(&self, mut node: u32, ancestor: u32) -> bool {
-        for _ in 0..IMAP_THREAD_DEPTH {
+        for _ in 0..THREAD_DEPTH {
             match self.parents[node as usize] {
                 NONE => return false,
                 parent if parent == ancestor => return true,
@@ -314,64 +326,67 @@ impl Builder {
     }
 }
 
-/// Writes the threads as `thread-list`s, one message in each step.
-pub(super) struct ThreadWriter<'t> {
+/// A step of a walk through threads. They are nested lists as in RFC 5256 §4: in a list, each message is the
+/// parent of the next one, and several children each have a list of their own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ThreadStep {
+    /// A thread or a branch begins.
+    Open,
+    /// The next message of the innermost list.
+    Message(Uid),
+    /// The innermost list ends.
+    Close,
+}
+
+/// Walks through the threads, depth first.
+pub(super) struct ThreadWalk<'t> {
     tree: &'t ThreadTree,
+    /// The UID of each message of the tree.
+    uids: &'t [Uid],
     /// The next node of the innermost list; `NONE` if the list is complete.
     next: u32,
-    /// For each open branch, the next sibling, which will be written as a separate list.
+    /// Whether the last node had no children, so that its list is closed next.
+    is_at_leaf: bool,
+    /// For each open branch, the next sibling, which gets a separate list.
     branches: Vec<u32>,
 }
 
-impl<'t> ThreadWriter<'t> {
-    /// Creates the writer. If there are any threads, writes the space that precedes the first list.
-    pub(super) fn begin(tree: &'t ThreadTree, out: &mut Vec<u8>) -> Self {
-        if tree.root != NONE {
-            out.push(b' ');
-        }
-        Self { tree, next: NONE, branches: vec![tree.root] }
-    }
-
-    /// Writes the next piece of the response; returns `false` at the end. `number` maps a message to the UID
-    /// or sequence number that the client uses.
-    pub(super) fn step(&mut self, out: &mut Vec<u8>, number: &impl Fn(u32) -> u32) -> bool {
-        if self.next == NONE {
-            return self.next_list(out);
-        }
-        let node = self.next;
-        let child = self.tree.first_child[node as usize];
-        if node < self.tree.messages {
-            writer::number(out, u64::from(number(node)));
-            if child != NONE {
-                out.push(b' ');
-            }
-        }
-        if child == NONE {
-            out.push(b')');
-            self.next = NONE;
-        } else if self.tree.next_sibling[child as usize] == NONE {
-            self.next = child;
-        } else {
-            self.branches.push(child);
-            self.next = NONE;
-        }
-        true
+impl<'t> ThreadWalk<'t> {
+    pub(super) fn new(tree: &'t ThreadTree, uids: &'t [Uid]) -> Self {
+        Self { tree, uids, next: NONE, is_at_leaf: false, branches: vec![tree.root] }
     }
 
     /// Opens the list of the next sibling, or closes the list that contains the branch.
-    fn next_list(&mut self, out: &mut Vec<u8>) -> bool {
-        let Some(sibling) = self.branches.last_mut() else { return false };
+    fn next_list(&mut self) -> Option<ThreadStep> {
+        let sibling = self.branches.last_mut()?;
         if *sibling != NONE {
-            out.push(b'(');
             self.next = std::mem::replace(sibling, self.tree.next_sibling[*sibling as usize]);
-            return true;
+            return Some(ThreadStep::Open);
         }
         self.branches.pop();
-        if self.branches.is_empty() {
-            return false;
+        (!self.branches.is_empty()).then_some(ThreadStep::Close)
+    }
+}
+
+impl Iterator for ThreadWalk<'_> {
+    type Item = ThreadStep;
+
+    fn next(&mut self) -> Option<ThreadStep> {
+        while self.next != NONE {
+            let node = std::mem::replace(&mut self.next, NONE);
+            let child = self.tree.first_child[node as usize];
+            if child == NONE {
+                self.is_at_leaf = true;
+            } else if self.tree.next_sibling[child as usize] == NONE {
+                self.next = child;
+            } else {
+                self.branches.push(child);
+            }
+            if node < self.tree.messages {
+                return Some(ThreadStep::Message(self.uids[node as usize]));
+            }
         }
-        out.push(b')');
-        true
+        if std::mem::take(&mut self.is_at_leaf) { Some(ThreadStep::Close) } else { self.next_list() }
     }
 }
 

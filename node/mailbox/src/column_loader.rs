@@ -4,26 +4,24 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_message::{Section, references};
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_stores::mailstore::Snapshot;
 use sterna_storage_types::{MailboxKey, Uid, UidSet};
 
-use super::context::CommandContext;
-use super::memory::{grow, hold};
-use super::message_loader::{LoadedMessage, LoadedSummary, MessageLoader, RequiredData, runs};
-use super::pacer::{Pacer, compute_if};
-use super::progress::Progress;
-use crate::columns::cache::IMAP_COLUMN_OCTETS;
+use crate::columns::cache::COLUMN_OCTETS;
 use crate::columns::{Column, ColumnKey, ColumnKind, ValueSource};
-use crate::response::CommandResult;
+use crate::error::MailboxResult;
+use crate::memory::grow;
+use crate::message_loader::{
+    LoadedSummary, MessageLoader, MessageRecords, RequiredData, batches, read_references,
+};
+use crate::pacer::{Pacer, compute_if};
+use crate::progress::Progress;
 
 /// With at least this many messages, SORT and THREAD compute their result on a separate thread, so that they
 /// do not delay other sessions. SORT compares precomputed ranks, which is faster, so it needs more messages
 /// to reach this threshold.
-pub(super) const IMAP_OFFLOAD_MESSAGES: usize = 2_000;
-/// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
-pub const IMAP_HEADER_OCTETS: u64 = 1 << 20;
+pub(crate) const OFFLOAD_MESSAGES: usize = 2_000;
 
 /// Adding messages to a cached column means copying the whole column. That is not worthwhile for a command
 /// that needs few messages. So a command updates the cached column only if the command needs at least
@@ -32,7 +30,7 @@ const MIN_SHARE: u64 = 16;
 
 /// How complete the columns must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Coverage {
+pub(crate) enum Coverage {
     /// The columns contain every wanted message that still exists. Loading fails if memory is short.
     Whole,
     /// The columns contain as many messages as fit into the cache and into free memory.
@@ -40,11 +38,11 @@ pub(super) enum Coverage {
 }
 
 /// Loads columns of one mailbox.
-pub(super) struct ColumnLoader<'c> {
-    pub(super) source: MessageLoader<'c>,
+pub(crate) struct ColumnLoader<'c> {
+    pub(crate) loader: MessageLoader<'c>,
     /// The messages that the client knows.
-    pub(super) known: &'c Snapshot,
-    pub(super) coverage: Coverage,
+    pub(crate) known: &'c Snapshot,
+    pub(crate) coverage: Coverage,
 }
 
 /// A column to which messages are being added.
@@ -57,22 +55,22 @@ struct Extension {
 }
 
 impl ColumnLoader<'_> {
-    /// Returns one column for each entry of `kinds`, and the memory reservation for newly built columns. If
-    /// `call` is given, reports the progress to the client.
-    pub(super) async fn load(
+    /// Returns one column for each entry of `kinds`, and the memory reservation for newly built columns.
+    pub(crate) async fn load(
         &self,
-        mut call: Option<&mut CommandContext<'_>>,
+        progress: &mut Progress<'_>,
         kinds: &[ColumnKind],
         wanted: &UidSet,
-    ) -> CommandResult<(Vec<Arc<Column>>, Reservation)> {
-        let mut held = self.source.context.budget.empty_reservation();
+    ) -> MailboxResult<(Vec<Arc<Column>>, Reservation)> {
+        let mut held = self.loader.context.budget.empty_reservation();
         let mut columns: Vec<Extension> = kinds.iter().map(|kind| self.cached(*kind, wanted)).collect();
         let missing = self.missing(&columns, wanted);
         let summaries = kinds.iter().any(|kind| kind.needs_summary());
-        let mut progress = Progress::new(missing.len());
+        progress.begin(missing.len());
         let mut pacer = Pacer::new();
-        'reading: for run in runs(self.known, &missing) {
-            let (messages, _held) = self.source.read(&run, RequiredData { records: true, summaries }).await?;
+        'reading: for batch in batches(self.known, &missing) {
+            let (messages, _held) =
+                self.loader.read(&batch, RequiredData { records: true, summaries }).await?;
             for message in &messages {
                 pacer.step().await;
                 self.add(&mut columns, message, summaries).await?;
@@ -85,9 +83,7 @@ impl ColumnLoader<'_> {
                     break 'reading;
                 }
             }
-            if let Some(call) = call.as_deref_mut() {
-                progress.advance_by(call, messages.len() as u64).await?;
-            }
+            progress.advance(messages.len() as u64).await?;
         }
         let mut finished = Vec::with_capacity(columns.len());
         for column in columns {
@@ -97,7 +93,7 @@ impl ColumnLoader<'_> {
     }
 
     fn cached(&self, kind: ColumnKind, wanted: &UidSet) -> Extension {
-        let MessageLoader { context, account, mailbox } = self.source;
+        let MessageLoader { context, account, mailbox } = self.loader;
         let mailbox = MailboxKey { account, mailbox };
         let key = ColumnKey { mailbox, uid_validity: self.known.uid_validity, kind };
         let mut base = context.columns.get(&key);
@@ -128,31 +124,24 @@ impl ColumnLoader<'_> {
     async fn add(
         &self,
         columns: &mut [Extension],
-        message: &LoadedMessage,
+        message: &MessageRecords,
         summaries: bool,
-    ) -> CommandResult<()> {
+    ) -> MailboxResult<()> {
         let Some(record) = &message.record else { return Ok(()) };
-        let loaded = if summaries { self.source.summary(message).await? } else { None };
+        let loaded = if summaries { self.loader.summary(message).await? } else { None };
         if summaries && loaded.is_none() {
             return Ok(());
         }
         let summary = loaded.as_ref().map(LoadedSummary::get).transpose()?;
         let (summary, mut from_header) = (summary.as_ref(), None);
-        // Summaries that an older release wrote lack the message ids of the References field. These ids must
-        // then be read from the message's header.
-        if let Some(summary) = summary.filter(|summary| summary.references.is_none())
+        if let Some(summary) = summary
             && columns.iter().any(|column| column.key.kind == ColumnKind::Thread)
         {
-            let reader = self.source.context.store.read(record).await?;
-            let prefix = u64::from(record.local_header_octets);
-            let range = Section::Header.range(&summary.structure, prefix).unwrap_or(0..0);
-            let end = range.end.min(IMAP_HEADER_OCTETS).min(reader.len());
-            let _held = hold(&self.source.context.budget, end as usize).await?;
-            let header = reader.read_all(range.start.min(end)..end).await?;
-            from_header = Some(references::from_header(&header, &summary.envelope));
+            let context = self.loader.context;
+            from_header = read_references(context.store, Some(context.budget), record, summary).await?;
         }
         let references = from_header.as_deref().or_else(|| summary?.references.as_deref());
-        let hashes = &self.source.context.columns.hashes;
+        let hashes = &self.loader.context.columns.hashes;
         let from = ValueSource { record, summary, references: references.unwrap_or_default(), hashes };
         for column in columns.iter_mut().filter(|column| !column.base.contains(record.uid)) {
             column.added.push(record.uid, |out| column.key.kind.write(from, out));
@@ -169,7 +158,7 @@ impl ColumnLoader<'_> {
         // Long values take as long to compare as many short ones.
         let work = (base.len() + added.len()).max((base.octets() + added.octets()) / 256);
         let known = self.known;
-        let merged = compute_if(work >= IMAP_OFFLOAD_MESSAGES, move || {
+        let merged = compute_if(work >= OFFLOAD_MESSAGES, move || {
             // Keep the UIDs from `uid_next` on: another session may have added messages to the column that
             // this session's client does not know yet.
             let keep = |uid: Uid| uid.get() >= known.uid_next || known.by_uid(uid).is_some();
@@ -177,7 +166,7 @@ impl ColumnLoader<'_> {
         });
         let merged = merged.await;
         if is_cached {
-            self.source.context.columns.insert(key, &merged);
+            self.loader.context.columns.insert(key, &merged);
         }
         merged
     }
@@ -192,6 +181,6 @@ impl Extension {
 
     /// Whether another message could make the merged column too large for the cache.
     fn is_full(&self) -> bool {
-        self.base.octets() + self.added.octets() > IMAP_COLUMN_OCTETS / 4 * 3
+        self.base.octets() + self.added.octets() > COLUMN_OCTETS / 4 * 3
     }
 }

@@ -1,0 +1,29 @@
+//! Reserves the memory that a command holds while it waits, from the budget of its account.
+
+use std::time::Duration;
+
+use sterna_gateway_net::budget::{Budget, Reservation};
+
+use crate::error::MailboxResult;
+
+/// How long a command waits for memory from the node's budget.
+pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A buffer of up to this many octets needs no reservation. Ordinary commands therefore never wait for memory,
+/// and a command holds only a few such buffers.
+pub const UNRESERVED_OCTETS: usize = 128 * 1024;
+
+/// Reserves `octets`, an upper estimate.
+pub async fn hold(budget: &Budget, octets: usize) -> MailboxResult<Reservation> {
+    let mut held = budget.empty_reservation();
+    grow(&mut held, octets.min(budget.max_reservation_octets())).await?;
+    Ok(held)
+}
+
+/// Enlarges a reservation.
+pub async fn grow(held: &mut Reservation, octets: usize) -> MailboxResult<()> {
+    if octets > UNRESERVED_OCTETS {
+        held.grow_to(octets, MEMORY_TIMEOUT).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,16 @@
+//! Finds the messages of a mailbox that meet a condition.
+//!
+//! In reading order: `expression` (AND, OR and NOT over tests that may be undecided), `criterion` (the
+//! tests), `compiled` (a query, evaluated on the data that is loaded so far), `indexed_texts` (the search
+//! index), `search` (loads data until every message is decided).
+
+mod compiled;
+mod criterion;
+mod expression;
+mod indexed_texts;
+mod search;
+
+pub use compiled::{CompiledQuery, QuerySize};
+pub use criterion::{Criterion, Days, Query};
+pub use expression::Expression;
+pub use search::MailboxSearch;

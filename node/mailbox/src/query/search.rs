@@ -1,0 +1,236 @@
+//! Finds the messages that match a search. Uses the search index and the columns first, and reads only the
+//! messages that neither of them covers.
+
+use futures::StreamExt as _;
+use sterna_gateway_message::search::TextMatch;
+use sterna_gateway_message::{Section, Summary};
+use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
+use sterna_storage_stores::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
+use sterna_storage_types::UidSet;
+
+use super::compiled::{CompiledQuery, KnownData, is_in_envelope};
+use super::indexed_texts::IndexedTexts;
+use crate::column_loader::{ColumnLoader, Coverage};
+use crate::error::MailboxResult;
+use crate::memory;
+use crate::message_loader::{MessageLoader, MessageRecords, READ_HEADER_OCTETS, RequiredData, batches};
+use crate::pacer::Pacer;
+use crate::progress::Progress;
+use crate::search::{MessageText, TextSection};
+
+/// A search in one mailbox.
+#[derive(Clone, Copy)]
+pub struct MailboxSearch<'s> {
+    /// Reads the mailbox.
+    pub loader: MessageLoader<'s>,
+    /// The messages that the client knows.
+    pub known: &'s Snapshot,
+    /// What is searched for.
+    pub query: &'s CompiledQuery,
+}
+
+impl MailboxSearch<'_> {
+    /// Returns all messages that match. The caller reserves the memory for the lists of UIDs.
+    pub async fn all(&self, progress: &mut Progress<'_>) -> MailboxResult<UidSet> {
+        let mut found = UidSet::new();
+        let mut open = UidSet::new();
+        let mut pacer = Pacer::new();
+        for message in self.known.messages() {
+            pacer.spend(self.query.keys).await;
+            self.query.decide(&self.query.evidence(message), &mut found, &mut open);
+        }
+        if !open.is_empty() {
+            self.match_in_store(&open, &mut found, progress).await?;
+        }
+        Ok(found)
+    }
+
+    /// Returns the messages of `wanted` that match. Use it for queries that the snapshot alone cannot decide.
+    pub async fn among(&self, wanted: &UidSet) -> MailboxResult<UidSet> {
+        let mut found = UidSet::new();
+        self.match_in_store(wanted, &mut found, &mut Progress::unreported()).await?;
+        Ok(found)
+    }
+
+    /// Evaluates the search on `open`, the messages that the view alone could not decide. Adds the matches to
+    /// `found`.
+    async fn match_in_store(
+        &self,
+        open: &UidSet,
+        found: &mut UidSet,
+        progress: &mut Progress<'_>,
+    ) -> MailboxResult<()> {
+        let Self { loader, known, query } = *self;
+        let indexed = IndexedTexts::look_up(loader, query, open).await?;
+        let open = &indexed.decide(query, known, open, found).await;
+        let open = &self.match_in_columns(&indexed, open, found, progress).await?;
+        let reads_texts = !query.texts.is_empty() && !indexed.covers(open);
+        let wanted = RequiredData { records: true, summaries: query.summaries || reads_texts };
+        let reads_octets = query.headers || reads_texts;
+        let ahead = if reads_octets { loader.room_ahead(open.len()) } else { None };
+        progress.begin(open.len());
+        let mut pacer = Pacer::new();
+        for batch in batches(known, open) {
+            let (messages, _held) = loader.read(&batch, wanted).await?;
+            let mut unsure = Vec::new();
+            for records in &messages {
+                pacer.step().await;
+                progress.advance(1).await?;
+                let Some(candidate) = Candidate::new(known, records, indexed.of(records.uid)) else {
+                    continue;
+                };
+                match candidate.decide(query)? {
+                    Some(true) => found.insert(records.uid),
+                    Some(false) => {}
+                    None => unsure.push(candidate),
+                }
+            }
+            let mut readers = loader.octets(unsure.iter().map(|candidate| candidate.records), ahead.as_ref());
+            for candidate in unsure {
+                pacer.step().await;
+                let Some(reader) = readers.next().await else { break };
+                if Box::pin(matches(loader, query, &candidate, &reader?)).await? {
+                    found.insert(candidate.records.uid);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Evaluates the search on the columns alone, and adds the matches to `found`. Returns the messages that
+    /// remain undecided.
+    async fn match_in_columns(
+        &self,
+        indexed: &IndexedTexts,
+        open: &UidSet,
+        found: &mut UidSet,
+        progress: &mut Progress<'_>,
+    ) -> MailboxResult<UidSet> {
+        let Self { loader, known, query } = *self;
+        let kinds = &query.columns;
+        if kinds.is_empty() || open.is_empty() {
+            return Ok(open.clone());
+        }
+        let column_loader = ColumnLoader { loader, known, coverage: Coverage::BestEffort };
+        let (columns, _held) = column_loader.load(progress, kinds, open).await?;
+        let mut cursors: Vec<_> = columns.iter().map(|column| column.entries(open).peekable()).collect();
+        let (mut values, mut undecided) = (Vec::new(), UidSet::new());
+        let mut pacer = Pacer::new();
+        for message in known.messages_in(open) {
+            values.clear();
+            for ((kind, column), cursor) in kinds.iter().zip(&columns).zip(&mut cursors) {
+                while cursor.next_if(|(_, uid)| *uid < message.uid).is_some() {}
+                let entry = cursor.next_if(|(_, uid)| *uid == message.uid);
+                values.extend(entry.map(|(at, _)| (*kind, column.value(at))));
+            }
+            let texts = indexed.of(message.uid);
+            let evidence = KnownData { values: &values, texts: texts.as_deref(), ..query.evidence(message) };
+            query.decide(&evidence, found, &mut undecided);
+            let octets: usize = values.iter().map(|(_, value)| value.len()).sum();
+            pacer.spend(query.keys + query.envelopes.len() * octets).await;
+        }
+        Ok(undecided)
+    }
+}
+
+/// A message that may match, with the data that is available without reading the message itself.
+struct Candidate<'f> {
+    message: MessageEntry<'f>,
+    records: &'f MessageRecords,
+    record: &'f MessageMetadata,
+    /// For each text key, whether its text was found; `None` if the index does not cover the message.
+    texts: Option<Vec<bool>>,
+}
+
+impl<'f> Candidate<'f> {
+    /// Returns `None` if the message no longer exists.
+    fn new(known: &'f Snapshot, records: &'f MessageRecords, texts: Option<Vec<bool>>) -> Option<Self> {
+        Some(Self { message: known.by_uid(records.uid)?, records, record: records.record.as_ref()?, texts })
+    }
+
+    fn evidence(&self, query: &CompiledQuery) -> KnownData<'_> {
+        KnownData { record: Some(self.record), texts: self.texts.as_deref(), ..query.evidence(self.message) }
+    }
+
+    /// Returns whether the message matches, if its record and its stored summary decide that. The decoded summary
+    /// is not kept, because it is many times as large as the stored one.
+    fn decide(&self, query: &CompiledQuery) -> MailboxResult<Option<bool>> {
+        let stored = self.records.summary.as_deref().filter(|stored| query.summaries && !stored.is_empty());
+        let summary = stored.map(Summary::decode).transpose()?;
+        let mut evidence = self.evidence(query);
+        if let Some((stored, summary)) = stored.zip(summary.as_ref()) {
+            query.add_summary(&mut evidence, summary, stored.len());
+        }
+        Ok(query.matches(&evidence))
+    }
+}
+
+/// Reads only as much of a message as is needed to decide whether it matches.
+async fn matches(
+    loader: MessageLoader<'_>,
+    query: &CompiledQuery,
+    candidate: &Candidate<'_>,
+    reader: &MessageReader,
+) -> MailboxResult<bool> {
+    let record = candidate.record;
+    let Some(loaded) = loader.summary(candidate.records).await? else { return Ok(false) };
+    let summary = &loaded.get()?;
+    let (mut envelopes, mut pacer) = (Vec::with_capacity(query.envelopes.len()), Pacer::new());
+    for (field, needle) in &query.envelopes {
+        envelopes.push(is_in_envelope(needle, *field, summary));
+        pacer.spend(loaded.stored_octets()).await;
+    }
+    let mut evidence = KnownData { envelopes: Some(&envelopes), ..candidate.evidence(query) };
+    query.add_summary(&mut evidence, summary, loaded.stored_octets());
+    if let Some(answer) = query.matches(&evidence) {
+        return Ok(answer);
+    }
+    let _held = memory::hold(loader.context.budget, reading_octets(summary, reader)).await?;
+    let (header, mut fields);
+    if query.headers {
+        let range =
+            Section::Header.range(&summary.structure, u64::from(record.local_header_octets)).unwrap_or(0..0);
+        header = reader.read_all(0..range.end.min(READ_HEADER_OCTETS).min(reader.len())).await?;
+        evidence.header = Some(&header);
+        fields = Vec::with_capacity(query.fields.len());
+        for field in &query.fields {
+            fields.push(field.needle.is_in_field(&header, &field.name));
+            pacer.spend(header.len()).await;
+        }
+        evidence.fields = Some(&fields);
+        if let Some(answer) = query.matches(&evidence) {
+            return Ok(answer);
+        }
+    }
+    if evidence.texts.is_some() {
+        return Ok(false);
+    }
+    let local_header_octets = record.local_header_octets;
+    let texts = texts(query, MessageText { reader, summary, local_header_octets }).await?;
+    evidence.texts = Some(&texts);
+    Ok(query.matches(&evidence).unwrap_or(false))
+}
+
+/// Returns which of the texts the message contains. All texts are searched for in one pass.
+async fn texts(query: &CompiledQuery, message: MessageText<'_>) -> MailboxResult<Vec<bool>> {
+    let mut searches: Vec<_> =
+        query.texts.iter().map(|text| (text.with_header, TextMatch::new(&text.needle))).collect();
+    let with_header = query.texts.iter().any(|text| text.with_header);
+    let search = |section: TextSection, text: &str| {
+        for (with_header, search) in &mut searches {
+            if *with_header || section == TextSection::Body {
+                search.push(text);
+            }
+        }
+        searches.iter().any(|(_, search)| !search.is_found())
+    };
+    message.read(with_header, search).await?;
+    Ok(searches.iter().map(|(_, search)| search.is_found()).collect())
+}
+
+/// Returns the memory for searching a message: the read-ahead, and its longest header in up to six forms.
+fn reading_octets(summary: &Summary<'_>, reader: &MessageReader) -> usize {
+    let headers = summary.structure.parts().iter().map(|part| part.header.end - part.header.start);
+    let longest = headers.max().unwrap_or(0).min(READ_HEADER_OCTETS);
+    (reader.len().min(BODY_READ_AHEAD_OCTETS) + 6 * longest) as usize
+}

@@ -1,0 +1,40 @@
+//! Builds the JMAP service, which the HTTP ports serve.
+
+use std::sync::Arc;
+
+use sterna_gateway_delivery::inbound::submission::Submission;
+use sterna_node_config::Config;
+use sterna_node_imap::ImapContext;
+use sterna_node_jmap::{JmapConfig, JmapContext, JmapServices};
+
+use crate::context::NodeContext;
+
+/// Builds the state of JMAP. It shares IMAP's cache of columns, and its queue for the spam filters.
+pub(super) fn build(
+    config: &Config,
+    runtime: &NodeContext,
+    imap: &ImapContext,
+    submission: Arc<Submission>,
+) -> Arc<JmapContext> {
+    let services = JmapServices {
+        store: runtime.stores.mail.clone(),
+        bodies: runtime.stores.bodies.clone(),
+        directory: runtime.stores.directory.clone(),
+        authenticator: runtime.authenticator.clone(),
+        budget: runtime.budget.clone(),
+        drain: runtime.drain.clone(),
+        teacher: imap.teacher.clone(),
+        columns: imap.columns.clone(),
+        submission,
+        push: runtime.push.clone(),
+    };
+    let settings = JmapConfig {
+        host_name: config.host_name().to_string(),
+        recipients: config.smtp.recipients,
+        message_octets: config.smtp.message_octets,
+        search_index: config.search.index,
+        trusted_networks: config.login.trusted_networks.clone(),
+        upload_origins: config.http.upload_origins.clone(),
+    };
+    Arc::new(JmapContext::new(services, settings))
+}
