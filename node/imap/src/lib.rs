@@ -11,7 +11,6 @@ mod context;
 mod driver;
 pub mod response;
 pub mod session;
-pub mod warm_up;
 
 pub use config::ImapConfig;
 pub use context::ImapContext;
@@ -19,4 +18,3 @@ pub use driver::append::IMAP_APPEND_MESSAGES;
 pub use driver::connection::{IMAP_COMMAND_OCTETS, IMAP_COMMAND_OCTETS_BEFORE_LOGIN};
 pub use driver::serve;
 pub use sterna_node_mailbox::columns::ColumnCache;
-pub use warm_up::warm_up;

@@ -310,20 +310,3 @@ async fn exists_does_not_wait_for_recent_commit() {
     drop(stalled);
     assert_eq!(client.line().await.as_deref(), Some("* 1 RECENT"));
 }
-
-#[tokio::test]
-async fn warm_up_leaves_messages_recent() {
-    let node = Node::start(&Setting::default()).await;
-    node.file("INBOX", Flags::default(), large_message(100)).await;
-    assert!(sterna_node_imap::warm_up(&node.context).await);
-    let mut client = node.connect().await;
-    client.log_in(false).await;
-    client.send(b"s SELECT INBOX\r\n").await;
-    let recent = loop {
-        let line = client.line().await.expect("an answer");
-        if line.ends_with(" RECENT") {
-            break line;
-        }
-    };
-    assert_eq!(recent, "* 1 RECENT");
-}

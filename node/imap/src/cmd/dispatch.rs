@@ -16,10 +16,7 @@ use crate::session::selected::Expunges;
 
 /// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
-// The future is boxed for two reasons. First, an idle connection then needs no memory for the future. Second,
-// all callers share one copy of the machine code, so `warm_up` pages in the same code that later runs for
-// clients.
-#[inline(never)]
+// The future is boxed, so that an idle connection needs no memory for it.
 pub(crate) fn run<'a>(call: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
     Box::pin(run_with_updates(call, command))
 }

@@ -14,8 +14,7 @@ const IMAP_BULK_OUTPUT_OCTETS: usize = 64 * 1024;
 
 /// Buffered writer to the client.
 pub(crate) struct Output<'c> {
-    /// `None` if the responses are discarded.
-    connection: Option<&'c mut Connection>,
+    connection: &'c mut Connection,
     timeout: Duration,
     /// The buffer is sent when it contains this many octets.
     write_octets: usize,
@@ -27,12 +26,7 @@ impl<'c> Output<'c> {
     /// Writes the contents of `buffer` to `connection`. A write fails if the client accepts nothing for
     /// `timeout`.
     pub(crate) fn new(connection: &'c mut Connection, buffer: &'c mut Vec<u8>, timeout: Duration) -> Self {
-        Self { connection: Some(connection), timeout, ..Self::discarding(buffer) }
-    }
-
-    /// Returns a writer for a command that has no client.
-    pub(crate) fn discarding(buffer: &'c mut Vec<u8>) -> Self {
-        Self { connection: None, timeout: Duration::ZERO, write_octets: IMAP_OUTPUT_OCTETS, buffer }
+        Self { connection, timeout, write_octets: IMAP_OUTPUT_OCTETS, buffer }
     }
 
     /// Switches to fewer and larger writes. The caller must hold memory from the node's budget until
@@ -63,9 +57,9 @@ impl<'c> Output<'c> {
 
     /// Sends the whole buffer.
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
-        let sent = match &mut self.connection {
-            Some(connection) if !self.buffer.is_empty() => connection.write(self.buffer, self.timeout).await,
-            _ => Ok(()),
+        let sent = match self.buffer.is_empty() {
+            true => Ok(()),
+            false => self.connection.write(self.buffer, self.timeout).await,
         };
         self.buffer.clear();
         // One large literal must not leave a large buffer behind.
@@ -80,9 +74,6 @@ impl<'c> Output<'c> {
             return self.drain().await;
         }
         self.flush().await?;
-        match &mut self.connection {
-            Some(connection) => connection.write(octets, self.timeout).await,
-            None => Ok(()),
-        }
+        self.connection.write(octets, self.timeout).await
     }
 }

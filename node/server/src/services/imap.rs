@@ -48,13 +48,6 @@ pub(super) fn bind(
         recent: RecentMarks::default(),
         columns: imap::ColumnCache::default(),
     });
-    let (drain, cold) = (runtime.drain.clone(), context.clone());
-    runtime.drain.spawn(async move {
-        tokio::select! {
-            () = drain.started() => {}
-            _ = imap::warm_up(&cold) => {}
-        }
-    });
     let tls = TlsMode::ImplicitTls(tls);
     for (name, addresses, mode) in
         [("imap", &config.imap.imap, TlsMode::Plain), ("imaps", &config.imap.imaps, tls)]
