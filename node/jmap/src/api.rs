@@ -11,15 +11,15 @@ use sterna_gateway_smtp::Peer;
 use sterna_storage_stores::directory::Account;
 use sterna_storage_types::Credential;
 
-use super::capabilities;
-use super::context::JmapContext;
-use super::dispatch::{Method, Responses};
-use super::error::{MethodError, MethodResult, shortened};
-use super::json_size::{memory_octets, parsed_octets, quoted_octets, text_octets};
-use super::references::{Response, resolve};
-use super::request::Request;
-use super::request_budget::{Held, Output, RequestBudget};
-use crate::capabilities::JMAP_CALLS;
+use crate::capabilities::{self, JMAP_CALLS};
+use crate::context::JmapContext;
+use crate::dispatch::{Method, Responses};
+use crate::error::{MethodError, MethodResult, shortened};
+use crate::error_type::ErrorType;
+use crate::json_size::{memory_octets, parsed_octets, quoted_octets, text_octets};
+use crate::references::{Response, resolve};
+use crate::request::Request;
+use crate::request_budget::{Held, Output, RequestBudget};
 
 /// Time limit for running the method calls of a request, after the request has been read. A search in the
 /// text of a large account can take a good part of that time.
@@ -30,29 +30,52 @@ const PARSED_REQUEST_OCTETS: usize = 64 << 20;
 /// Longest id (RFC 8620 §1.2).
 const ID_OCTETS: usize = 255;
 
+/// The `type` of a [`RequestError`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RequestErrorType {
+    Limit,
+    NotJson,
+    NotRequest,
+    UnknownCapability,
+}
+
+impl RequestErrorType {
+    /// Returns the name without the URN prefix that all types share.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Limit => "limit",
+            Self::NotJson => "notJSON",
+            Self::NotRequest => "notRequest",
+            Self::UnknownCapability => "unknownCapability",
+        }
+    }
+}
+
 /// Why a whole request is rejected (RFC 8620 §3.6.1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RequestError {
-    /// The error type, without the URN prefix that all types share.
-    pub(crate) kind: &'static str,
+    pub(crate) kind: RequestErrorType,
     pub(crate) detail: String,
     /// Name of the limit that was exceeded.
     pub(crate) limit: Option<&'static str>,
 }
 
 impl RequestError {
-    pub(crate) fn new(kind: &'static str, detail: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: RequestErrorType, detail: impl Into<String>) -> Self {
         Self { kind, detail: shortened(detail), limit: None }
     }
 
     /// Returns the error for a request that exceeds one of the limits in the session object.
     pub(crate) fn limit(name: &'static str) -> Self {
-        Self { limit: Some(name), ..Self::new("limit", format!("the request exceeds {name}")) }
+        Self {
+            limit: Some(name),
+            ..Self::new(RequestErrorType::Limit, format!("the request exceeds {name}"))
+        }
     }
 
     /// Returns the error as problem details (RFC 7807).
     pub(crate) fn into_value(self) -> Value {
-        let kind = format!("urn:ietf:params:jmap:error:{}", self.kind);
+        let kind = format!("urn:ietf:params:jmap:error:{}", self.kind.name());
         let mut problem = json!({"type": kind, "status": 400, "detail": self.detail});
         if let Some(limit) = self.limit {
             problem["limit"] = limit.into();
@@ -100,12 +123,15 @@ pub(crate) struct RequestObject {
 impl RequestObject {
     pub(crate) fn from_value(value: Value) -> Result<Self, RequestError> {
         let request: Self = serde_json::from_value(value)
-            .map_err(|error| RequestError::new("notRequest", error.to_string()))?;
+            .map_err(|error| RequestError::new(RequestErrorType::NotRequest, error.to_string()))?;
         if let Some(unknown) = request.using.iter().find(|name| !capabilities::ALL.contains(&name.as_str())) {
-            return Err(RequestError::new("unknownCapability", format!("{unknown} is not supported")));
+            return Err(RequestError::new(
+                RequestErrorType::UnknownCapability,
+                format!("{unknown} is not supported"),
+            ));
         }
         if request.created_ids.iter().flat_map(HashMap::values).any(|id| id.len() > ID_OCTETS) {
-            return Err(RequestError::new("notRequest", "an id in createdIds is too long"));
+            return Err(RequestError::new(RequestErrorType::NotRequest, "an id in createdIds is too long"));
         }
         match request.method_calls.len() > JMAP_CALLS {
             true => Err(RequestError::limit("maxCallsInRequest")),
@@ -116,7 +142,7 @@ impl RequestObject {
 
 /// Parses JSON, and returns it with its charge. Nesting is limited to 128 levels.
 pub(crate) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(Value, Held), Failure> {
-    let not_json = |error: serde_json::Error| RequestError::new("notJSON", error.to_string());
+    let not_json = |error: serde_json::Error| RequestError::new(RequestErrorType::NotJson, error.to_string());
     // The parser copies a string with escapes into a buffer.
     let _buffer = budget.hold(text.len()).await?;
     let octets = parsed_octets(text, PARSED_REQUEST_OCTETS).map_err(not_json)?;
@@ -162,7 +188,8 @@ pub(crate) async fn answer(
         }
     };
     let finished = tokio::time::timeout(JMAP_REQUEST_TIMEOUT, calls).await;
-    finished.map_err(|_| MethodError::described("serverUnavailable", "the request took too long"))?;
+    finished
+        .map_err(|_| MethodError::described(ErrorType::ServerUnavailable, "the request took too long"))?;
     if has_created_ids {
         response["createdIds"] = request.created.into_iter().collect();
     }
@@ -197,7 +224,10 @@ impl ResponseList {
             match self.add((name.to_owned(), value, id.to_owned())).await {
                 // Any other error would tell the client that nothing has changed (RFC 8620 §3.6.2).
                 Err(_) if method.right.allows_changes() => {
-                    return Err(MethodError::described("serverPartialFail", "no memory for the response"));
+                    return Err(MethodError::described(
+                        ErrorType::ServerPartialFail,
+                        "no memory for the response",
+                    ));
                 }
                 added => added?,
             }
@@ -229,7 +259,7 @@ impl ResponseList {
         let triple = |(name, value, id): Response| Value::Array(vec![name.into(), value, id.into()]);
         response["methodResponses"] = self.list.into_iter().map(triple).collect();
         let mut text = Vec::with_capacity(octets);
-        serde_json::to_writer(&mut text, &response).map_err(|_| MethodError::new("serverFail"))?;
+        serde_json::to_writer(&mut text, &response).map_err(|_| MethodError::new(ErrorType::ServerFail))?;
         Ok(self.text.attach(text))
     }
 }
@@ -250,7 +280,7 @@ mod tests {
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
         match runtime.block_on(parse).err()? {
-            Failure::Rejected(error) => Some(error.kind),
+            Failure::Rejected(error) => Some(error.kind.name()),
             Failure::Unavailable(error) => panic!("{error:?}"),
         }
     }

@@ -12,14 +12,14 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::blobs::{Blob, BlobId, BlobSource, store_upload};
-use super::email_get::thread_of;
-use super::error::{MethodError, MethodResult, SetError};
-use super::ids;
-use super::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
-use super::objects::{GetArguments, SetResults, object_of};
-use super::request::{Request, arguments};
-use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
+use crate::blobs::{Blob, BlobId, BlobSource, store_upload};
+use crate::email_get::thread_of;
+use crate::error::{MethodError, MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::ids;
+use crate::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
+use crate::objects::{GetArguments, JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET, SetResults, object_of};
+use crate::request::{Request, arguments};
 use crate::request_budget::JMAP_RESPONSE_OCTETS;
 
 /// Maximum number of data sources that `Blob/upload` concatenates into one file (`maxDataSources`).
@@ -63,7 +63,7 @@ struct DataSource {
 pub(crate) async fn upload(request: &mut Request<'_>, given: Value) -> MethodResult {
     let UploadArguments { create } = arguments(given)?;
     if create.len() > JMAP_OBJECTS_IN_SET {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let mut results = SetResults::default();
     for (name, object) in in_order(create) {
@@ -107,7 +107,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
     let Upload { data, media_type } =
         serde_json::from_value(object).map_err(|error| invalid(&error.to_string()))?;
     if data.len() > JMAP_DATA_SOURCES {
-        return Err(SetError::new("tooLarge", "the number of sources exceeds maxDataSources"));
+        return Err(SetError::new(ErrorType::TooLarge, "the number of sources exceeds maxDataSources"));
     }
     let context = request.context;
     let mut writer = context.services.bodies.writer(request.account.domain);
@@ -119,7 +119,8 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
             }
             (None, None, Some(id), _) => {
                 let missing = || {
-                    SetError::new("blobNotFound", "there is no such file").with("notFound", vec![id.clone()])
+                    SetError::new(ErrorType::BlobNotFound, "there is no such file")
+                        .with("notFound", vec![id.clone()])
                 };
                 let part = load(request, &id, (offset, length), true).await?.ok_or_else(missing)?;
                 if part.is_truncated {
@@ -130,7 +131,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
             _ => return Err(invalid("a source needs one of data:asText, data:asBase64, blobId")),
         };
         if writer.size() + octets.len() as u64 > context.message_octets() {
-            return Err(SetError::new("tooLarge", "the file is larger than maxSizeBlobSet"));
+            return Err(SetError::new(ErrorType::TooLarge, "the file is larger than maxSizeBlobSet"));
         }
         writer.write(&octets).await?;
     }
@@ -190,7 +191,9 @@ fn count_read(request: &Request<'_>, octets: u64) -> MethodResult<()> {
     // An encoded part of the longest message must fit.
     let max_octets = request.context.message_octets().max(JMAP_RESPONSE_OCTETS as u64);
     match request.read_octets.fetch_add(octets, Ordering::Relaxed) + octets > max_octets {
-        true => Err(MethodError::described("requestTooLarge", "the request reads too much from files")),
+        true => {
+            Err(MethodError::described(ErrorType::RequestTooLarge, "the request reads too much from files"))
+        }
         false => Ok(()),
     }
 }
@@ -269,10 +272,10 @@ struct LookupArguments {
 pub(crate) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
     let LookupArguments { type_names, ids } = arguments(given)?;
     if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str())) {
-        return Err(MethodError::new("unknownDataType"));
+        return Err(MethodError::new(ErrorType::UnknownDataType));
     }
     if ids.len() > JMAP_OBJECTS_IN_GET {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let names: HashSet<&str> = type_names.iter().map(String::as_str).collect();
     let (folders, mut finder, mut list) = (request.folders().await?, request.finder(), Vec::new());

@@ -17,6 +17,7 @@ use sterna_storage_types::AccountId;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
 use crate::message_list::MessageLists;
 use crate::permits::Permits;
 use crate::request_budget::JMAP_WAIT;
@@ -126,6 +127,6 @@ impl JmapContext {
 async fn acquire(permits: &Permits<AccountId>, account: AccountId) -> MethodResult<OwnedSemaphorePermit> {
     match tokio::time::timeout(JMAP_WAIT, permits.of(account).acquire_owned()).await {
         Ok(Ok(permit)) => Ok(permit),
-        _ => Err(MethodError::described("serverUnavailable", "too many requests at the same time")),
+        _ => Err(MethodError::described(ErrorType::ServerUnavailable, "too many requests at the same time")),
     }
 }

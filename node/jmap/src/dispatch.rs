@@ -3,11 +3,12 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 
-use super::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SUBMISSION, VACATION};
-use super::error::{MethodError, MethodResult};
-use super::request::Request;
-use super::rights::Right;
-use super::{
+use crate::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SUBMISSION, VACATION};
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::request::Request;
+use crate::rights::Right;
+use crate::{
     blob_methods, email_changes, email_get, email_import, email_query, email_set, identity, mailbox_get,
     mailbox_set, push_subscription, quota, snippet, submission, vacation,
 };
@@ -96,7 +97,7 @@ impl Method {
     pub(crate) fn named(name: &str) -> MethodResult<&'static Self> {
         let is_wanted =
             |method: &&Self| method.name == name && capabilities::ALL.contains(&method.capability);
-        METHODS.iter().find(is_wanted).ok_or_else(|| MethodError::new("unknownMethod"))
+        METHODS.iter().find(is_wanted).ok_or_else(|| MethodError::new(ErrorType::UnknownMethod))
     }
 
     /// Runs the method, if the caller has its right.
@@ -112,7 +113,7 @@ async fn echo(_: &Request<'_>, given: Value) -> MethodResult {
 
 /// Fails: a client has access to only one account, so there is no other account to copy from.
 async fn copy(_: &Request<'_>, _: Value) -> MethodResult {
-    Err(MethodError::new("fromAccountNotFound"))
+    Err(MethodError::new(ErrorType::FromAccountNotFound))
 }
 
 #[cfg(test)]

@@ -18,12 +18,13 @@ use sterna_gateway_message::{MIME_PARTS, date};
 use sterna_node_mailbox::line_ends::{bare_line_feeds, needs_repair, with_line_ends};
 use sterna_storage_types::Timestamp;
 
-use super::blobs::BlobReader;
-use super::dates;
-use super::error::SetError;
-use super::header_forms::{Form, HeaderProperty};
-use super::json_size::memory_octets;
-use super::request_budget::Held;
+use crate::blobs::BlobReader;
+use crate::dates;
+use crate::error::SetError;
+use crate::error_type::ErrorType;
+use crate::header_forms::{Form, HeaderProperty};
+use crate::json_size::memory_octets;
+use crate::request_budget::Held;
 
 /// The properties that map to header fields. The fields are written in this order.
 const FIELDS: [(&str, &str, Form); 11] = [
@@ -174,7 +175,7 @@ impl<'c> EmailBuilder<'c> {
         }
         self.parts += 1;
         if self.parts > MIME_PARTS {
-            return Err(SetError::new("tooLarge", "the message has too many parts"));
+            return Err(SetError::new(ErrorType::TooLarge, "the message has too many parts"));
         }
         let mut take = |name: &str| match part.remove(name) {
             Some(Value::String(text)) => Some(clean(&text)),
@@ -269,7 +270,7 @@ impl<'c> EmailBuilder<'c> {
     /// Reads an attached file.
     async fn file(&mut self, blob: &str) -> Result<Vec<u8>, SetError> {
         let missing = || {
-            SetError::new("blobNotFound", "an attached file does not exist")
+            SetError::new(ErrorType::BlobNotFound, "an attached file does not exist")
                 .with("notFound", vec![blob.to_owned()])
         };
         let id = self.blobs.id(blob).ok_or_else(missing)?;
@@ -307,7 +308,7 @@ fn invalid(property: &str) -> SetError {
 }
 
 fn too_large(max_octets: u64) -> SetError {
-    SetError::new("tooLarge", "the message is too large").with("maxSize", max_octets)
+    SetError::new(ErrorType::TooLarge, "the message is too large").with("maxSize", max_octets)
 }
 
 /// Removes control characters, because they could be used to inject another header field.
@@ -342,7 +343,7 @@ fn header_fields(
         };
         *count += values.len();
         if *count > HEADER_FIELDS {
-            return Err(SetError::new("tooLarge", "the message has too many header fields"));
+            return Err(SetError::new(ErrorType::TooLarge, "the message has too many header fields"));
         }
         for value in values {
             let value = header_value(header.form, value).ok_or_else(|| invalid(&property))?;

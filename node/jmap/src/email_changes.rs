@@ -11,6 +11,7 @@ use sterna_storage_types::{AccountId, Error, MailboxId, ModSeq, Uid};
 use crate::email_rows::EmailRows;
 use crate::emails::JMAP_PARALLEL_READS;
 use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
 use crate::folders::Folders;
 use crate::ids::{self, EmailId, ThreadId};
 use crate::objects::ChangesArguments;
@@ -59,7 +60,7 @@ async fn identify(
 }
 
 fn cannot() -> MethodError {
-    MethodError::new("cannotCalculateChanges")
+    MethodError::new(ErrorType::CannotCalculateChanges)
 }
 
 impl EmailChanges {

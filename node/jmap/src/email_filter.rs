@@ -12,6 +12,7 @@ use sterna_storage_types::{Flags, MailboxId, UidSet};
 use crate::dates;
 use crate::email_rows::{EmailRows, Row};
 use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
 use crate::folders::Folders;
 use crate::ids::ThreadId;
 use crate::keywords::Flag;
@@ -70,7 +71,7 @@ pub(crate) enum Quantity {
 }
 
 fn unsupported(why: impl Into<String>) -> MethodError {
-    MethodError::described("unsupportedFilter", why)
+    MethodError::described(ErrorType::UnsupportedFilter, why)
 }
 
 impl Filter {

@@ -14,6 +14,7 @@ use crate::email_properties::{EmailProperties, MessageOctets, MessageView, Prope
 use crate::email_rows::EmailRows;
 use crate::emails::{Email, JMAP_PARALLEL_READS};
 use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
 use crate::folders::Folders;
 use crate::ids::{self, EmailId, ThreadId};
 use crate::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
@@ -43,7 +44,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         }
     };
     if wanted.len() > JMAP_OBJECTS_IN_GET {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let (mut known, mut not_found, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
     for id in wanted.iter().filter(|id| seen.insert(*id)) {
@@ -132,7 +133,7 @@ async fn load_summary(request: &Request<'_>, email: &Email) -> MethodResult<Load
     let (mailbox, uid) = (email.record.mailbox, email.record.uid);
     let loader = MessageLoader { context: request.context.mailboxes(), account: request.id(), mailbox };
     let message = MessageRecords { uid, record: Some(email.record.clone()), summary: None };
-    loader.summary(&message).await?.ok_or_else(|| MethodError::new("serverUnavailable"))
+    loader.summary(&message).await?.ok_or_else(|| MethodError::new(ErrorType::ServerUnavailable))
 }
 
 fn mailbox_ids(folders: &Folders, email: &Email) -> Value {
@@ -153,7 +154,7 @@ pub(crate) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResu
     let ParseArguments { blob_ids, properties } = arguments(given)?;
     let properties = EmailProperties::new(properties, false)?;
     if blob_ids.len() > JMAP_OBJECTS_IN_GET {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let (blobs, output) = (request.blobs(), request.budget.output());
     let (mut parsed, mut not_found) = (Map::new(), Vec::new());
@@ -218,7 +219,7 @@ pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodRes
         output.add(ID_OCTETS).await?;
         threads.entry(row.thread).or_default().insert((row.received_ms, row.id));
         if threads.len() > JMAP_OBJECTS_IN_GET {
-            return Err(MethodError::new("requestTooLarge"));
+            return Err(MethodError::new(ErrorType::RequestTooLarge));
         }
     }
     let object = |(id, emails): (ThreadId, BTreeSet<(i64, EmailId)>)| {

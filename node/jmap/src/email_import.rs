@@ -8,17 +8,17 @@ use sterna_node_mailbox::line_ends;
 use sterna_storage_stores::mailstore::{BodyRef, MessageMetadata};
 use sterna_storage_types::{Flags, Timestamp};
 
-use super::blobs::BlobSource;
-use super::error::{MethodError, MethodResult, SetError};
-use super::folders::Folders;
-use super::ids::{self, EmailId};
-use super::new_email::{NewEmail, mailboxes, store};
-use super::objects::check_state;
-use super::request::{Request, arguments};
-use super::request_budget::RequestBudget;
-use super::state::EmailState;
-use super::{dates, keywords};
-use crate::objects::JMAP_OBJECTS_IN_SET;
+use crate::blobs::BlobSource;
+use crate::error::{MethodError, MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::folders::Folders;
+use crate::ids::{self, EmailId};
+use crate::new_email::{NewEmail, mailboxes, store};
+use crate::objects::{JMAP_OBJECTS_IN_SET, check_state};
+use crate::request::{Request, arguments};
+use crate::request_budget::RequestBudget;
+use crate::state::EmailState;
+use crate::{dates, keywords};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -39,7 +39,7 @@ struct EmailImport {
 pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { if_in_state, emails } = arguments(given)?;
     if emails.len() > JMAP_OBJECTS_IN_SET {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let folders = request.folders().await?;
     let old = EmailState::of(&folders);
@@ -84,7 +84,7 @@ async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> R
     let record = blobs.record(&id).await?.ok_or_else(missing)?;
     let octets = blobs.load(blobs.open(&id).await?.ok_or_else(missing)?).await?;
     if octets.is_empty() {
-        return Err(SetError::new("invalidEmail", "the file is empty"));
+        return Err(SetError::new(ErrorType::InvalidEmail, "the file is empty"));
     }
     let received = match email.received_at {
         Some(text) => dates::parse(&text).ok_or_else(|| SetError::invalid(["receivedAt"], "not a date"))?,
@@ -98,7 +98,7 @@ async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> R
         let email = EmailId::new(&MessageMetadata { internal_date: received, ..record }, b"");
         // Importing the same file with the same date again would produce the same Email id.
         if request.finder().find(&[email]).await?.pop().flatten().is_some() {
-            let error = SetError::new("alreadyExists", "the file was imported before");
+            let error = SetError::new(ErrorType::AlreadyExists, "the file was imported before");
             return Err(error.with("existingId", email.to_string()));
         }
     }

@@ -10,19 +10,19 @@ use std::collections::HashSet;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::email_changes::EmailChanges;
-use super::email_filter::Filter;
-use super::email_rows::EmailRows;
-use super::email_sort::{Comparator, sorted};
-use super::error::{MethodError, MethodResult};
-use super::ids::{self, EmailId, ThreadId};
-use super::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
-use super::objects::Window;
-use super::query_changes::QueryChanges;
-use super::request::{Request, arguments};
-use super::request_budget::Held;
-use super::state::EmailState;
-use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_QUERY_IDS};
+use crate::email_changes::EmailChanges;
+use crate::email_filter::Filter;
+use crate::email_rows::EmailRows;
+use crate::email_sort::{Comparator, sorted};
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::ids::{self, EmailId, ThreadId};
+use crate::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
+use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_QUERY_IDS, Window};
+use crate::query_changes::QueryChanges;
+use crate::request::{Request, arguments};
+use crate::request_budget::Held;
+use crate::state::EmailState;
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -99,7 +99,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let given: ChangesArguments = arguments(given)?;
     let changes = EmailChanges::read(request, &given.since_query_state, JMAP_OBJECTS_IN_GET).await?;
     if changes.has_more {
-        return Err(MethodError::new("cannotCalculateChanges"));
+        return Err(MethodError::new(ErrorType::CannotCalculateChanges));
     }
     let Results { emails, depends_on_threads, _held, .. } = given.query.run(request).await?;
     let mut changed: HashSet<EmailId> = changes.created.iter().chain(&changes.updated).copied().collect();

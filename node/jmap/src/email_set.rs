@@ -10,16 +10,17 @@ use sterna_gateway_checks::filters::learning::Moved;
 use sterna_storage_stores::mailstore::{CopyTarget, FlagChange, KEYWORDS_PER_MESSAGE};
 use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, SystemFlag, Timestamp, UidSet};
 
-use super::email_builder::EmailBuilder;
-use super::emails::Email;
-use super::error::{MethodResult, SetError};
-use super::folders::Folders;
-use super::ids::{self, EmailId};
-use super::keywords::{self, Flag};
-use super::new_email::{NewEmail, mailboxes, store};
-use super::objects::{SetArguments, SetResults};
-use super::request::{Request, arguments};
-use super::{dates, state};
+use crate::email_builder::EmailBuilder;
+use crate::emails::Email;
+use crate::error::{MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::folders::Folders;
+use crate::ids::{self, EmailId};
+use crate::keywords::{self, Flag};
+use crate::new_email::{NewEmail, mailboxes, store};
+use crate::objects::{SetArguments, SetResults};
+use crate::request::{Request, arguments};
+use crate::{dates, state};
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let mut given: SetArguments = arguments(given)?;
@@ -94,7 +95,7 @@ fn patched(
     let mut target =
         Target { flags: email.flags(), mailboxes: email.copies.iter().map(|copy| copy.mailbox).collect() };
     for (path, value) in patch {
-        let invalid_patch = || SetError::new("invalidPatch", format!("{path} must be true or null"));
+        let invalid_patch = || SetError::new(ErrorType::InvalidPatch, format!("{path} must be true or null"));
         // The path is a JSON pointer, and is split into its tokens.
         let (property, key) = path.split_once('/').unwrap_or((&path, ""));
         let key = key.replace("~1", "/").replace("~0", "~");
@@ -126,7 +127,10 @@ fn patched(
         }
     }
     if target.flags.keywords.len() > KEYWORDS_PER_MESSAGE {
-        return Err(SetError::new("tooManyKeywords", format!("more than {KEYWORDS_PER_MESSAGE} keywords")));
+        return Err(SetError::new(
+            ErrorType::TooManyKeywords,
+            format!("more than {KEYWORDS_PER_MESSAGE} keywords"),
+        ));
     }
     match target.mailboxes.is_empty() {
         true => Err(SetError::invalid(["mailboxIds"], "an Email must be in at least one mailbox")),
@@ -212,7 +216,7 @@ impl Changes {
             if let Err(error) = result {
                 let error = match error {
                     sterna_storage_types::Error::TooLarge(why) => {
-                        SetError::new("tooManyKeywords", why.to_string())
+                        SetError::new(ErrorType::TooManyKeywords, why.to_string())
                     }
                     error => error.into(),
                 };
@@ -283,7 +287,7 @@ async fn update_all(
             continue;
         };
         let Value::Object(patch) = patch else {
-            results.update(key, Err(SetError::new("invalidPatch", "not an object")));
+            results.update(key, Err(SetError::new(ErrorType::InvalidPatch, "not an object")));
             continue;
         };
         match patched(request, folders, &email, patch) {

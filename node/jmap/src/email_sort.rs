@@ -10,15 +10,16 @@ use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::base_subject::BaseSubject;
 use sterna_storage_types::Uid;
 
-use super::collation::Collation;
-use super::email_filter::Quantity;
-use super::email_rows::EmailRows;
-use super::error::{MethodError, MethodResult};
-use super::header_forms;
-use super::keywords::Flag;
-use super::objects::check_sort;
-use super::request::Request;
-use super::request_budget::Held;
+use crate::collation::Collation;
+use crate::email_filter::Quantity;
+use crate::email_rows::EmailRows;
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::header_forms;
+use crate::keywords::Flag;
+use crate::objects::check_sort;
+use crate::request::Request;
+use crate::request_budget::Held;
 
 /// Properties by which a client can sort.
 pub(crate) const SORT_OPTIONS: [&str; 9] = [
@@ -102,7 +103,7 @@ async fn column(
     criterion: &Comparator,
     held: &mut Held,
 ) -> MethodResult<HashMap<usize, Key>> {
-    let unsupported = |why: &str| MethodError::described("unsupportedSort", why);
+    let unsupported = |why: &str| MethodError::described(ErrorType::UnsupportedSort, why);
     let collation =
         Collation::named(criterion.collation.as_deref()).ok_or_else(|| unsupported("unknown collation"))?;
     let flag = || {

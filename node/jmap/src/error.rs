@@ -4,6 +4,8 @@ use serde_json::{Map, Value, json};
 use sterna_node_mailbox::error::MailboxError;
 use sterna_storage_types::Error;
 
+use crate::error_type::ErrorType;
+
 /// Longest description of an error, in octets. A description may quote the request.
 const DESCRIPTION_OCTETS: usize = 500;
 
@@ -16,23 +18,23 @@ pub(crate) fn shortened(description: impl Into<String>) -> String {
 /// Why a method call failed.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct MethodError {
-    kind: &'static str,
+    kind: ErrorType,
     description: Option<String>,
 }
 
 pub(crate) type MethodResult<T = Value> = Result<T, MethodError>;
 
 impl MethodError {
-    pub(crate) fn new(kind: &'static str) -> Self {
+    pub(crate) fn new(kind: ErrorType) -> Self {
         Self { kind, description: None }
     }
 
-    pub(crate) fn described(kind: &'static str, description: impl Into<String>) -> Self {
+    pub(crate) fn described(kind: ErrorType, description: impl Into<String>) -> Self {
         Self { kind, description: Some(shortened(description)) }
     }
 
     pub(crate) fn invalid(description: impl Into<String>) -> Self {
-        Self::described("invalidArguments", description)
+        Self::described(ErrorType::InvalidArguments, description)
     }
 
     /// Returns the arguments of the `error` response.
@@ -48,10 +50,10 @@ impl From<Error> for MethodError {
     fn from(error: Error) -> Self {
         if error.is_temporary() {
             tracing::warn!(%error, "JMAP call failed temporarily, the client can retry");
-            return Self::new("serverUnavailable");
+            return Self::new(ErrorType::ServerUnavailable);
         }
         tracing::error!(%error, "JMAP call failed");
-        Self::new("serverFail")
+        Self::new(ErrorType::ServerFail)
     }
 }
 
@@ -59,14 +61,16 @@ impl From<MailboxError> for MethodError {
     fn from(error: MailboxError) -> Self {
         match error {
             MailboxError::Storage(error) => error.into(),
-            MailboxError::ShortOfMemory(_) | MailboxError::Disconnected(_) => Self::new("serverUnavailable"),
+            MailboxError::ShortOfMemory(_) | MailboxError::Disconnected(_) => {
+                Self::new(ErrorType::ServerUnavailable)
+            }
         }
     }
 }
 
 impl From<sterna_gateway_net::budget::Exhausted> for MethodError {
     fn from(_: sterna_gateway_net::budget::Exhausted) -> Self {
-        Self::described("serverUnavailable", "the server is short of memory")
+        Self::described(ErrorType::ServerUnavailable, "the server is short of memory")
     }
 }
 
@@ -75,9 +79,9 @@ impl From<sterna_gateway_net::budget::Exhausted> for MethodError {
 pub(crate) struct SetError(Map<String, Value>);
 
 impl SetError {
-    pub(crate) fn new(kind: &str, description: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: ErrorType, description: impl Into<String>) -> Self {
         Self(Map::from_iter([
-            ("type".to_owned(), kind.into()),
+            ("type".to_owned(), json!(kind)),
             ("description".to_owned(), shortened(description).into()),
         ]))
     }
@@ -88,11 +92,11 @@ impl SetError {
         description: impl Into<String>,
     ) -> Self {
         let properties: Vec<Value> = properties.into_iter().map(Into::into).collect();
-        Self::new("invalidProperties", description).with("properties", properties)
+        Self::new(ErrorType::InvalidProperties, description).with("properties", properties)
     }
 
     pub(crate) fn not_found() -> Self {
-        Self::new("notFound", "there is no such object")
+        Self::new(ErrorType::NotFound, "there is no such object")
     }
 
     pub(crate) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
@@ -109,18 +113,18 @@ impl From<Error> for SetError {
     fn from(error: Error) -> Self {
         match &error {
             Error::NotFound(_) => Self::not_found(),
-            Error::OverQuota(_) => Self::new("overQuota", "the quota is exceeded"),
-            Error::TooLarge(why) => Self::new("tooLarge", why.to_string()),
-            Error::Invalid(why) => Self::new("invalidProperties", why.to_string()),
-            Error::Exists(_) => Self::new("alreadyExists", "the object already exists"),
-            Error::Denied(why) => Self::new("forbidden", why.to_string()),
+            Error::OverQuota(_) => Self::new(ErrorType::OverQuota, "the quota is exceeded"),
+            Error::TooLarge(why) => Self::new(ErrorType::TooLarge, why.to_string()),
+            Error::Invalid(why) => Self::new(ErrorType::InvalidProperties, why.to_string()),
+            Error::Exists(_) => Self::new(ErrorType::AlreadyExists, "the object already exists"),
+            Error::Denied(why) => Self::new(ErrorType::Forbidden, why.to_string()),
             _ if error.is_temporary() => {
                 tracing::warn!(%error, "JMAP change failed temporarily, the client can retry");
-                Self::new("serverUnavailable", "temporarily unavailable")
+                Self::new(ErrorType::ServerUnavailable, "temporarily unavailable")
             }
             _ => {
                 tracing::error!(%error, "JMAP change failed");
-                Self::new("serverFail", "internal error")
+                Self::new(ErrorType::ServerFail, "internal error")
             }
         }
     }

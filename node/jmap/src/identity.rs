@@ -5,10 +5,11 @@ use serde_json::{Map, Value, json};
 use sterna_storage_stores::directory::DIRECTORY_PAGE_ITEMS;
 use sterna_storage_types::Address;
 
-use super::error::{MethodError, MethodResult, SetError};
-use super::objects::{ChangesArguments, GetArguments, SetArguments, SetResults};
-use super::request::{Request, arguments};
-use super::{ids, state};
+use crate::error::{MethodError, MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::objects::{ChangesArguments, GetArguments, SetArguments, SetResults};
+use crate::request::{Request, arguments};
+use crate::{ids, state};
 
 /// Maximum records of the directory that are read for one page of a search. If none of these records matches,
 /// the page is empty although more pages may follow.
@@ -77,7 +78,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
     match state::of_content(&objects(request).await?) == since_state {
         true => Ok(state::no_changes(&ids::account(request.id()), &since_state)),
-        false => Err(MethodError::new("cannotCalculateChanges")),
+        false => Err(MethodError::new(ErrorType::CannotCalculateChanges)),
     }
 }
 
@@ -85,7 +86,8 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let given: SetArguments = arguments(given)?;
     let state = state::of_content(&objects(request).await?);
     given.check(&state)?;
-    let forbidden = || SetError::new("forbidden", "identities are derived from the account's addresses");
+    let forbidden =
+        || SetError::new(ErrorType::Forbidden, "identities are derived from the account's addresses");
     let mut results = SetResults::default();
     for key in given.create.unwrap_or_default().into_iter().map(|(key, _)| key) {
         results.not_created.insert(key, forbidden().into_value());

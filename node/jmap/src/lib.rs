@@ -47,6 +47,7 @@ mod email_set;
 mod email_sort;
 mod emails;
 mod error;
+mod error_type;
 mod folders;
 pub mod header_forms;
 mod identity;

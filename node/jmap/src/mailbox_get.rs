@@ -8,16 +8,17 @@ use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
 use sterna_storage_types::{MailboxId, MailboxKey, SystemFlag};
 
-use super::collation::Collation;
-use super::error::{MethodError, MethodResult};
-use super::folders::{Folder, Folders};
-use super::ids::{self, ThreadId};
-use super::json_size::SMALL_OBJECT_OCTETS;
-use super::objects::{ChangesArguments, FILTER_TEXT_OCTETS, GetArguments, Window, check_sort};
-use super::query_changes::QueryChanges;
-use super::request::{Request, arguments};
-use super::state::MailboxState;
+use crate::collation::Collation;
 use crate::email_filter::JMAP_FILTER_CONDITIONS;
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::folders::{Folder, Folders};
+use crate::ids::{self, ThreadId};
+use crate::json_size::SMALL_OBJECT_OCTETS;
+use crate::objects::{ChangesArguments, FILTER_TEXT_OCTETS, GetArguments, Window, check_sort};
+use crate::query_changes::QueryChanges;
+use crate::request::{Request, arguments};
+use crate::state::MailboxState;
 
 const PROPERTIES: [&str; 11] = [
     "id",
@@ -148,7 +149,7 @@ async fn counts(
 
 pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
-    let cannot = || MethodError::new("cannotCalculateChanges");
+    let cannot = || MethodError::new(ErrorType::CannotCalculateChanges);
     let old = MailboxState::decode(&since_state).ok_or_else(cannot)?;
     let folders = request.folders().await?;
     let current = MailboxState::of(&folders);
@@ -228,7 +229,7 @@ struct QueryChangesArguments {
 pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryChangesArguments = arguments(given)?;
     let old = MailboxState::decode(&given.since_query_state);
-    let old = old.ok_or_else(|| MethodError::new("cannotCalculateChanges"))?;
+    let old = old.ok_or_else(|| MethodError::new(ErrorType::CannotCalculateChanges))?;
     let folders = request.folders().await?;
     let new = MailboxState::of(&folders);
     let (mut removed, mut added) = (Vec::new(), Vec::new());
@@ -276,7 +277,7 @@ async fn results(
     if let Some(unknown) =
         sort.iter().find(|one| !["name", "sortOrder", "parentId"].contains(&&*one.property))
     {
-        return Err(MethodError::described("unsupportedSort", unknown.property.clone()));
+        return Err(MethodError::described(ErrorType::UnsupportedSort, unknown.property.clone()));
     }
     // With `sortAsTree`, a mailbox is sorted by its path: the keys of its ancestors, then its own key.
     let path = |folder: &Folder| {
@@ -342,7 +343,7 @@ const FILTER_LEVELS: usize = 16;
 
 /// Returns whether a mailbox matches a filter. `visited` counts the conditions.
 fn matches(filter: Option<&Value>, folder: &Folder, level: usize, visited: &mut usize) -> MethodResult<bool> {
-    let unsupported = || MethodError::new("unsupportedFilter");
+    let unsupported = || MethodError::new(ErrorType::UnsupportedFilter);
     *visited += 1;
     let filter = match filter {
         _ if *visited > JMAP_FILTER_CONDITIONS => return Err(unsupported()),

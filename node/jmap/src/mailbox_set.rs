@@ -4,13 +4,14 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_storage_stores::mailstore::MailboxName;
 
-use super::error::{MethodResult, SetError};
-use super::folders::{Folder, Folders, sort_order, special_use};
-use super::ids;
-use super::mailbox_get::{COUNTS, rights};
-use super::objects::{SetArguments, SetResults};
-use super::request::{Request, arguments};
-use super::state::MailboxState;
+use crate::error::{MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::folders::{Folder, Folders, sort_order, special_use};
+use crate::ids;
+use crate::mailbox_get::{COUNTS, rights};
+use crate::objects::{SetArguments, SetResults};
+use crate::request::{Request, arguments};
+use crate::state::MailboxState;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -132,7 +133,9 @@ fn existing<'f>(request: &Request<'_>, folders: &'f Folders, id: &str) -> Result
 
 async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value) -> Result<Value, SetError> {
     let folder = existing(request, folders, id)?;
-    let Value::Object(patch) = patch else { return Err(SetError::new("invalidPatch", "not an object")) };
+    let Value::Object(patch) = patch else {
+        return Err(SetError::new(ErrorType::InvalidPatch, "not an object"));
+    };
     let (mut name, mut parent, mut subscribed) = (folder.name.clone(), folder.parent.clone(), None);
     let mut changed = Map::new();
     for (property, value) in patch {
@@ -156,7 +159,7 @@ async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value
     let store = request.store();
     if name != folder.name || parent != folder.parent {
         if folder.mailbox.name.is_inbox() {
-            return Err(SetError::new("forbidden", "the inbox cannot be renamed or moved"));
+            return Err(SetError::new(ErrorType::Forbidden, "the inbox cannot be renamed or moved"));
         }
         let new = full_name(request, folders, (parent.as_deref(), &name))?;
         store.rename_mailbox(request.id(), &folder.mailbox.name, &new).await?;
@@ -177,13 +180,13 @@ async fn destroy(
 ) -> Result<(), SetError> {
     let folder = existing(request, folders, id)?;
     if folder.mailbox.name.is_inbox() {
-        return Err(SetError::new("forbidden", "the inbox cannot be deleted"));
+        return Err(SetError::new(ErrorType::Forbidden, "the inbox cannot be deleted"));
     }
     if folders.list.iter().any(|other| other.parent.as_ref() == Some(&folder.id)) {
-        return Err(SetError::new("mailboxHasChild", "delete the mailboxes below it first"));
+        return Err(SetError::new(ErrorType::MailboxHasChild, "delete the mailboxes below it first"));
     }
     if folder.counters.messages > folder.counters.deleted && !remove_emails {
-        return Err(SetError::new("mailboxHasEmail", "the mailbox is not empty"));
+        return Err(SetError::new(ErrorType::MailboxHasEmail, "the mailbox is not empty"));
     }
     Ok(request.store().delete_mailbox(request.id(), &folder.mailbox.name).await?)
 }

@@ -7,8 +7,9 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 
-use super::error::{MethodError, MethodResult, SetError};
-use super::request::arguments;
+use crate::error::{MethodError, MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::request::arguments;
 
 /// Maximum number of objects that one call returns (`maxObjectsInGet`). The same limit applies to the number
 /// of changes that `/changes` returns.
@@ -42,7 +43,7 @@ pub(crate) fn distinct_properties<'de, D: Deserializer<'de>>(
 /// Fails if a query has too many comparators.
 pub(crate) fn check_sort<T>(sort: &[T]) -> MethodResult<()> {
     match sort.len() > SORT_CRITERIA {
-        true => Err(MethodError::described("unsupportedSort", "too many comparators")),
+        true => Err(MethodError::described(ErrorType::UnsupportedSort, "too many comparators")),
         false => Ok(()),
     }
 }
@@ -65,7 +66,7 @@ impl GetArguments {
     /// Fails if a property is unknown, or too many objects are requested.
     pub(crate) fn check(&self, properties: &[&str]) -> MethodResult<()> {
         if self.ids.as_ref().is_some_and(|ids| ids.len() > JMAP_OBJECTS_IN_GET) {
-            return Err(MethodError::new("requestTooLarge"));
+            return Err(MethodError::new(ErrorType::RequestTooLarge));
         }
         let mut requested = self.properties.iter().flatten();
         match requested.find(|name| !properties.contains(&name.as_str())) {
@@ -155,7 +156,7 @@ impl SetArguments {
             + self.update.as_ref().map_or(0, Map::len)
             + self.destroy.as_ref().map_or(0, Vec::len);
         if count > JMAP_OBJECTS_IN_SET {
-            return Err(MethodError::new("requestTooLarge"));
+            return Err(MethodError::new(ErrorType::RequestTooLarge));
         }
         check_state(self.if_in_state.as_deref(), state)
     }
@@ -164,7 +165,7 @@ impl SetArguments {
 /// Fails if the client expects a state other than the current one.
 pub(crate) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<()> {
     match expected {
-        Some(expected) if expected != state => Err(MethodError::new("stateMismatch")),
+        Some(expected) if expected != state => Err(MethodError::new(ErrorType::StateMismatch)),
         _ => Ok(()),
     }
 }
@@ -231,7 +232,7 @@ impl Window {
         let start = match &self.anchor {
             Some(anchor) => {
                 let found = results.iter().position(|id| id.to_string() == *anchor);
-                let found = found.ok_or_else(|| MethodError::new("anchorNotFound"))?;
+                let found = found.ok_or_else(|| MethodError::new(ErrorType::AnchorNotFound))?;
                 (found as i64).saturating_add(self.anchor_offset).max(0)
             }
             None if self.position < 0 => total.saturating_add(self.position).max(0),
@@ -285,7 +286,7 @@ mod tests {
             window(json!({"anchor": "c", "anchorOffset": -1, "position": 7})),
             Ok(json!([1, ["b", "c", "d"], null]))
         );
-        assert_eq!(window(json!({"anchor": "x"})), Err(MethodError::new("anchorNotFound")));
+        assert_eq!(window(json!({"anchor": "x"})), Err(MethodError::new(ErrorType::AnchorNotFound)));
         assert!(window(json!({"limit": -1})).is_err());
     }
 

@@ -13,11 +13,12 @@ use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::{PushSubscription, PushSubscriptions};
 use sterna_storage_types::{Credential, Timestamp};
 
-use super::dates;
-use super::error::{MethodError, MethodResult, SetError};
-use super::objects::{GetArguments, SetArguments, SetResults};
-use super::push_states::States;
-use super::request::{Request, arguments};
+use crate::dates;
+use crate::error::{MethodError, MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::objects::{GetArguments, SetArguments, SetResults};
+use crate::push_states::States;
+use crate::request::{Request, arguments};
 use crate::web_push::{PushClient, parse_keys};
 
 /// Maximum number of push subscriptions of one account.
@@ -87,7 +88,7 @@ fn without_account(mut response: Value) -> Value {
 pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     if given.properties.iter().flatten().any(|name| name == "url" || name == "keys") {
-        return Err(MethodError::described("forbidden", "url and keys are never returned"));
+        return Err(MethodError::described(ErrorType::Forbidden, "url and keys are never returned"));
     }
     given.check(&PROPERTIES)?;
     let object = |one: &PushSubscription| {
@@ -144,7 +145,8 @@ fn property<T: DeserializeOwned>(object: &Value, name: &str) -> Result<T, SetErr
 
 /// Fails unless the value is an object with only these properties.
 fn check_properties(object: &Value, allowed: &[&str]) -> Result<(), SetError> {
-    let fields = object.as_object().ok_or_else(|| SetError::new("invalidProperties", "not an object"))?;
+    let fields =
+        object.as_object().ok_or_else(|| SetError::new(ErrorType::InvalidProperties, "not an object"))?;
     match fields.keys().find(|name| !allowed.contains(&name.as_str())) {
         Some(name) => Err(SetError::invalid([name.as_str()], "this property cannot be set")),
         None => Ok(()),
@@ -204,7 +206,7 @@ fn parse(
 
 fn too_many() -> SetError {
     SetError::new(
-        "overQuota",
+        ErrorType::OverQuota,
         format!("an account can have at most {} push subscriptions", PUSH_SUBSCRIPTIONS),
     )
 }
@@ -218,7 +220,7 @@ fn add(all: &mut PushSubscriptions, new: &PushSubscription, now: Timestamp) -> R
     all.list.retain(|one| one.expires > now);
     all.created.retain(|at| *at > now.minus(HOUR));
     if all.created.len() >= PUSH_CREATIONS_PER_HOUR {
-        return Err(SetError::new("rateLimit", "too many new push subscriptions within an hour"));
+        return Err(SetError::new(ErrorType::RateLimit, "too many new push subscriptions within an hour"));
     }
     if all.list.len() >= PUSH_SUBSCRIPTIONS {
         all.list.remove(all.list.iter().position(|one| !one.is_verified).ok_or_else(too_many)?);
@@ -229,7 +231,7 @@ fn add(all: &mut PushSubscriptions, new: &PushSubscription, now: Timestamp) -> R
 }
 
 async fn create(request: &Request<'_>, object: &Value) -> Result<PushSubscription, SetError> {
-    let forbidden = |text: &str| SetError::new("forbidden", text);
+    let forbidden = |text: &str| SetError::new(ErrorType::Forbidden, text);
     let client = request
         .context
         .services

@@ -3,8 +3,9 @@
 use serde_json::{Value, json};
 use sterna_storage_types::AccountId;
 
-use super::error::{MethodError, MethodResult};
-use super::ids;
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::ids;
 
 /// How the results of a query differ between two states.
 pub(crate) struct QueryChanges {
@@ -21,7 +22,7 @@ impl QueryChanges {
     /// Returns the response. Fails with `tooManyChanges` if there are more than `max_changes` changes.
     pub(crate) fn response(self, account: AccountId, max_changes: Option<usize>) -> MethodResult {
         if max_changes.is_some_and(|most| self.removed.len() + self.added.len() > most) {
-            return Err(MethodError::new("tooManyChanges"));
+            return Err(MethodError::new(ErrorType::TooManyChanges));
         }
         let mut response = json!({
             "accountId": ids::account(account),

@@ -3,11 +3,12 @@
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::error::{MethodError, MethodResult};
-use super::objects::{ChangesArguments, GetArguments, Window};
-use super::query_changes::QueryChanges;
-use super::request::{Request, arguments};
-use super::{ids, state};
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::objects::{ChangesArguments, GetArguments, Window};
+use crate::query_changes::QueryChanges;
+use crate::request::{Request, arguments};
+use crate::{ids, state};
 
 const PROPERTIES: [&str; 10] = [
     "id",
@@ -75,7 +76,7 @@ fn changes_between(account: &str, old: &str, new: &str) -> MethodResult {
     match (old.split_once('.'), new.split_once('.')) {
         _ if old == new => {}
         (None, _) if old == NO_QUOTA => response["created"] = json!(["Q0"]),
-        (None, _) => return Err(MethodError::new("cannotCalculateChanges")),
+        (None, _) => return Err(MethodError::new(ErrorType::CannotCalculateChanges)),
         (Some(_), None) => response["destroyed"] = json!(["Q0"]),
         (Some((old_hash, _)), Some((new_hash, _))) => {
             response["updated"] = json!(["Q0"]);
@@ -135,7 +136,7 @@ pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
         ("0", 0) | ("1", 1) => (Vec::new(), Vec::new()),
         ("0", _) => (Vec::new(), vec![json!({ "id": "Q0", "index": 0 })]),
         ("1", _) => (vec!["Q0".to_owned()], Vec::new()),
-        _ => return Err(MethodError::new("cannotCalculateChanges")),
+        _ => return Err(MethodError::new(ErrorType::CannotCalculateChanges)),
     };
     let changes = QueryChanges {
         old_state: given.since_query_state,

@@ -3,10 +3,11 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::error::{MethodError, MethodResult};
-use super::json_size::memory_octets;
-use super::request_budget::Output;
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::json_size::memory_octets;
 use crate::objects::JMAP_QUERY_IDS;
+use crate::request_budget::Output;
 
 /// Maximum result references in one call. Each one may walk through a whole response.
 const REFERENCES_IN_CALL: usize = 64;
@@ -54,7 +55,7 @@ pub(crate) async fn resolve(
 }
 
 fn invalid(why: String) -> MethodError {
-    MethodError::described("invalidResultReference", why)
+    MethodError::described(ErrorType::InvalidResultReference, why)
 }
 
 /// The values to which a path leads.

@@ -15,8 +15,9 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use sterna_gateway_net::budget::{self, Budget, Reservation};
 
-use super::error::{MethodError, MethodResult};
-use super::json_size::memory_octets;
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::json_size::memory_octets;
 
 /// Maximum total size of the responses to a request, in octets. A method call fails if its response would
 /// take the total over this limit.
@@ -98,7 +99,9 @@ impl RequestBudget {
             self.0.is_output_full.store(true, Relaxed);
         }
         match self.0.is_output_full.load(Relaxed) {
-            true => Err(MethodError::described("requestTooLarge", "the responses would be too large")),
+            true => {
+                Err(MethodError::described(ErrorType::RequestTooLarge, "the responses would be too large"))
+            }
             false => Ok(()),
         }
     }

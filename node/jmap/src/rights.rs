@@ -3,8 +3,9 @@
 
 use sterna_storage_types::AccountId;
 
-use super::error::{MethodError, MethodResult};
-use super::ids;
+use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
+use crate::ids;
 
 /// What a caller must be allowed to do. A caller has the rights on accounts only for its own account: mailboxes
 /// that others share with it are not served by JMAP.
@@ -28,7 +29,7 @@ impl Right {
         match (self, named) {
             (Self::Login | Self::Subscribe, _) => Ok(()),
             (_, Some(id)) if id == ids::account(caller) => Ok(()),
-            (_, Some(_)) => Err(MethodError::new("accountNotFound")),
+            (_, Some(_)) => Err(MethodError::new(ErrorType::AccountNotFound)),
             (_, None) => Err(MethodError::invalid("accountId is missing")),
         }
     }

@@ -12,6 +12,7 @@ use crate::email_get;
 use crate::email_properties::EmailProperties;
 use crate::emails::{Email, JMAP_PARALLEL_READS};
 use crate::error::{MethodError, MethodResult};
+use crate::error_type::ErrorType;
 use crate::folders::Folders;
 use crate::ids::{self, EmailId};
 use crate::json_size::SMALL_OBJECT_OCTETS;
@@ -36,7 +37,7 @@ const CHARACTERS_BEFORE: usize = 40;
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { filter, email_ids } = arguments(given)?;
     if email_ids.len() > JMAP_OBJECTS_IN_GET {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let folders = request.folders().await?;
     let filter = Filter::new(filter.as_ref(), &folders)?;

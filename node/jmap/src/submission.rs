@@ -15,16 +15,19 @@ use sterna_gateway_smtp::session::RcptCommand;
 use sterna_node_mailbox::line_ends;
 use sterna_storage_types::Timestamp;
 
-use super::email_get::thread_of;
-use super::emails::Email;
-use super::error::{MethodError, MethodResult, SetError};
-use super::ids::{self, EmailId};
-use super::objects::{ChangesArguments, GetArguments, SetArguments, SetResults, Window, object_of};
-use super::query_changes::QueryChanges;
-use super::request::{Request, arguments};
-use super::{dates, email_set, header_forms, identity, state};
-use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
+use crate::email_get::thread_of;
+use crate::emails::Email;
+use crate::error::{MethodError, MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::ids::{self, EmailId};
+use crate::objects::{
+    ChangesArguments, GetArguments, JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET, SetArguments, SetResults,
+    Window, object_of,
+};
+use crate::query_changes::QueryChanges;
+use crate::request::{Request, arguments};
 use crate::request_budget::JMAP_WAIT;
+use crate::{dates, email_set, header_forms, identity, state};
 
 /// EmailSubmission objects are never stored, so their state never changes.
 const STATE: &str = "0";
@@ -64,7 +67,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let given: Arguments = arguments(given)?;
     given.set.check(STATE)?;
     if given.on_success_destroy_email.as_ref().is_some_and(|keys| keys.len() > JMAP_OBJECTS_IN_SET) {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let mut results = SetResults::default();
     // The Email of each successful submission, by creation id.
@@ -113,7 +116,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
     let email = request.finder().find(&[id]).await?.pop().flatten().ok_or_else(missing)?;
     let context = request.context;
     if email.record.size_octets > context.message_octets() {
-        let error = SetError::new("tooLarge", "the message is too large to be sent");
+        let error = SetError::new(ErrorType::TooLarge, "the message is too large to be sent");
         return Err(error.with("maxSize", context.message_octets()));
     }
     let octets = usize::try_from(email.record.size_octets).unwrap_or(usize::MAX);
@@ -131,7 +134,7 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
     let (sender, parameters) = mail_from(&envelope.mail_from)?;
     let recipients = rcpt_to(&envelope.rcpt_to)?;
     if recipients.len() > context.config.recipients {
-        let error = SetError::new("tooManyRecipients", "the message has too many recipients");
+        let error = SetError::new(ErrorType::TooManyRecipients, "the message has too many recipients");
         return Err(error.with("maxRecipients", context.config.recipients));
     }
     let outgoing = OutgoingMessage { sender, parameters, recipients, message, memory };
@@ -200,7 +203,7 @@ fn mail_from(given: &EnvelopeAddress) -> Result<(Option<SmtpAddress>, MailParame
 
 fn rcpt_to(given: &[EnvelopeAddress]) -> Result<Vec<RcptCommand>, SetError> {
     if given.is_empty() {
-        return Err(SetError::new("noRecipients", "the message has no recipients"));
+        return Err(SetError::new(ErrorType::NoRecipients, "the message has no recipients"));
     }
     let (mut recipients, mut invalid) = (Vec::with_capacity(given.len()), Vec::new());
     for recipient in given {
@@ -218,7 +221,7 @@ fn rcpt_to(given: &[EnvelopeAddress]) -> Result<Vec<RcptCommand>, SetError> {
 }
 
 fn invalid_recipients(recipients: Vec<String>, why: &str) -> SetError {
-    SetError::new("invalidRecipients", why).with("invalidRecipients", recipients)
+    SetError::new(ErrorType::InvalidRecipients, why).with("invalidRecipients", recipients)
 }
 
 /// Returns the parameters as an SMTP client would write them in a MAIL or RCPT command.
@@ -259,9 +262,11 @@ fn xtext(text: &str) -> String {
 fn refusal(error: SendError, recipients: &[EnvelopeAddress]) -> SetError {
     let text = |reply: &Reply| format!("{} {}", reply.code(), reply.text());
     match error {
-        SendError::Sender(reply) if reply.code() >= 500 => SetError::new("forbiddenMailFrom", text(&reply)),
+        SendError::Sender(reply) if reply.code() >= 500 => {
+            SetError::new(ErrorType::ForbiddenMailFrom, text(&reply))
+        }
         SendError::Recipients(refused) => match refused.iter().find(|(_, reply)| reply.code() < 500) {
-            Some((_, reply)) => SetError::new("serverUnavailable", text(reply)),
+            Some((_, reply)) => SetError::new(ErrorType::ServerUnavailable, text(reply)),
             None => {
                 let why = refused.first().map(|(_, reply)| text(reply)).unwrap_or_default();
                 let email = |(at, _): &(usize, Reply)| recipients.get(*at).map(|one| one.email.clone());
@@ -270,11 +275,11 @@ fn refusal(error: SendError, recipients: &[EnvelopeAddress]) -> SetError {
         },
         SendError::Sender(reply) | SendError::Message(reply) => {
             let kind = match (reply.code(), reply.enhanced().map(|code| (code.1, code.2))) {
-                (450, Some((7, 1))) => "rateLimit",
-                (400..500, _) => "serverUnavailable",
-                (_, Some((7, 1))) => "forbiddenFrom",
-                (_, Some((6, _))) => "invalidEmail",
-                _ => "forbiddenToSend",
+                (450, Some((7, 1))) => ErrorType::RateLimit,
+                (400..500, _) => ErrorType::ServerUnavailable,
+                (_, Some((7, 1))) => ErrorType::ForbiddenFrom,
+                (_, Some((6, _))) => ErrorType::InvalidEmail,
+                _ => ErrorType::ForbiddenToSend,
             };
             SetError::new(kind, text(&reply))
         }
@@ -284,7 +289,7 @@ fn refusal(error: SendError, recipients: &[EnvelopeAddress]) -> SetError {
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     if given.ids.as_ref().is_some_and(|ids| ids.len() > JMAP_OBJECTS_IN_GET) {
-        return Err(MethodError::new("requestTooLarge"));
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     Ok(given.select(&ids::account(request.id()), STATE, Vec::new()))
 }
@@ -294,7 +299,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
     match since_state == STATE {
         true => Ok(state::no_changes(&ids::account(request.id()), STATE)),
-        false => Err(MethodError::new("cannotCalculateChanges")),
+        false => Err(MethodError::new(ErrorType::CannotCalculateChanges)),
     }
 }
 
@@ -312,7 +317,7 @@ pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
     }
     let given: QueryChangesArguments = arguments(given)?;
     if given.since_query_state != STATE {
-        return Err(MethodError::new("cannotCalculateChanges"));
+        return Err(MethodError::new(ErrorType::CannotCalculateChanges));
     }
     let changes = QueryChanges {
         old_state: given.since_query_state,

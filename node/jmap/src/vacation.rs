@@ -15,10 +15,11 @@ use sterna_storage_stores::directory::FilterScript;
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::Day;
 
-use super::error::{MethodResult, SetError};
-use super::objects::{GetArguments, SetArguments, SetResults};
-use super::request::{Request, arguments};
-use super::{dates, ids, state};
+use crate::error::{MethodResult, SetError};
+use crate::error_type::ErrorType;
+use crate::objects::{GetArguments, SetArguments, SetResults};
+use crate::request::{Request, arguments};
+use crate::{dates, ids, state};
 
 /// Name of the Sieve script. The console uses the same name (see `console/assets/filter_script.js`).
 const SCRIPT: &str = "Sterna console";
@@ -196,14 +197,14 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let old = state::of_content(&stored.note.object(is_active));
     given.check(&old)?;
     let mut results = SetResults::default();
-    let singleton = || SetError::new("singleton", "there is always exactly one VacationResponse");
+    let singleton = || SetError::new(ErrorType::Singleton, "there is always exactly one VacationResponse");
     for (key, _) in given.create.unwrap_or_default() {
         results.not_created.insert(key, singleton().into_value());
     }
     for (id, patch) in given.update.unwrap_or_default() {
         let result = match (&*id, patch) {
             (ID, Value::Object(patch)) => update(request, patch).await,
-            (ID, _) => Err(SetError::new("invalidPatch", "not an object")),
+            (ID, _) => Err(SetError::new(ErrorType::InvalidPatch, "not an object")),
             _ => Err(SetError::not_found()),
         };
         results.update(id, result);

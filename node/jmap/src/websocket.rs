@@ -26,13 +26,11 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::api::{self, Caller, Failure, RequestError, RequestObject};
-use super::context::JmapContext;
-use super::error::MethodError;
-use super::push::{self, PushEvent, PushOptions};
-use super::request_budget::RequestBudget;
-use crate::push::JMAP_PUSH_CHECK_INTERVAL;
-use crate::request_budget::JMAP_WAIT;
+use crate::api::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};
+use crate::context::JmapContext;
+use crate::error::MethodError;
+use crate::push::{self, JMAP_PUSH_CHECK_INTERVAL, PushEvent, PushOptions};
+use crate::request_budget::{JMAP_WAIT, RequestBudget};
 
 /// Maximum size of a client's message on a WebSocket, in octets. The limit is lower than over HTTP, because
 /// the buffer that receives the message is not counted in the node's budget.
@@ -191,7 +189,7 @@ impl Session {
         text: &[u8],
         events: &mut Events,
     ) -> Result<Option<Bytes>, Failure> {
-        let invalid = |detail: String| RequestError::new("notRequest", detail);
+        let invalid = |detail: String| RequestError::new(RequestErrorType::NotRequest, detail);
         let (message, _held) = api::parse_json(budget, text).await?;
         match message["@type"].as_str() {
             Some("Request") => {

@@ -1,0 +1,58 @@
+//! The types of errors of method calls and of single objects (RFC 8620 §3.6.2, §5.3).
+
+use serde::Serialize;
+
+/// The `type` of an error. JSON has the variant's name with a lower-case first letter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum ErrorType {
+    AccountNotFound,
+    AlreadyExists,
+    AnchorNotFound,
+    BlobNotFound,
+    CannotCalculateChanges,
+    Forbidden,
+    ForbiddenFrom,
+    ForbiddenMailFrom,
+    ForbiddenToSend,
+    FromAccountNotFound,
+    InvalidArguments,
+    InvalidEmail,
+    InvalidPatch,
+    InvalidProperties,
+    InvalidRecipients,
+    InvalidResultReference,
+    MailboxHasChild,
+    MailboxHasEmail,
+    NoRecipients,
+    NotFound,
+    OverQuota,
+    RateLimit,
+    RequestTooLarge,
+    ServerFail,
+    ServerPartialFail,
+    ServerUnavailable,
+    Singleton,
+    StateMismatch,
+    TooLarge,
+    TooManyChanges,
+    TooManyKeywords,
+    TooManyRecipients,
+    UnknownDataType,
+    UnknownMethod,
+    UnsupportedFilter,
+    UnsupportedSort,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn names_are_in_camel_case() {
+        let types = [ErrorType::Singleton, ErrorType::CannotCalculateChanges];
+        assert_eq!(json!(types), json!(["singleton", "cannotCalculateChanges"]));
+    }
+}
