@@ -9,6 +9,7 @@ pub mod codec;
 mod config;
 mod context;
 mod driver;
+mod output;
 pub mod response;
 pub mod session;
 

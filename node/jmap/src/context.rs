@@ -16,11 +16,11 @@ use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::AccountId;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::error::{MethodError, MethodResult};
-use crate::error_type::ErrorType;
-use crate::message_list::MessageLists;
-use crate::permits::Permits;
-use crate::request_budget::JMAP_WAIT;
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::permits::Permits;
+use crate::protocol::request_budget::JMAP_WAIT;
+use crate::store::message_list::MessageLists;
 use crate::web_push::PushClient;
 
 /// Maximum concurrent requests of one account on one node. Further requests wait.

@@ -7,8 +7,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 
-use crate::error::{MethodError, MethodResult, SetError};
-use crate::error_type::ErrorType;
+use crate::protocol::error::{MethodError, MethodResult, SetError};
+use crate::protocol::error_type::ErrorType;
 use crate::request::arguments;
 
 /// Maximum number of objects that one call returns (`maxObjectsInGet`). The same limit applies to the number

@@ -11,13 +11,13 @@ use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::{MailStore, Quota};
 use sterna_storage_types::{AccountId, Credential};
 
-use super::blobs::BlobReader;
-use super::context::JmapContext;
-use super::emails::EmailFinder;
-use super::error::{MethodError, MethodResult};
-use super::folders::Folders;
-use super::ids;
-use super::request_budget::RequestBudget;
+use crate::context::JmapContext;
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::ids;
+use crate::protocol::request_budget::RequestBudget;
+use crate::store::blobs::BlobReader;
+use crate::store::emails::EmailFinder;
+use crate::store::folders::Folders;
 
 /// A request whose calls are being processed.
 pub(crate) struct Request<'c> {

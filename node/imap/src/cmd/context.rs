@@ -11,7 +11,7 @@ use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Uid, UidSet}
 
 use crate::codec::writer;
 use crate::context::ImapContext;
-use crate::driver::Output;
+use crate::output::Output;
 use crate::response::{CommandError, CommandResult, StatusResponse};
 use crate::session::selected::{Advanced, Expunges, UpdateOptions};
 use crate::session::{Selected, Session};

@@ -17,8 +17,6 @@ use sterna_storage_types::spans::span;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use super::Output;
-use super::response_writer::IMAP_OUTPUT_OCTETS;
 use super::watches::{Waiting, Watches};
 use crate::cmd::context::CommandContext;
 use crate::cmd::dispatch;
@@ -26,6 +24,7 @@ use crate::codec::command::Command;
 use crate::codec::frame::{Frame, Framer, LiteralError};
 use crate::codec::parse::{self, Tagged};
 use crate::context::ImapContext;
+use crate::output::{IMAP_OUTPUT_OCTETS, Output};
 use crate::response::{CommandError, CommandResult, Condition, StatusResponse};
 use crate::session::capability::{self, CapabilityInput};
 use crate::session::{Session, State};

@@ -8,9 +8,7 @@ mod discard;
 mod idle;
 mod login;
 mod notify;
-mod response_writer;
 mod revoked;
 mod watches;
 
 pub use connection::serve;
-pub(crate) use response_writer::Output;

@@ -1,0 +1,88 @@
+//! Capabilities of the server and of an account, as the session object lists them (RFC 8620 §2, RFC 8621 §1.3).
+
+use serde_json::{Value, json};
+use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
+
+use crate::context::{JMAP_CONCURRENT_REQUESTS, JMAP_CONCURRENT_UPLOADS};
+use crate::email::sort::SORT_OPTIONS;
+use crate::methods::blob::{DIGESTS, JMAP_DATA_SOURCES, TYPE_NAMES};
+use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
+use crate::protocol::collation::Collation;
+
+/// Maximum size of a JMAP request, in octets (`maxSizeRequest`). The bodies of drafts count towards this
+/// size, but attachments do not.
+pub(crate) const JMAP_REQUEST_OCTETS: usize = 10 << 20;
+/// Maximum method calls in a request. The mail program aerc sends one call for each folder.
+pub(crate) const JMAP_CALLS: usize = 64;
+
+pub(crate) const CORE: &str = "urn:ietf:params:jmap:core";
+pub(crate) const MAIL: &str = "urn:ietf:params:jmap:mail";
+pub(crate) const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
+pub(crate) const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
+pub(crate) const QUOTA: &str = "urn:ietf:params:jmap:quota";
+pub(crate) const BLOB: &str = "urn:ietf:params:jmap:blob";
+const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
+
+/// Capabilities that clients can name in `using`.
+pub(crate) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
+
+/// Longest name of a mailbox, in octets. The store also limits the length of the full path, so a deeply
+/// nested mailbox may need a shorter name.
+const MAILBOX_NAME_OCTETS: usize = 255;
+
+/// Returns the capabilities of the server. `base` is its base URL.
+pub(crate) fn server(message_octets: u64, base: &str) -> Value {
+    json!({
+        CORE: {
+            "maxSizeUpload": message_octets,
+            "maxConcurrentUpload": JMAP_CONCURRENT_UPLOADS,
+            "maxSizeRequest": JMAP_REQUEST_OCTETS,
+            "maxConcurrentRequests": JMAP_CONCURRENT_REQUESTS,
+            "maxCallsInRequest": JMAP_CALLS,
+            "maxObjectsInGet": JMAP_OBJECTS_IN_GET,
+            "maxObjectsInSet": JMAP_OBJECTS_IN_SET,
+            "collationAlgorithms": Collation::ALL.map(Collation::name),
+        },
+        MAIL: {},
+        SUBMISSION: {},
+        VACATION: {},
+        QUOTA: {},
+        BLOB: {},
+        WEBSOCKET: {"url": format!("{}/jmap/ws", base.replacen("http", "ws", 1)), "supportsPush": true},
+    })
+}
+
+/// Returns the capabilities of an account.
+pub(crate) fn account(message_octets: u64) -> Value {
+    json!({
+        CORE: {},
+        MAIL: {
+            "maxMailboxesPerEmail": null,
+            "maxMailboxDepth": MAILBOX_NAME_LEVELS,
+            "maxSizeMailboxName": MAILBOX_NAME_OCTETS,
+            // Base64 makes attachments a third longer.
+            "maxSizeAttachmentsPerEmail": message_octets / 4 * 3,
+            "emailQuerySortOptions": SORT_OPTIONS,
+            "mayCreateTopLevelMailbox": true,
+        },
+        SUBMISSION: {"maxDelayedSend": 0, "submissionExtensions": {"DSN": [], "REQUIRETLS": []}},
+        VACATION: {},
+        QUOTA: {},
+        BLOB: {
+            "maxSizeBlobSet": message_octets,
+            "maxDataSources": JMAP_DATA_SOURCES,
+            "supportedTypeNames": TYPE_NAMES,
+            "supportedDigestAlgorithms": DIGESTS.map(|(name, _)| name),
+        },
+    })
+}
+
+/// Returns the primary account for each capability (`primaryAccounts`).
+pub(crate) fn primary_accounts(account: &str) -> Value {
+    // `CORE` and `WEBSOCKET` do not apply to accounts.
+    ALL.iter()
+        .filter(|name| ![CORE, WEBSOCKET].contains(name))
+        .map(|name| ((*name).to_owned(), account.into()))
+        .collect::<serde_json::Map<_, _>>()
+        .into()
+}

@@ -1,0 +1,172 @@
+//! The table of methods, with the capability and the right that each one needs.
+
+use futures::future::BoxFuture;
+use serde_json::Value;
+
+use super::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SUBMISSION, VACATION};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::rights::Right;
+use crate::request::Request;
+use crate::{email, methods, push};
+
+/// What a method returns.
+pub(crate) struct Responses {
+    pub(crate) own: Value,
+    /// The response of an `Email/set` that the method has called implicitly.
+    pub(crate) email_set: Option<Value>,
+}
+
+impl From<Value> for Responses {
+    fn from(own: Value) -> Self {
+        Self { own, email_set: None }
+    }
+}
+
+impl From<(Value, Option<Value>)> for Responses {
+    fn from((own, email_set): (Value, Option<Value>)) -> Self {
+        Self { own, email_set }
+    }
+}
+
+/// A row of the table.
+pub(crate) struct Method {
+    name: &'static str,
+    capability: &'static str,
+    pub(crate) right: Right,
+    run: for<'r, 'c> fn(&'r mut Request<'c>, Value) -> BoxFuture<'r, MethodResult<Responses>>,
+}
+
+macro_rules! methods {
+    ($($name:literal $capability:ident $right:ident $handler:path;)*) => {
+        &[$(Method {
+            name: $name,
+            capability: $capability,
+            right: Right::$right,
+            run: |request, given| Box::pin(async move { $handler(request, given).await.map(Responses::from) }),
+        }),*]
+    };
+}
+
+const METHODS: &[Method] = methods! {
+    "Core/echo"                     CORE        Login      echo;
+    "Blob/copy"                     CORE        Change     copy;
+    "PushSubscription/get"          CORE        Login      push::subscription::get;
+    "PushSubscription/set"          CORE        Subscribe  push::subscription::set;
+    "Mailbox/get"                   MAIL        Read       methods::mailbox_get::get;
+    "Mailbox/changes"               MAIL        Read       methods::mailbox_get::changes;
+    "Mailbox/query"                 MAIL        Read       methods::mailbox_get::query;
+    "Mailbox/queryChanges"          MAIL        Read       methods::mailbox_get::query_changes;
+    "Mailbox/set"                   MAIL        Change     methods::mailbox_set::set;
+    "Thread/get"                    MAIL        Read       email::get::thread;
+    "Thread/changes"                MAIL        Read       email::changes::thread;
+    "Email/get"                     MAIL        Read       email::get::get;
+    "Email/changes"                 MAIL        Read       email::changes::email;
+    "Email/query"                   MAIL        Read       email::query::query;
+    "Email/queryChanges"            MAIL        Read       email::query::changes;
+    "Email/set"                     MAIL        Change     email::set::set;
+    "Email/copy"                    MAIL        Change     copy;
+    "Email/import"                  MAIL        Change     email::import::import;
+    "Email/parse"                   MAIL        Read       email::get::parse;
+    "SearchSnippet/get"             MAIL        Read       email::snippet::get;
+    "Identity/get"                  SUBMISSION  Read       methods::identity::get;
+    "Identity/changes"              SUBMISSION  Read       methods::identity::changes;
+    "Identity/set"                  SUBMISSION  Change     methods::identity::set;
+    "EmailSubmission/get"           SUBMISSION  Read       methods::submission::get;
+    "EmailSubmission/changes"       SUBMISSION  Read       methods::submission::changes;
+    "EmailSubmission/query"         SUBMISSION  Read       methods::submission::query;
+    "EmailSubmission/queryChanges"  SUBMISSION  Read       methods::submission::query_changes;
+    "EmailSubmission/set"           SUBMISSION  Send       methods::submission::set;
+    "VacationResponse/get"          VACATION    Read       methods::vacation::get;
+    "VacationResponse/set"          VACATION    Change     methods::vacation::set;
+    "Quota/get"                     QUOTA       Read       methods::quota::get;
+    "Quota/changes"                 QUOTA       Read       methods::quota::changes;
+    "Quota/query"                   QUOTA       Read       methods::quota::query;
+    "Quota/queryChanges"            QUOTA       Read       methods::quota::query_changes;
+    "Blob/upload"                   BLOB        Change     methods::blob::upload;
+    "Blob/get"                      BLOB        Read       methods::blob::get;
+    "Blob/lookup"                   BLOB        Read       methods::blob::lookup;
+};
+
+impl Method {
+    /// Returns the method with this name, if the server announces its capability. The capability need not be in
+    /// the request's `using`, because clients leave some out.
+    pub(crate) fn named(name: &str) -> MethodResult<&'static Self> {
+        let is_wanted =
+            |method: &&Self| method.name == name && capabilities::ALL.contains(&method.capability);
+        METHODS.iter().find(is_wanted).ok_or_else(|| MethodError::new(ErrorType::UnknownMethod))
+    }
+
+    /// Runs the method, if the caller has its right.
+    pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
+        self.right.check(request.id(), arguments.get("accountId").and_then(Value::as_str))?;
+        (self.run)(request, arguments).await
+    }
+}
+
+async fn echo(_: &Request<'_>, given: Value) -> MethodResult {
+    Ok(given)
+}
+
+/// Fails: a client has access to only one account, so there is no other account to copy from.
+async fn copy(_: &Request<'_>, _: Value) -> MethodResult {
+    Err(MethodError::new(ErrorType::FromAccountNotFound))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::path::{Path, PathBuf};
+
+    use super::*;
+
+    fn files_below(folder: &Path) -> Vec<PathBuf> {
+        let paths =
+            std::fs::read_dir(folder).expect("the folder").map(|entry| entry.expect("an entry").path());
+        paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+    }
+
+    /// A module's documentation names the methods that it implements.
+    #[test]
+    fn every_method_is_in_table() {
+        let mut named = BTreeSet::new();
+        let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src"));
+        for path in files_below(root) {
+            let text = std::fs::read_to_string(&path).expect("a source file");
+            let is_method = |word: &&str| {
+                let parts = word.split_once('/').filter(|_| word.starts_with(char::is_uppercase));
+                parts.is_some_and(|(kind, verb)| [kind, verb].concat().chars().all(char::is_alphabetic))
+            };
+            let documentation = text.lines().filter(|line| line.starts_with("//!"));
+            let words = documentation.flat_map(|line| line.split('`').skip(1).step_by(2));
+            named.extend(words.filter(is_method).map(str::to_owned));
+            // A handler takes its arguments as `given: Value`.
+            let file = path.strip_prefix(root).expect("below the root").with_extension("");
+            let module = file.to_str().expect("a name").replace('/', "::");
+            let functions = text.lines().filter_map(|line| line.strip_prefix("pub(crate) async fn "));
+            for (name, _) in
+                functions.filter(|line| line.contains("given: Value")).flat_map(|f| f.split_once('('))
+            {
+                let row_end = format!(" {module}::{name};");
+                assert!(include_str!("dispatch.rs").contains(&row_end), "{module}::{name} has no row");
+            }
+        }
+        assert!(named.len() > 20, "{named:?}");
+        named.iter().for_each(|name| assert!(Method::named(name).is_ok(), "{name} has no row"));
+        assert!(Method::named("Email/unknown").is_err());
+    }
+
+    #[test]
+    fn rights_of_methods_follow_their_names() {
+        for (at, Method { name, right, .. }) in METHODS.iter().enumerate() {
+            let (kind, verb) = name.split_once('/').expect("a type and a verb");
+            let reads =
+                ["echo", "get", "changes", "query", "queryChanges", "parse", "lookup"].contains(&verb);
+            assert_eq!(right.allows_changes(), !reads, "{name}");
+            let has_no_account = ["Core", "PushSubscription"].contains(&kind);
+            let other = right.check(sterna_storage_types::AccountId(1), Some("A2"));
+            assert_eq!(other.is_ok(), has_no_account, "{name}");
+            assert!(METHODS[..at].iter().all(|earlier| earlier.name != *name), "{name} has two rows");
+        }
+    }
+}

@@ -1,0 +1,567 @@
+//! The HTTP side of JMAP: the table of endpoints, logins, the session object, requests, files and events.
+//!
+//! Each request carries a login: a password or app password (Basic), or a token of an identity provider
+//! (Bearer). Its further work is charged to the account.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, BodyDataStream, Bytes};
+use axum::extract::{Extension, Path, Query, Request, State};
+use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use axum::http::{Method, StatusCode};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, get, post};
+use axum::{Json, Router};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use futures::StreamExt as _;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanism, Proof};
+use sterna_gateway_login::{LoginError, Protocol};
+use sterna_gateway_net::budget::{self, Payer};
+use sterna_gateway_net::http_client::Client;
+use sterna_gateway_net::http_upgrade::Upgrade;
+use sterna_gateway_smtp::Peer;
+use sterna_storage_stores::directory::Account;
+use sterna_storage_types::{Credential, Error, Secret};
+
+use super::calls::{self, Caller, Failure, RequestError, RequestObject};
+use super::capabilities::JMAP_REQUEST_OCTETS;
+use super::cross_site::OtherSites;
+use super::session::session;
+use super::websocket;
+use crate::context::JmapContext;
+use crate::protocol::error::MethodError;
+use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget, in_pieces};
+use crate::protocol::rights::Right;
+use crate::push::events::{self, PushEvent, PushOptions};
+use crate::store::blobs::{BlobId, BlobReader, store_upload};
+
+/// Whether requests come through the public HTTPS port.
+#[derive(Clone, Copy)]
+struct IsPublic(bool);
+
+/// The account of a request, and the credential with which the client has logged in.
+type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>);
+
+/// Memory of an upload in progress: a frame of plain text, and the frames that wait for the commit.
+const UPLOAD_BUFFER_OCTETS: usize = 512 << 10;
+
+/// What the caller of an endpoint needs: a right on the account in the path, and an allowed origin.
+type Access = (Right, OtherSites);
+
+/// Returns the table of endpoints. Each method call has a right of its own (`dispatch`).
+fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 8] {
+    [
+        ("/.well-known/jmap", (Right::Login, OtherSites::Read), get(show_session)),
+        ("/jmap/session", (Right::Login, OtherSites::Read), get(show_session)),
+        ("/jmap/api", (Right::Login, OtherSites::PostJson), post(call)),
+        ("/jmap/upload/{account}/", (Right::Change, OtherSites::PostFile), post(upload)),
+        ("/jmap/upload/{account}", (Right::Change, OtherSites::PostFile), post(upload)),
+        ("/jmap/download/{account}/{blob}/{*name}", (Right::Read, OtherSites::Read), get(download)),
+        ("/jmap/eventsource", (Right::Login, OtherSites::Read), get(events)),
+        ("/jmap/ws", (Right::Login, OtherSites::Nothing), get(open_socket)),
+    ]
+}
+
+/// Returns the routes. On a port without TLS, passwords are accepted only from this machine and from trusted
+/// networks.
+pub fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
+    let mut router = Router::new();
+    for (path, (right, other_sites), handler) in endpoints() {
+        let checks = (
+            middleware::from_fn_with_state((context.clone(), other_sites), check_origin),
+            middleware::from_fn_with_state(context.clone(), authenticate),
+            middleware::from_fn_with_state(right, check_right),
+        );
+        router = router.route(path, handler.layer(checks));
+    }
+    router
+        .layer(Extension(IsPublic(is_public)))
+        .layer(middleware::from_fn(allow_other_sites))
+        .with_state(context)
+}
+
+async fn check_origin(
+    State((context, other_sites)): State<(Arc<JmapContext>, OtherSites)>,
+    Extension(IsPublic(is_public)): Extension<IsPublic>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let base = base(&context, is_public, request.headers());
+    match other_sites.refusal(request.headers(), &base, &context.config.upload_origins) {
+        Some(reason) => problem(StatusCode::FORBIDDEN, reason),
+        None => next.run(request).await,
+    }
+}
+
+async fn check_right(
+    State(right): State<Right>,
+    Extension(account): Extension<Arc<Account>>,
+    Path(path): Path<HashMap<String, String>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    match right.check(account.id, path.get("account").map(String::as_str)) {
+        Ok(()) => next.run(request).await,
+        Err(_) => problem(StatusCode::NOT_FOUND, "there is no such account"),
+    }
+}
+
+/// Adds the CORS headers that let scripts of other sites read the responses.
+async fn allow_other_sites(request: Request, next: Next) -> Response {
+    let is_question = request.method() == Method::OPTIONS;
+    let mut response =
+        if is_question { StatusCode::NO_CONTENT.into_response() } else { next.run(request).await };
+    let headers = response.headers_mut();
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    if is_question {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST"));
+        let allowed = HeaderValue::from_static("Authorization, Content-Type, Last-Event-ID");
+        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed);
+        headers.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("86400"));
+    }
+    response
+}
+
+/// Returns an error with its details (RFC 7807).
+fn problem(status: StatusCode, detail: impl Into<String>) -> Response {
+    let problem = json!({"type": "about:blank", "status": status.as_u16(), "detail": detail.into()});
+    (status, [(header::CONTENT_TYPE, "application/problem+json")], problem.to_string()).into_response()
+}
+
+fn rejected(error: RequestError) -> Response {
+    let headers = [(header::CONTENT_TYPE, "application/problem+json")];
+    (StatusCode::BAD_REQUEST, headers, error.into_value().to_string()).into_response()
+}
+
+fn unavailable(error: &MethodError) -> Response {
+    tracing::info!(?error, "JMAP request failed temporarily");
+    problem(StatusCode::SERVICE_UNAVAILABLE, "temporarily unavailable, try again later")
+}
+
+/// Checks the login of each request.
+async fn authenticate(
+    State(context): State<Arc<JmapContext>>,
+    Extension(IsPublic(is_public)): Extension<IsPublic>,
+    Extension(client): Extension<Client>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let peer = client.peer.ip();
+    let Some(credentials) = credentials(request.headers()) else { return unauthorized(&context, "log in") };
+    if !is_secure(is_public, request.headers()) && !may_log_in_without_tls(&context, peer) {
+        return problem(StatusCode::FORBIDDEN, "the password would travel without encryption: use HTTPS");
+    }
+    let verified = context.services.authenticator.authenticate(&credentials, peer, Protocol::Jmap).await;
+    context.services.authenticator.login_ended(Protocol::Jmap, peer, &verified);
+    match verified {
+        Ok(Accepted::Continue(_)) => unauthorized(&context, "log in with a password or a token"),
+        Ok(Accepted::Account(account, credential)) => {
+            client.eviction.set_protected(true);
+            budget::charge_to(Payer::Account(account.id));
+            request.extensions_mut().insert(account);
+            request.extensions_mut().insert(credential);
+            next.run(request).await
+        }
+        Err(error) => {
+            tracing::info!(%peer, login = credentials.logged_login(), %error, "JMAP login refused");
+            match error {
+                LoginError::Invalid => unauthorized(&context, "wrong login or password"),
+                LoginError::Disabled | LoginError::AppPasswordNeeded => {
+                    problem(StatusCode::FORBIDDEN, error.to_string())
+                }
+                LoginError::Locked { retry_after } => {
+                    let seconds = retry_after.as_secs().max(1).to_string();
+                    let response = problem(StatusCode::TOO_MANY_REQUESTS, error.to_string());
+                    ([(header::RETRY_AFTER, seconds)], response).into_response()
+                }
+                LoginError::Unavailable => problem(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+            }
+        }
+    }
+}
+
+fn unauthorized(context: &JmapContext, detail: &str) -> Response {
+    let mut response = problem(StatusCode::UNAUTHORIZED, detail);
+    let basic = HeaderValue::from_static("Basic realm=\"mail\", charset=\"UTF-8\"");
+    response.headers_mut().append(header::WWW_AUTHENTICATE, basic);
+    if context.services.authenticator.mechanisms(None).list().any(|one| one == Mechanism::OAuthBearer) {
+        response.headers_mut().append(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    }
+    response
+}
+
+fn credentials(headers: &HeaderMap) -> Option<Credentials> {
+    let (scheme, value) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    let value = value.trim();
+    let (login, proof) = if scheme.eq_ignore_ascii_case("basic") {
+        let text = String::from_utf8(STANDARD.decode(value).ok()?).ok()?;
+        let (login, password) = text.split_once(':')?;
+        (login.to_owned(), Proof::Password(Secret::new(password.to_owned())))
+    } else if scheme.eq_ignore_ascii_case("bearer") {
+        (String::new(), Proof::Token(Secret::new(value.to_owned())))
+    } else {
+        return None;
+    };
+    Some(Credentials { authorization_id: None, login, proof })
+}
+
+/// Returns whether the client may send a password without TLS. That is allowed from this machine and from
+/// trusted networks.
+fn may_log_in_without_tls(context: &JmapContext, peer: IpAddr) -> bool {
+    peer.to_canonical().is_loopback()
+        || context.config.trusted_networks.iter().any(|network| network.contains(peer))
+}
+
+fn forwarded<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    headers.get(name)?.to_str().ok()
+}
+
+fn is_secure(is_public: bool, headers: &HeaderMap) -> bool {
+    let protocol = forwarded(headers, "x-forwarded-proto");
+    is_public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
+}
+
+/// Returns this server's base URL, as the client addressed it.
+fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
+    let is_host = |host: &&str| {
+        let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || b".-:[]".contains(&octet);
+        !host.is_empty() && host.bytes().all(is_allowed)
+    };
+    let proxied = forwarded(headers, "x-forwarded-host").filter(|_| !is_public);
+    let host =
+        proxied.or_else(|| forwarded(headers, "host")).filter(is_host).unwrap_or(&context.config.host_name);
+    let scheme = if is_secure(is_public, headers) { "https" } else { "http" };
+    format!("{scheme}://{host}")
+}
+
+async fn show_session(
+    State(context): State<Arc<JmapContext>>,
+    Extension(IsPublic(is_public)): Extension<IsPublic>,
+    Extension(account): Extension<Arc<Account>>,
+    headers: HeaderMap,
+) -> Response {
+    let session = session(&account, &base(&context, is_public, &headers), context.message_octets());
+    ([(header::CACHE_CONTROL, "no-cache, no-store, must-revalidate")], Json(session)).into_response()
+}
+
+async fn call(
+    State(context): State<Arc<JmapContext>>,
+    Extension(IsPublic(is_public)): Extension<IsPublic>,
+    Extension(client): Extension<Client>,
+    (Extension(account), Extension(credential)): LoggedIn,
+    request: Request,
+) -> Response {
+    let (parts, body) = request.into_parts();
+    let mut pieces = body.into_data_stream();
+    let _permit = match context.request_permit(account.id).await {
+        Ok(permit) => permit,
+        Err(error) => {
+            return discard(&mut pieces, JMAP_REQUEST_OCTETS as u64, unavailable(&error)).await;
+        }
+    };
+    let state =
+        session(&account, &base(&context, is_public, &parts.headers), context.message_octets())["state"]
+            .take();
+    let peer = Peer { address: client.peer, tls: None };
+    let (context, caller) = (&*context, Caller { account, credential, peer: &peer });
+    let work = |budget: RequestBudget| async move {
+        let body = match read(&budget, &mut pieces).await {
+            Ok(body) => body,
+            Err(response) => return *response,
+        };
+        let answer = async {
+            let (request, _held) = calls::parse_json(&budget, &body).await?;
+            drop(body);
+            let (request, response) = (RequestObject::from_value(request)?, json!({"sessionState": state}));
+            Ok(calls::answer((context, &budget), caller, request, response).await?)
+        };
+        let answer = answer.await;
+        budget.trim().await;
+        match answer {
+            Ok(text) => {
+                let length = [(header::CONTENT_LENGTH, text.len().to_string())];
+                let body =
+                    Body::from_stream(futures::stream::iter(in_pieces(text).map(Ok::<_, std::io::Error>)));
+                ([(header::CONTENT_TYPE, "application/json")], length, body).into_response()
+            }
+            Err(Failure::Rejected(error)) => rejected(error),
+            Err(Failure::Unavailable(error)) => unavailable(&error),
+        }
+    };
+    RequestBudget::run(&context.services.budget, work).await
+}
+
+/// Reads a request body into memory, and charges it as it arrives.
+async fn read(budget: &RequestBudget, pieces: &mut BodyDataStream) -> Result<Bytes, Box<Response>> {
+    let mut held = budget.hold(0).await.map_err(|error| unavailable(&error))?;
+    let mut octets = Vec::new();
+    while let Some(piece) = next(pieces).await? {
+        let length = octets.len() + piece.len();
+        let Some(left) = JMAP_REQUEST_OCTETS.checked_sub(length) else {
+            return Err(rejected(RequestError::limit("maxSizeRequest")).into());
+        };
+        if length > octets.capacity() {
+            let capacity = length + left.min(length / 2);
+            if let Err(error) = held.grow_to(capacity).await {
+                drop((octets, held));
+                budget.trim().await;
+                return Err(discard(pieces, left as u64, unavailable(&error)).await.into());
+            }
+            octets.reserve_exact(capacity - octets.len());
+        }
+        octets.extend_from_slice(&piece);
+    }
+    Ok(held.attach(octets))
+}
+
+/// Returns `refusal` after up to `max_octets` of the body have been read. Most clients see no response until they
+/// have sent the whole request.
+async fn discard(pieces: &mut BodyDataStream, mut max_octets: u64, refusal: Response) -> Response {
+    while let Ok(Some(piece)) = next(pieces).await {
+        let Some(left) = max_octets.checked_sub(piece.len() as u64) else { break };
+        max_octets = left;
+    }
+    refusal
+}
+
+/// Returns the next piece of a request body. Fails if none arrives within `JMAP_WAIT`.
+async fn next(pieces: &mut BodyDataStream) -> Result<Option<Bytes>, Box<Response>> {
+    match tokio::time::timeout(JMAP_WAIT, pieces.next()).await {
+        Ok(None) => Ok(None),
+        Ok(Some(Ok(piece))) => Ok(Some(piece)),
+        Ok(Some(Err(_))) => Err(problem(StatusCode::BAD_REQUEST, "the request is incomplete").into()),
+        Err(_) => Err(problem(StatusCode::REQUEST_TIMEOUT, "reading the request timed out").into()),
+    }
+}
+
+/// Stores an uploaded file for a few days, so that a message can be created from it. The file is not kept in
+/// memory.
+async fn upload(
+    State(context): State<Arc<JmapContext>>,
+    Extension(account): Extension<Arc<Account>>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Response {
+    let mut pieces = body.into_data_stream();
+    let _permit = match context.upload_permit(account.id).await {
+        Ok(permit) => permit,
+        Err(error) => return discard(&mut pieces, context.message_octets(), unavailable(&error)).await,
+    };
+    let stored =
+        RequestBudget::run(&context.services.budget, |budget| store_body(&context, &account, budget, pieces));
+    let (blob, size) = match stored.await {
+        Ok(stored) => stored,
+        Err(response) => return *response,
+    };
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    let kind = kind.unwrap_or("application/octet-stream");
+    let uploaded = json!({"accountId": id, "blobId": blob.to_string(), "type": kind, "size": size});
+    (StatusCode::CREATED, Json(uploaded)).into_response()
+}
+
+/// Stores a request body as an upload. Returns its id and its size.
+async fn store_body(
+    context: &JmapContext,
+    account: &Account,
+    budget: RequestBudget,
+    mut pieces: BodyDataStream,
+) -> Result<(BlobId, u64), Box<Response>> {
+    let mut writer = context.services.bodies.writer(account.domain);
+    let mut held = budget.hold(0).await.map_err(|error| unavailable(&error))?;
+    while let Some(piece) = next(&mut pieces).await? {
+        let size = writer.size() + piece.len() as u64;
+        if size > context.message_octets() {
+            return Err(rejected(RequestError::limit("maxSizeUpload")).into());
+        }
+        if let Err(error) = held.grow_to(UPLOAD_BUFFER_OCTETS.min(2 * size as usize)).await {
+            return Err(discard(&mut pieces, context.message_octets(), unavailable(&error)).await.into());
+        }
+        writer.write(&piece).await.map_err(|error| unavailable(&error.into()))?;
+    }
+    let size = writer.size();
+    match store_upload(&context.services.store, account.id, writer).await {
+        Ok(blob) => Ok((blob, size)),
+        Err(error @ Error::OverQuota(_)) => {
+            Err(problem(StatusCode::TOO_MANY_REQUESTS, error.to_string()).into())
+        }
+        Err(error) => Err(unavailable(&error.into()).into()),
+    }
+}
+
+#[derive(Deserialize)]
+struct DownloadQuery {
+    #[serde(rename = "type")]
+    media_type: Option<String>,
+}
+
+/// Sends a file. The headers instruct a browser to save the file and never to execute its content.
+async fn download(
+    State(context): State<Arc<JmapContext>>,
+    Extension(account): Extension<Arc<Account>>,
+    Path((_, blob, name)): Path<(String, String, String)>,
+    Query(query): Query<DownloadQuery>,
+) -> Response {
+    let not_found = || problem(StatusCode::NOT_FOUND, "there is no such file");
+    let Ok(blob) = blob.parse::<BlobId>() else { return not_found() };
+    let mailboxes = context.mailboxes();
+    let account = account.id;
+    let blob = &blob;
+    let open = |budget: RequestBudget| async move {
+        let blobs = BlobReader { context: mailboxes, account, created: &HashMap::new(), budget: &budget };
+        let file = blobs.open(blob).await;
+        budget.trim().await;
+        file
+    };
+    let file = match RequestBudget::run(mailboxes.budget, open).await {
+        Ok(Some(file)) => file,
+        Ok(None) => return not_found(),
+        Err(error) => return unavailable(&error),
+    };
+    let length = file.octets();
+    let stream = match file.stream(mailboxes.budget).await {
+        Ok(stream) => stream,
+        Err(error) => return unavailable(&error.into()),
+    };
+    let mut response = Response::new(Body::from_stream(stream));
+    let mut set = |name: HeaderName, value: String| {
+        if let Ok(value) = value.parse() {
+            response.headers_mut().insert(name, value);
+        }
+    };
+    set(header::CONTENT_TYPE, "application/octet-stream".to_owned());
+    set(header::CONTENT_TYPE, query.media_type.unwrap_or_default());
+    set(header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", encoded(&name)));
+    set(header::CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".to_owned());
+    set(header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned());
+    set(header::CACHE_CONTROL, "private, immutable, max-age=31536000".to_owned());
+    if let Some(length) = length {
+        set(header::CONTENT_LENGTH, length.to_string());
+    }
+    response
+}
+
+/// Encodes a file name (RFC 5987 §3.2).
+fn encoded(name: &str) -> String {
+    let encode = |octet: u8| match octet {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'_' => char::from(octet).to_string(),
+        _ => format!("%{octet:02X}"),
+    };
+    name.bytes().map(encode).collect()
+}
+
+#[derive(Deserialize)]
+struct EventsQuery {
+    types: Option<String>,
+    closeafter: Option<String>,
+    ping: Option<u64>,
+}
+
+async fn events(
+    State(context): State<Arc<JmapContext>>,
+    Extension(account): Extension<Arc<Account>>,
+    Query(query): Query<EventsQuery>,
+    headers: HeaderMap,
+) -> Response {
+    let seconds = query.ping.unwrap_or(0);
+    let options = PushOptions {
+        types: query
+            .types
+            .filter(|types| types != "*")
+            .map(|types| types.split(',').map(str::to_owned).collect()),
+        ends_after_change: query.closeafter.as_deref() == Some("state"),
+        ping: (seconds > 0).then(|| Duration::from_secs(seconds.clamp(10, 900))),
+        last_id: forwarded(&headers, "last-event-id").map(str::to_owned),
+    };
+    let text = |event: PushEvent| match event {
+        PushEvent::Change(change, id) => format!("event: state\nid: {id}\ndata: {change}\n\n"),
+        PushEvent::Ping(interval) => {
+            let data: Value = json!({"interval": interval.as_secs()});
+            format!("event: ping\ndata: {data}\n\n")
+        }
+    };
+    let events = match events::events(context, account, options).await {
+        Ok(events) => events.map(move |event| Ok::<_, std::io::Error>(text(event))),
+        Err(error) => return unavailable(&error.into()),
+    };
+    // Some proxies and clients do not pass on the response header until the first line of the body arrives.
+    let first = futures::stream::iter([Ok(": connected\n\n".to_owned())]);
+    let headers = [
+        (header::CONTENT_TYPE, "text/event-stream"),
+        (header::CACHE_CONTROL, "no-store"),
+        (HeaderName::from_static("x-accel-buffering"), "no"),
+    ];
+    (headers, Body::from_stream(first.chain(events))).into_response()
+}
+
+/// Answers a WebSocket handshake. The connection's task then serves the WebSocket.
+async fn open_socket(
+    State(context): State<Arc<JmapContext>>,
+    Extension(IsPublic(is_public)): Extension<IsPublic>,
+    Extension(client): Extension<Client>,
+    (Extension(account), Extension(credential)): LoggedIn,
+    request: Request,
+) -> Response {
+    let headers = request.headers();
+    let (Some(key), Some(upgrade)) =
+        (websocket::accept_key(headers), request.extensions().get::<Upgrade>().cloned())
+    else {
+        return problem(
+            StatusCode::BAD_REQUEST,
+            "expected a WebSocket handshake with version 13 and the subprotocol jmap",
+        );
+    };
+    let base = base(&context, is_public, headers);
+    let Some(permit) = context.socket_permit(account.id) else {
+        return problem(StatusCode::TOO_MANY_REQUESTS, "the account has too many WebSockets");
+    };
+    let state = session(&account, &base, context.message_octets())["state"].take();
+    let session = websocket::Session {
+        context,
+        account,
+        credential,
+        peer: Peer { address: client.peer, tls: None },
+        state,
+    };
+    upgrade.serve_with(request, move |stream| async move {
+        session.run(stream).await;
+        drop(permit);
+    });
+    let headers = [
+        (header::CONNECTION, "upgrade"),
+        (header::UPGRADE, "websocket"),
+        (header::SEC_WEBSOCKET_PROTOCOL, "jmap"),
+        (header::SEC_WEBSOCKET_ACCEPT, &key),
+    ];
+    (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_endpoint_is_in_table() {
+        let mut routed = 0;
+        for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src")).expect("the folder") {
+            let text = std::fs::read_to_string(file.expect("an entry").path()).expect("a source file");
+            let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+            routed += [".route(", ".route_service(", ".nest(", ".merge(", ".fallback("]
+                .map(|call| code.matches(call).count())
+                .iter()
+                .sum::<usize>();
+        }
+        assert_eq!(routed, 1, "only the loop over `endpoints` may add routes");
+        for (path, (right, _), _) in endpoints() {
+            let other = right.check(sterna_storage_types::AccountId(1), Some("A2"));
+            assert_eq!(other.is_err(), path.contains('{'), "{path}");
+        }
+    }
+}

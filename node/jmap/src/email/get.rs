@@ -1,0 +1,231 @@
+//! `Email/get`, `Email/parse` and `Thread/get` (RFC 8621 §4.2, §4.9, §3.1).
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use futures::future::try_join_all;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use sterna_gateway_message::Summary;
+use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords, read_references};
+use sterna_storage_stores::mailstore::MessageReader;
+
+use super::properties::{EmailProperties, MessageOctets, MessageView, PropertyArguments};
+use super::rows::EmailRows;
+use crate::objects::{GetArguments, JMAP_OBJECTS_IN_GET, object_of};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::ids::{self, EmailId, ThreadId};
+use crate::protocol::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
+use crate::protocol::request_budget::Output;
+use crate::protocol::{dates, keywords};
+use crate::request::{Request, arguments};
+use crate::store::blobs::{BlobId, hold_summary};
+use crate::store::emails::{Email, JMAP_PARALLEL_READS};
+use crate::store::folders::Folders;
+use crate::store::state::EmailState;
+
+#[derive(Deserialize)]
+struct Arguments {
+    ids: Option<Vec<String>>,
+    #[serde(flatten)]
+    properties: PropertyArguments,
+}
+
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let Arguments { ids, properties } = arguments(given)?;
+    let properties = EmailProperties::new(properties, true)?;
+    let folders = request.folders().await?;
+    let state = EmailState::of(&folders).encode();
+    let wanted = match ids {
+        Some(ids) => ids,
+        None => {
+            let rows = EmailRows::read(request, None).await?;
+            rows.list.iter().take(JMAP_OBJECTS_IN_GET + 1).map(|row| row.id.to_string()).collect()
+        }
+    };
+    if wanted.len() > JMAP_OBJECTS_IN_GET {
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
+    }
+    let (mut known, mut not_found, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    for id in wanted.iter().filter(|id| seen.insert(*id)) {
+        match request.resolve(id).and_then(|id| id.parse::<EmailId>().ok()) {
+            Some(id) => known.push(id),
+            None => not_found.push(id.clone()),
+        }
+    }
+    let emails = request.finder().find(&known).await?;
+    let missing =
+        known.iter().zip(&emails).filter(|(_, email)| email.is_none()).map(|(id, _)| id.to_string());
+    not_found.extend(missing);
+    let (emails, output) = (emails.into_iter().flatten().collect::<Vec<_>>(), request.budget.output());
+    let mut list = Vec::with_capacity(emails.len());
+    for step in emails.chunks(JMAP_PARALLEL_READS) {
+        let step = step.iter().map(|email| object(request, &properties, &folders, email, &output));
+        list.extend(try_join_all(step).await?);
+    }
+    Ok(object_of([
+        ("accountId", ids::account(request.id()).into()),
+        ("state", state.into()),
+        ("list", list.into()),
+        ("notFound", not_found.into()),
+    ]))
+}
+
+/// Returns the requested properties of an Email, which are charged to `output`.
+pub(crate) async fn object(
+    request: &Request<'_>,
+    properties: &EmailProperties,
+    folders: &Folders,
+    email: &Email,
+    output: &Output,
+) -> MethodResult {
+    let context = request.context.mailboxes();
+    output.add(properties.names_octets()).await?;
+    let mut out = Map::new();
+    out.insert("id".to_owned(), email.id.to_string().into());
+    let mut thread = None;
+    if properties.needs_summary() {
+        let loaded = load_summary(request, email).await?;
+        let summary = loaded.get()?;
+        let references = read_references(context.store, None, &email.record, &summary).await?;
+        thread = Some(ThreadId::new(email.id, &summary, references.as_deref()));
+        let reader: Option<MessageReader> = match properties.needs_octets() {
+            true => Some(context.store.read(&email.record).await?),
+            false => None,
+        };
+        let added = u64::from(email.record.local_header_octets);
+        let octets =
+            reader.as_ref().map_or(MessageOctets::None, |reader| MessageOctets::Stored(reader, added));
+        let blob = BlobId::message(email.id).to_string();
+        MessageView { summary: &summary, octets, blob: &blob, output }.write(properties, &mut out).await?;
+    }
+    for name in &properties.metadata {
+        let value = match &**name {
+            "blobId" => BlobId::message(email.id).to_string().into(),
+            "threadId" => thread.map(|thread| thread.to_string()).into(),
+            "mailboxIds" => {
+                output.build(email.copies.len() * SMALL_OBJECT_OCTETS, || mailbox_ids(folders, email)).await?
+            }
+            "keywords" => {
+                let flags = email.flags();
+                output
+                    .build((flags.keywords.len() + 1) * SMALL_OBJECT_OCTETS, || keywords::to_value(&flags))
+                    .await?
+            }
+            "size" => email.record.size_octets.into(),
+            "receivedAt" => dates::utc(email.record.internal_date).into(),
+            _ => continue,
+        };
+        out.insert(name.clone(), value);
+    }
+    Ok(Value::Object(out))
+}
+
+/// Returns the Thread of an Email.
+pub(crate) async fn thread_of(request: &Request<'_>, email: &Email) -> MethodResult<ThreadId> {
+    let loaded = load_summary(request, email).await?;
+    let summary = loaded.get()?;
+    let references = read_references(request.store(), None, &email.record, &summary).await?;
+    Ok(ThreadId::new(email.id, &summary, references.as_deref()))
+}
+
+async fn load_summary(request: &Request<'_>, email: &Email) -> MethodResult<LoadedSummary> {
+    let (mailbox, uid) = (email.record.mailbox, email.record.uid);
+    let loader = MessageLoader { context: request.context.mailboxes(), account: request.id(), mailbox };
+    let message = MessageRecords { uid, record: Some(email.record.clone()), summary: None };
+    loader.summary(&message).await?.ok_or_else(|| MethodError::new(ErrorType::ServerUnavailable))
+}
+
+fn mailbox_ids(folders: &Folders, email: &Email) -> Value {
+    let ids = email.copies.iter().filter_map(|copy| folders.of(copy.mailbox)).map(|folder| folder.id.clone());
+    let ids: Map<String, Value> = ids.map(|id| (id, true.into())).collect();
+    ids.into()
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ParseArguments {
+    blob_ids: Vec<String>,
+    #[serde(flatten)]
+    properties: PropertyArguments,
+}
+
+pub(crate) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let ParseArguments { blob_ids, properties } = arguments(given)?;
+    let properties = EmailProperties::new(properties, false)?;
+    if blob_ids.len() > JMAP_OBJECTS_IN_GET {
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
+    }
+    let (blobs, output) = (request.blobs(), request.budget.output());
+    let (mut parsed, mut not_found) = (Map::new(), Vec::new());
+    for text in blob_ids {
+        if parsed.contains_key(&text) {
+            continue;
+        }
+        let found = match blobs.id(&text) {
+            Some(id) => blobs.open(&id).await?.map(|blob| (id.to_string(), blob)),
+            None => None,
+        };
+        let Some((id, blob)) = found else {
+            not_found.push(text);
+            continue;
+        };
+        let octets = blobs.load(blob).await?;
+        let _parsed = hold_summary(&request.budget, &octets).await?;
+        let summary = Summary::from_message(&octets);
+        output.add(properties.names_octets()).await?;
+        let mut out: Map<String, Value> =
+            properties.metadata.iter().map(|name| (name.clone(), Value::Null)).collect();
+        if let Some(blob) = out.get_mut("blobId") {
+            *blob = id.clone().into();
+        }
+        if let Some(size) = out.get_mut("size") {
+            *size = octets.len().into();
+        }
+        let view = MessageView {
+            summary: &summary,
+            octets: MessageOctets::Loaded(&octets),
+            blob: &id,
+            output: &output,
+        };
+        view.write(&properties, &mut out).await?;
+        parsed.insert(text, Value::Object(out));
+    }
+    // `notParsable` is always null, because any blob can be parsed: at worst, as a message that has no
+    // header.
+    let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
+    Ok(object_of([
+        ("accountId", ids::account(request.id()).into()),
+        ("parsed", if parsed.is_empty() { Value::Null } else { parsed.into() }),
+        ("notParsable", Value::Null),
+        ("notFound", unless_empty(not_found)),
+    ]))
+}
+
+pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let given: GetArguments = arguments(given)?;
+    given.check(&["id", "emailIds"])?;
+    let state = EmailState::of(&request.folders().await?).encode();
+    let rows = EmailRows::read(request, None).await?;
+    let wanted: Option<HashSet<ThreadId>> =
+        given.ids.as_ref().map(|ids| ids.iter().filter_map(|id| id.parse().ok()).collect());
+    let mut threads: HashMap<ThreadId, BTreeSet<(i64, EmailId)>> = HashMap::new();
+    let output = request.budget.output();
+    for row in &rows.list {
+        request.budget.pause().await;
+        if wanted.as_ref().is_some_and(|ids| !ids.contains(&row.thread)) {
+            continue;
+        }
+        output.add(ID_OCTETS).await?;
+        threads.entry(row.thread).or_default().insert((row.received_ms, row.id));
+        if threads.len() > JMAP_OBJECTS_IN_GET {
+            return Err(MethodError::new(ErrorType::RequestTooLarge));
+        }
+    }
+    let object = |(id, emails): (ThreadId, BTreeSet<(i64, EmailId)>)| {
+        let emails: Vec<String> = emails.into_iter().map(|(_, id)| id.to_string()).collect();
+        Map::from_iter([("id".to_owned(), id.to_string().into()), ("emailIds".to_owned(), emails.into())])
+    };
+    let objects = threads.into_iter().map(object).collect();
+    Ok(given.select(&ids::account(request.id()), &state, objects))
+}

@@ -1,0 +1,17 @@
+//! The methods for Emails, Threads and search snippets (RFC 8621 §3 to §5).
+//!
+//! In reading order: `properties`, `get`, `changes`; `rows`, `filter`, `sort`, `query`, `snippet`; `builder`,
+//! `new_email`, `set`, `import`.
+
+pub(crate) mod builder;
+pub(crate) mod changes;
+pub(crate) mod filter;
+pub(crate) mod get;
+pub(crate) mod import;
+pub(crate) mod new_email;
+pub(crate) mod properties;
+pub(crate) mod query;
+pub(crate) mod rows;
+pub(crate) mod set;
+pub(crate) mod snippet;
+pub(crate) mod sort;

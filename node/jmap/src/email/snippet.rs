@@ -1,0 +1,195 @@
+//! `SearchSnippet/get` (RFC 8621 §5): highlights the search matches in subjects and message bodies.
+
+use std::ops::Range;
+
+use futures::future::try_join_all;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use sterna_gateway_message::search::displayed_text;
+
+use super::filter::{Filter, TextScope};
+use super::get;
+use super::properties::EmailProperties;
+use crate::objects::{JMAP_OBJECTS_IN_GET, object_of};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::ids::{self, EmailId};
+use crate::protocol::json_size::SMALL_OBJECT_OCTETS;
+use crate::protocol::request_budget::Output;
+use crate::request::{Request, arguments};
+use crate::store::emails::{Email, JMAP_PARALLEL_READS};
+use crate::store::folders::Folders;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Arguments {
+    filter: Option<Value>,
+    email_ids: Vec<String>,
+}
+
+/// Maximum amount of text that is searched to build a preview, in octets.
+const SEARCHED_OCTETS: u64 = 256 << 10;
+/// Maximum length of a preview including its `<mark>` tags, in octets (RFC 8621 §5).
+const PREVIEW_OCTETS: usize = 255;
+/// Number of characters that a preview shows before the first match.
+const CHARACTERS_BEFORE: usize = 40;
+
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let Arguments { filter, email_ids } = arguments(given)?;
+    if email_ids.len() > JMAP_OBJECTS_IN_GET {
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
+    }
+    let folders = request.folders().await?;
+    let filter = Filter::new(filter.as_ref(), &folders)?;
+    let words = |in_subject: bool| {
+        let is_wanted = |scope: &TextScope| match scope {
+            TextScope::Anywhere => true,
+            TextScope::Body => !in_subject,
+            TextScope::Field(name) => in_subject && name == "subject",
+        };
+        filter.texts().iter().filter(|(scope, _)| is_wanted(scope)).map(|(_, text)| folded(text)).collect()
+    };
+    let (of_subject, of_body): (Vec<String>, Vec<String>) = (words(true), words(false));
+    let (mut known, mut not_found) = (Vec::new(), Vec::new());
+    for id in email_ids {
+        match id.parse::<EmailId>() {
+            Ok(id) => known.push(id),
+            Err(()) => not_found.push(id),
+        }
+    }
+    let emails = request.finder().find(&known).await?;
+    let missing =
+        known.iter().zip(&emails).filter(|(_, email)| email.is_none()).map(|(id, _)| id.to_string());
+    not_found.extend(missing);
+    let wanted = json!({
+        "properties": ["subject", "bodyValues"],
+        "fetchTextBodyValues": true,
+        "maxBodyValueBytes": SEARCHED_OCTETS,
+    });
+    let properties = EmailProperties::new(arguments(wanted)?, false)?;
+    let (mut list, mut emails) = (Vec::new(), emails.into_iter().flatten());
+    let output = request.budget.output();
+    loop {
+        let step = emails.by_ref().take(JMAP_PARALLEL_READS);
+        let words = (&of_subject[..], &of_body[..]);
+        let step: Vec<_> =
+            step.map(|email| snippet(request, (&folders, &properties), email, words, &output)).collect();
+        if step.is_empty() {
+            break;
+        }
+        list.extend(try_join_all(step).await?);
+    }
+    Ok(object_of([
+        ("accountId", ids::account(request.id()).into()),
+        ("list", list.into()),
+        ("notFound", if not_found.is_empty() { Value::Null } else { not_found.into() }),
+    ]))
+}
+
+async fn snippet(
+    request: &Request<'_>,
+    (folders, properties): (&Folders, &EmailProperties),
+    email: Email,
+    (of_subject, of_body): (&[String], &[String]),
+    output: &Output,
+) -> MethodResult {
+    let id = email.id.to_string();
+    if of_subject.is_empty() && of_body.is_empty() {
+        return Ok(json!({"emailId": id, "subject": null, "preview": null}));
+    }
+    let read = request.budget.output();
+    let object = get::object(request, properties, folders, &email, &read).await?;
+    let subject = object["subject"].as_str().unwrap_or_default();
+    // Each octet may become an entity between two tags, in a string that has twice the capacity it needs.
+    let subject = output.build(40 * subject.len(), || marked(subject, of_subject, usize::MAX).into()).await?;
+    let (none, mut found) = (Map::new(), None);
+    for value in object["bodyValues"].as_object().unwrap_or(&none).values() {
+        let text = value["value"].as_str().unwrap_or_default();
+        let _copies = request.budget.hold(4 * text.len()).await?;
+        found = preview(text, of_body);
+        if found.is_some() {
+            break;
+        }
+    }
+    output.add(SMALL_OBJECT_OCTETS).await?;
+    Ok(object_of([("emailId", id.into()), ("subject", subject), ("preview", found.into())]))
+}
+
+/// Returns the text around the first match, in one line.
+fn preview(text: &str, words: &[String]) -> Option<String> {
+    let text = if text.contains("</") { displayed_text(text) } else { text.to_owned() };
+    let text = text
+        .split_whitespace()
+        .fold(String::new(), |line, word| if line.is_empty() { line + word } else { line + " " + word });
+    let first = matches(&folded(&text), words).next()?.start;
+    let start = text[..first].char_indices().rev().nth(CHARACTERS_BEFORE - 1).map_or(0, |(at, _)| at);
+    marked(&text[start..], words, PREVIEW_OCTETS)
+}
+
+/// Returns HTML in which the words are marked, or `None` if the text contains none of the words. The HTML is
+/// at most `max` octets long. The words must be [`folded`].
+fn marked(text: &str, words: &[String], max: usize) -> Option<String> {
+    let (mut out, mut at, mut is_found) = (String::new(), 0, false);
+    let folded = folded(text);
+    let mut matches = matches(&folded, words).peekable();
+    while let Some(character) = text[at..].chars().next() {
+        let found = matches.next_if(|found| found.start == at);
+        let end = found.as_ref().map_or(at + character.len_utf8(), |found| found.end);
+        let piece = escaped(&text[at..end]);
+        let piece = if found.is_some() { format!("<mark>{piece}</mark>") } else { piece };
+        if out.len() + piece.len() > max {
+            break;
+        }
+        is_found |= found.is_some();
+        out.push_str(&piece);
+        at = end;
+    }
+    is_found.then_some(out)
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+}
+
+/// Returns the text in lower case, with each character at the same offset as before.
+fn folded(text: &str) -> String {
+    let fold = |character: char| {
+        let lower = character.to_lowercase().next();
+        lower.filter(|lower| lower.len_utf8() == character.len_utf8()).unwrap_or(character)
+    };
+    text.chars().map(fold).collect()
+}
+
+/// Returns the matches of the words, in order and without overlaps. Of two matches that begin together, the longer
+/// one counts. Takes linear time for each word.
+fn matches<'t>(text: &'t str, words: &'t [String]) -> impl Iterator<Item = Range<usize>> {
+    let words = words.iter().filter(|word| !word.is_empty());
+    let mut searches: Vec<_> = words.map(|word| text.match_indices(word.as_str()).peekable()).collect();
+    let mut from = 0;
+    std::iter::from_fn(move || {
+        let candidates = searches.iter_mut().filter_map(|search| {
+            while search.next_if(|(start, _)| *start < from).is_some() {}
+            search.peek().map(|(start, word)| *start..*start + word.len())
+        });
+        let found = candidates.min_by_key(|found| (found.start, usize::MAX - found.end))?;
+        from = found.end;
+        Some(found)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_are_marked_in_escaped_text() {
+        let words = ["GRÜN", "b"].map(folded);
+        assert_eq!(marked("a<b grün", &words, 99).as_deref(), Some("a&lt;<mark>b</mark> <mark>grün</mark>"));
+        assert_eq!(marked("İ GRÜN", &words, 99).as_deref(), Some("İ <mark>GRÜN</mark>"));
+        assert_eq!(marked("xyz", &words, 99), None);
+        let html = "<style>b {}</style><p>x&amp;y<br>grün</p>";
+        assert_eq!(preview(html, &words).as_deref(), Some("x&amp;y <mark>grün</mark>"));
+        let long = preview(&format!("{} b {}", "x ".repeat(500), "&".repeat(500)), &words).expect("found");
+        assert!(long.len() <= PREVIEW_OCTETS && long.contains("<mark>b</mark>"), "{long}");
+    }
+}

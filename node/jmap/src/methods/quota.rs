@@ -1,0 +1,177 @@
+//! `Quota/get` and the other `Quota` methods (RFC 9425): the quota of the account, as IMAP shows it.
+
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use crate::objects::{ChangesArguments, GetArguments, Window};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::ids;
+use crate::protocol::query_changes::QueryChanges;
+use crate::request::{Request, arguments};
+use crate::store::state;
+
+const PROPERTIES: [&str; 10] = [
+    "id",
+    "resourceType",
+    "used",
+    "hardLimit",
+    "scope",
+    "name",
+    "types",
+    "warnLimit",
+    "softLimit",
+    "description",
+];
+
+/// Returns the account's Quota object. The list is empty if the account has no quota.
+async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>> {
+    let Some(limit) = request.account.quota_octets else { return Ok(Vec::new()) };
+    let usage = request.store().usage(request.id()).await?;
+    let quota = json!({
+        "id": "Q0",
+        "resourceType": "octets",
+        "used": usage.octets,
+        "hardLimit": limit,
+        "scope": "account",
+        "name": request.account.address.to_string(),
+        "types": ["Email"],
+        "warnLimit": null,
+        "softLimit": null,
+        "description": null,
+    });
+    Ok(quota.as_object().cloned().into_iter().collect())
+}
+
+/// The state if the account has no quota.
+const NO_QUOTA: &str = "0";
+
+/// Returns the state: a hash of all properties except `used`, then a dot, then `used`. Comparing two states
+/// therefore shows whether only `used` has changed.
+fn state_of(objects: &[Map<String, Value>]) -> String {
+    let Some(mut quota) = objects.first().cloned() else { return NO_QUOTA.to_owned() };
+    let used = quota.remove("used").unwrap_or_default();
+    format!("{}.{used}", state::of_content(&quota))
+}
+
+pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
+    let given: GetArguments = arguments(given)?;
+    given.check(&PROPERTIES)?;
+    let objects = objects(request).await?;
+    let state = state_of(&objects);
+    Ok(given.select(&ids::account(request.id()), &state, objects))
+}
+
+pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+    // The response has at most one id, so it fits any valid limit.
+    let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
+    changes_between(&ids::account(request.id()), &since_state, &state_of(&objects(request).await?))
+}
+
+/// Returns the response to `Quota/changes`. `updatedProperties` is null unless only `used` has changed
+/// (RFC 9425 §4.3).
+fn changes_between(account: &str, old: &str, new: &str) -> MethodResult {
+    let mut response = state::no_changes(account, old);
+    response["newState"] = new.into();
+    response["updatedProperties"] = Value::Null;
+    match (old.split_once('.'), new.split_once('.')) {
+        _ if old == new => {}
+        (None, _) if old == NO_QUOTA => response["created"] = json!(["Q0"]),
+        (None, _) => return Err(MethodError::new(ErrorType::CannotCalculateChanges)),
+        (Some(_), None) => response["destroyed"] = json!(["Q0"]),
+        (Some((old_hash, _)), Some((new_hash, _))) => {
+            response["updated"] = json!(["Q0"]);
+            if old_hash == new_hash {
+                response["updatedProperties"] = json!(["used"]);
+            }
+        }
+    }
+    Ok(response)
+}
+
+/// Returns the ids of the quotas that match a filter (RFC 9425 §4.4).
+async fn results(
+    request: &Request<'_>,
+    filter: Option<&Map<String, Value>>,
+) -> MethodResult<Vec<&'static str>> {
+    let is_match = |object: &Map<String, Value>| {
+        filter.into_iter().flatten().all(|(name, wanted)| match (&**name, wanted.as_str()) {
+            ("type", Some(wanted)) => wanted == "Email",
+            ("name", Some(wanted)) => object["name"].as_str().is_some_and(|name| name.contains(wanted)),
+            (name, _) => object.get(name) == Some(wanted),
+        })
+    };
+    Ok(objects(request).await?.iter().filter(|object| is_match(object)).map(|_| "Q0").collect())
+}
+
+/// Runs `Quota/query`. There is at most one result, and it always has the same id, so the number of results
+/// can serve as the query state.
+pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
+    #[derive(Deserialize)]
+    struct Arguments {
+        filter: Option<Map<String, Value>>,
+        #[serde(flatten)]
+        window: Window,
+    }
+    let given: Arguments = arguments(given)?;
+    let ids = results(request, given.filter.as_ref()).await?;
+    let mut response = given.window.response(&ids::account(request.id()), &ids.len().to_string(), &ids)?;
+    response["canCalculateChanges"] = true.into();
+    Ok(response)
+}
+
+/// Runs `Quota/queryChanges` (RFC 9425 §4.5, RFC 8620 §5.6).
+pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> MethodResult {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Arguments {
+        filter: Option<Map<String, Value>>,
+        since_query_state: String,
+        max_changes: Option<usize>,
+        #[serde(default)]
+        calculate_total: bool,
+    }
+    let given: Arguments = arguments(given)?;
+    let total = results(request, given.filter.as_ref()).await?.len();
+    let (removed, added) = match (given.since_query_state.as_str(), total) {
+        ("0", 0) | ("1", 1) => (Vec::new(), Vec::new()),
+        ("0", _) => (Vec::new(), vec![json!({ "id": "Q0", "index": 0 })]),
+        ("1", _) => (vec!["Q0".to_owned()], Vec::new()),
+        _ => return Err(MethodError::new(ErrorType::CannotCalculateChanges)),
+    };
+    let changes = QueryChanges {
+        old_state: given.since_query_state,
+        new_state: total.to_string(),
+        removed,
+        added,
+        total: given.calculate_total.then_some(total),
+    };
+    changes.response(request.id(), given.max_changes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_name_used_only_if_nothing_else_changed() {
+        let state = |used: u64, limit: u64, name: &str| {
+            let quota = json!({ "used": used, "hardLimit": limit, "name": name });
+            state_of(&[quota.as_object().expect("an object").clone()])
+        };
+        let changes = |old: &str, new: &str| {
+            let response = changes_between("A1", old, new).ok()?;
+            assert_eq!(response["newState"], new);
+            Some(json!(["created", "updated", "destroyed", "updatedProperties"].map(|name| &response[name])))
+        };
+        let (old, none) = (state(1, 9, "ann"), state_of(&[]));
+        assert_eq!(changes(&old, &old), Some(json!([[], [], [], null])));
+        assert_eq!(changes(&old, &state(2, 9, "ann")), Some(json!([[], ["Q0"], [], ["used"]])));
+        for new in [state(1, 8, "ann"), state(2, 8, "ann"), state(1, 9, "anna")] {
+            assert_eq!(changes(&old, &new), Some(json!([[], ["Q0"], [], null])));
+        }
+        assert_eq!(changes(&none, &old), Some(json!([["Q0"], [], [], null])));
+        assert_eq!(changes(&old, &none), Some(json!([[], [], ["Q0"], null])));
+        assert_eq!(changes("unknown", &old), None);
+    }
+}

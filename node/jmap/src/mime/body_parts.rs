@@ -1,0 +1,310 @@
+//! Sorts the body parts of a message into the lists that clients show: plain text, HTML and attachments
+//! (RFC 8621 §4.1.4).
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use serde_json::{Map, Value};
+use sterna_gateway_message::header::HEADER_OCTETS;
+use sterna_gateway_message::parameter::{self, Parameter};
+use sterna_gateway_message::{Encoding, Kind, Part, Structure, encoded_word, references};
+
+use super::header_forms::{self, HeaderProperty};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::json_size::{SMALL_OBJECT_OCTETS, names_octets};
+use crate::protocol::request_budget::Output;
+
+/// Indexes of the parts in [`Structure::parts`].
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct BodyLists {
+    pub(crate) text: Vec<usize>,
+    pub(crate) html: Vec<usize>,
+    pub(crate) attachments: Vec<usize>,
+}
+
+/// The context that an enclosing multipart passes to its subparts.
+#[derive(Clone, Copy)]
+struct Surroundings<'s> {
+    subtype: &'s str,
+    in_alternative: bool,
+    to_text: bool,
+    to_html: bool,
+}
+
+/// Sorts the parts into lists, by the algorithm that RFC 8621 suggests.
+pub(crate) fn body_lists(structure: &Structure<'_>) -> BodyLists {
+    let mut lists = BodyLists::default();
+    let outside = Surroundings { subtype: "mixed", in_alternative: false, to_text: true, to_html: true };
+    lists.add(structure, [0].into_iter(), outside);
+    lists
+}
+
+impl BodyLists {
+    fn add(
+        &mut self,
+        structure: &Structure<'_>,
+        parts: impl Iterator<Item = usize>,
+        around: Surroundings<'_>,
+    ) {
+        let Surroundings { subtype, in_alternative, mut to_text, mut to_html } = around;
+        let before = (self.text.len(), self.html.len());
+        for (position, index) in parts.enumerate() {
+            let part = &structure.parts()[index];
+            if part.kind == Kind::Multipart {
+                let subtype = lower(&part.media_subtype);
+                let in_alternative = in_alternative || subtype == "alternative";
+                let around = Surroundings { subtype: &subtype, in_alternative, to_text, to_html };
+                // The message parser limits the depth of this recursion.
+                self.add(structure, structure.children(index).collect::<Vec<_>>().into_iter(), around);
+                continue;
+            }
+            let (is_plain, is_html) = (part.is_type("text", "plain"), part.is_type("text", "html"));
+            let is_media = is_media(part);
+            let is_first = position == 0;
+            let is_inline = !part.is_attachment()
+                && (is_plain || is_html || is_media)
+                && (is_first || subtype != "related" && (is_media || name(part).is_none()));
+            if !is_inline {
+                self.attachments.push(index);
+                continue;
+            }
+            if subtype == "alternative" {
+                match (is_plain, is_html) {
+                    (true, _) => self.text.push(index),
+                    (_, true) => self.html.push(index),
+                    _ => self.attachments.push(index),
+                }
+                continue;
+            }
+            if in_alternative {
+                to_html &= !is_plain;
+                to_text &= !is_html;
+            }
+            self.text.extend(to_text.then_some(index));
+            self.html.extend(to_html.then_some(index));
+            if is_media && !(to_text && to_html) {
+                self.attachments.push(index);
+            }
+        }
+        if subtype == "alternative" && to_text && to_html {
+            // If the alternatives include only plain text or only HTML, those parts go into both lists.
+            let (text, html) = (self.text[before.0..].to_vec(), self.html[before.1..].to_vec());
+            match (text.is_empty(), html.is_empty()) {
+                (true, false) => self.text.extend(html),
+                (false, true) => self.html.extend(text),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// Returns whether a message has an attachment that a client should offer for download. Inline images do not
+/// count.
+pub(crate) fn has_attachment(structure: &Structure<'_>) -> bool {
+    body_lists(structure).attachments.into_iter().any(|index| {
+        let part = &structure.parts()[index];
+        let is_inline =
+            part.disposition.as_ref().is_some_and(|(kind, _)| kind.eq_ignore_ascii_case(b"inline"));
+        part.is_attachment() || !(is_inline || is_media(part) && part.id.is_some())
+    })
+}
+
+fn is_media(part: &Part<'_>) -> bool {
+    ["image", "audio", "video"].iter().any(|kind| part.media_type.eq_ignore_ascii_case(kind.as_bytes()))
+}
+
+fn lower(text: &[u8]) -> String {
+    String::from_utf8_lossy(text).to_lowercase()
+}
+
+/// Returns the file name of a part.
+pub(crate) fn name(part: &Part<'_>) -> Option<String> {
+    let disposition = part.disposition.as_ref().map(|(_, parameters)| &parameters[..]).unwrap_or_default();
+    named(disposition, "filename").or_else(|| named(&part.parameters, "name"))
+}
+
+fn named(parameters: &[Parameter<'_>], name: &str) -> Option<String> {
+    let extended = parameter::find(parameters, &format!("{name}*")).map(parameter::decode_extended);
+    let plain = || parameter::find(parameters, name).map(|value| encoded_word::decode(value).into_owned());
+    extended.or_else(plain).filter(|name| !name.is_empty())
+}
+
+/// Returns the size of a part's content. For base64, the size is computed from the encoded length, and may be
+/// up to two octets too large. For quoted-printable, the encoded size is returned.
+fn content_octets(part: &Part<'_>) -> u64 {
+    match part.encoding {
+        Encoding::Base64 => part.octets().saturating_sub(2 * part.lines) / 4 * 3,
+        _ => part.octets(),
+    }
+}
+
+/// Properties of body parts that a client requests.
+#[derive(Debug, Clone)]
+pub(crate) struct PartProperties {
+    names: Vec<String>,
+    headers: Vec<HeaderProperty>,
+}
+
+const USUAL: [&str; 10] =
+    ["partId", "blobId", "size", "name", "type", "charset", "disposition", "cid", "language", "location"];
+
+impl PartProperties {
+    pub(crate) fn new(requested: Option<Vec<String>>) -> MethodResult<Self> {
+        let Some(requested) = requested else {
+            return Ok(Self { names: USUAL.map(str::to_owned).to_vec(), headers: Vec::new() });
+        };
+        let (mut names, mut headers) = (Vec::new(), Vec::new());
+        for property in requested {
+            match HeaderProperty::parse(&property)? {
+                Some(header) => headers.push(header),
+                None if USUAL.contains(&&*property) || ["headers", "subParts"].contains(&&*property) => {
+                    names.push(property);
+                }
+                None => return Err(MethodError::invalid(format!("{property} is not a body part property"))),
+            }
+        }
+        Ok(Self { names, headers })
+    }
+
+    /// Returns whether the parts' headers must be read.
+    pub(crate) fn needs_headers(&self) -> bool {
+        !self.headers.is_empty() || self.names.iter().any(|name| name == "headers")
+    }
+}
+
+/// Converts the body parts of one message to JSON.
+pub(crate) struct PartWriter<'m> {
+    pub(crate) structure: &'m Structure<'m>,
+    pub(crate) properties: &'m PartProperties,
+    /// Blob identifier of the message.
+    pub(crate) blob: &'m str,
+    /// Header sections of the parts, if they are needed.
+    pub(crate) headers: &'m HashMap<usize, Bytes>,
+    pub(crate) output: &'m Output,
+}
+
+impl PartWriter<'_> {
+    /// Returns the parts with these indexes as a JSON array, without their subparts.
+    pub(crate) async fn list(&self, parts: &[usize]) -> MethodResult {
+        let mut list = Vec::with_capacity(parts.len());
+        for index in parts {
+            list.push(self.part(*index, false).await?);
+        }
+        Ok(list.into())
+    }
+
+    /// Returns a part as a JSON object, including its subparts if `is_tree` is set.
+    pub(crate) async fn part(&self, index: usize, is_tree: bool) -> MethodResult {
+        let (part, output) = (&self.structure.parts()[index], self.output);
+        let header_octets = HEADER_OCTETS.min((part.header.end - part.header.start) as usize);
+        let max_octets = 2 * SMALL_OBJECT_OCTETS + header_forms::max_parsed_octets(header_octets);
+        let mut out = output.build(max_octets, || self.of_structure(index)).await?;
+        if self.properties.names.iter().any(|name| name == "headers") {
+            out["headers"] = header_forms::all(self.header(index), output).await?;
+        }
+        output.add(names_octets(self.properties.headers.iter().map(|header| &header.property))).await?;
+        for header in &self.properties.headers {
+            out[&header.property] = header.value(self.header(index), output).await?;
+        }
+        if is_tree && part.kind == Kind::Multipart {
+            let mut parts = Vec::new();
+            for child in self.structure.children(index).collect::<Vec<_>>() {
+                parts.push(Box::pin(self.part(child, true)).await?);
+            }
+            out["subParts"] = parts.into();
+        }
+        Ok(out)
+    }
+
+    /// Returns an object with the requested properties that the structure contains.
+    fn of_structure(&self, index: usize) -> Value {
+        let part = &self.structure.parts()[index];
+        let is_multipart = part.kind == Kind::Multipart;
+        let mut out = Map::new();
+        for name in &self.properties.names {
+            let value = match &**name {
+                "partId" if !is_multipart => index.to_string().into(),
+                "blobId" if !is_multipart => format!("{}_{index}", self.blob).into(),
+                "partId" | "blobId" => Value::Null,
+                "size" => content_octets(part).into(),
+                "name" => crate::mime::body_parts::name(part).into(),
+                "type" => format!("{}/{}", lower(&part.media_type), lower(&part.media_subtype)).into(),
+                "charset" => charset(part).into(),
+                "disposition" => part.disposition.as_ref().map(|(kind, _)| lower(kind)).into(),
+                "cid" => {
+                    let id = part.id.as_deref();
+                    id.map(|id| references::message_ids(id).next().unwrap_or_else(|| header_forms::text(id)))
+                        .into()
+                }
+                "language" if part.language.is_empty() => Value::Null,
+                "language" => part.language.iter().map(|tag| header_forms::text(tag)).collect(),
+                "location" => part.location.as_deref().map(header_forms::text).into(),
+                _ => continue,
+            };
+            out.insert(name.clone(), value);
+        }
+        Value::Object(out)
+    }
+
+    fn header(&self, index: usize) -> &[u8] {
+        self.headers.get(&index).map(|header| &header[..]).unwrap_or_default()
+    }
+}
+
+/// Returns the charset of a text part. The default is US-ASCII (RFC 8621 §4.1.4).
+fn charset(part: &Part<'_>) -> Option<String> {
+    let given = part.parameter("charset").map(|charset| String::from_utf8_lossy(charset).into_owned());
+    given.or_else(|| (part.kind == Kind::Text).then(|| "us-ascii".to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_gateway_message::Summary;
+
+    use super::*;
+
+    fn message(structure: &str) -> String {
+        structure.lines().map(str::trim).map(|line| format!("{line}\r\n")).collect()
+    }
+
+    /// The example of RFC 8621 §4.1.4.
+    #[test]
+    fn body_is_decomposed_as_in_rfc() {
+        let text = message(
+            "Content-Type: multipart/mixed; boundary=1\n\n--1\n\nA\n--1\n\
+             Content-Type: multipart/mixed; boundary=2\n\n--2\n\
+             Content-Type: multipart/alternative; boundary=3\n\n--3\n\
+             Content-Type: multipart/mixed; boundary=4\n\n--4\n\nB\n--4\nContent-Type: image/jpeg\n\
+             Content-Disposition: inline\n\nC\n--4\n\nD\n--4--\n--3\n\
+             Content-Type: multipart/related; boundary=5\n\n--5\nContent-Type: text/html\n\nE\n--5\n\
+             Content-Type: image/jpeg\n\nF\n--5--\n--3--\n--2\nContent-Type: image/jpeg\n\
+             Content-Disposition: attachment\n\nG\n--2\nContent-Type: application/x-excel\n\nH\n--2\n\
+             Content-Type: message/rfc822\n\nSubject: J\n\nJ\n--2--\n--1\n\nK\n--1--",
+        );
+        let summary = Summary::from_message(text.as_bytes());
+        let letters = |parts: &[usize]| -> String {
+            let body = |part: &usize| &summary.structure.parts()[*part].body;
+            parts
+                .iter()
+                .map(|part| text[body(part).start as usize..body(part).end as usize].trim())
+                .map(|text| text.chars().last().expect("a letter"))
+                .collect()
+        };
+        let lists = body_lists(&summary.structure);
+        assert_eq!(letters(&lists.text), "ABCDK");
+        assert_eq!(letters(&lists.html), "AEK");
+        assert_eq!(letters(&lists.attachments), "CFGHJ");
+        assert!(has_attachment(&summary.structure));
+    }
+
+    #[test]
+    fn only_form_of_text_serves_for_both() {
+        let text = message(
+            "Content-Type: multipart/alternative; boundary=1\n\n--1\nContent-Type: text/html\n\nx\n--1--",
+        );
+        let summary = Summary::from_message(text.as_bytes());
+        let lists = BodyLists { text: vec![1], html: vec![1], attachments: vec![] };
+        assert_eq!(body_lists(&summary.structure), lists);
+        assert!(!has_attachment(&summary.structure));
+    }
+}

@@ -1,0 +1,137 @@
+//! Errors of method calls, and errors for single objects in `/set` calls (RFC 8620 §3.6.2, §5.3).
+
+use serde_json::{Map, Value, json};
+use sterna_node_mailbox::error::MailboxError;
+use sterna_storage_types::Error;
+
+use super::error_type::ErrorType;
+
+/// Longest description of an error, in octets. A description may quote the request.
+const DESCRIPTION_OCTETS: usize = 500;
+
+/// Cuts the description of an error to its longest length.
+pub(crate) fn shortened(description: impl Into<String>) -> String {
+    let description = description.into();
+    description[..description.floor_char_boundary(DESCRIPTION_OCTETS)].to_owned()
+}
+
+/// Why a method call failed.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct MethodError {
+    kind: ErrorType,
+    description: Option<String>,
+}
+
+pub(crate) type MethodResult<T = Value> = Result<T, MethodError>;
+
+impl MethodError {
+    pub(crate) fn new(kind: ErrorType) -> Self {
+        Self { kind, description: None }
+    }
+
+    pub(crate) fn described(kind: ErrorType, description: impl Into<String>) -> Self {
+        Self { kind, description: Some(shortened(description)) }
+    }
+
+    pub(crate) fn invalid(description: impl Into<String>) -> Self {
+        Self::described(ErrorType::InvalidArguments, description)
+    }
+
+    /// Returns the arguments of the `error` response.
+    pub(crate) fn into_value(self) -> Value {
+        match self.description {
+            Some(description) => json!({"type": self.kind, "description": description}),
+            None => json!({"type": self.kind}),
+        }
+    }
+}
+
+impl From<Error> for MethodError {
+    fn from(error: Error) -> Self {
+        if error.is_temporary() {
+            tracing::warn!(%error, "JMAP call failed temporarily, the client can retry");
+            return Self::new(ErrorType::ServerUnavailable);
+        }
+        tracing::error!(%error, "JMAP call failed");
+        Self::new(ErrorType::ServerFail)
+    }
+}
+
+impl From<MailboxError> for MethodError {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Storage(error) => error.into(),
+            MailboxError::ShortOfMemory(_) | MailboxError::Disconnected(_) => {
+                Self::new(ErrorType::ServerUnavailable)
+            }
+        }
+    }
+}
+
+impl From<sterna_gateway_net::budget::Exhausted> for MethodError {
+    fn from(_: sterna_gateway_net::budget::Exhausted) -> Self {
+        Self::described(ErrorType::ServerUnavailable, "the server is short of memory")
+    }
+}
+
+/// Why an object was not created, changed or destroyed.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct SetError(Map<String, Value>);
+
+impl SetError {
+    pub(crate) fn new(kind: ErrorType, description: impl Into<String>) -> Self {
+        Self(Map::from_iter([
+            ("type".to_owned(), json!(kind)),
+            ("description".to_owned(), shortened(description).into()),
+        ]))
+    }
+
+    /// Returns the error for an object with invalid properties.
+    pub(crate) fn invalid<P: Into<Value>>(
+        properties: impl IntoIterator<Item = P>,
+        description: impl Into<String>,
+    ) -> Self {
+        let properties: Vec<Value> = properties.into_iter().map(Into::into).collect();
+        Self::new(ErrorType::InvalidProperties, description).with("properties", properties)
+    }
+
+    pub(crate) fn not_found() -> Self {
+        Self::new(ErrorType::NotFound, "there is no such object")
+    }
+
+    pub(crate) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.0.insert(name.to_owned(), value.into());
+        self
+    }
+
+    pub(crate) fn into_value(self) -> Value {
+        Value::Object(self.0)
+    }
+}
+
+impl From<Error> for SetError {
+    fn from(error: Error) -> Self {
+        match &error {
+            Error::NotFound(_) => Self::not_found(),
+            Error::OverQuota(_) => Self::new(ErrorType::OverQuota, "the quota is exceeded"),
+            Error::TooLarge(why) => Self::new(ErrorType::TooLarge, why.to_string()),
+            Error::Invalid(why) => Self::new(ErrorType::InvalidProperties, why.to_string()),
+            Error::Exists(_) => Self::new(ErrorType::AlreadyExists, "the object already exists"),
+            Error::Denied(why) => Self::new(ErrorType::Forbidden, why.to_string()),
+            _ if error.is_temporary() => {
+                tracing::warn!(%error, "JMAP change failed temporarily, the client can retry");
+                Self::new(ErrorType::ServerUnavailable, "temporarily unavailable")
+            }
+            _ => {
+                tracing::error!(%error, "JMAP change failed");
+                Self::new(ErrorType::ServerFail, "internal error")
+            }
+        }
+    }
+}
+
+impl From<MethodError> for SetError {
+    fn from(error: MethodError) -> Self {
+        Self::new(error.kind, error.description.unwrap_or_default())
+    }
+}

@@ -1,0 +1,236 @@
+//! Notifies the push subscriptions of one account. Each subscription stores hashes of the last states that
+//! were sent to it, so another node can continue where this node has stopped.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use sterna_gateway_login::session_validity;
+use sterna_storage_kv::Watch;
+use sterna_storage_stores::directory::{Account, Directory, MaybeStale};
+use sterna_storage_stores::mailstore::{MailStore, PushSubscription, PushSubscriptions};
+use sterna_storage_types::{AccountId, Backoff, Credential, Error, Result, Timestamp};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::events::JMAP_PUSH_CHECK_INTERVAL;
+use super::states::States;
+use super::subscription::credential_mark;
+use crate::store::state::of_content;
+use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError};
+
+/// How long changes are collected before a push message is sent.
+pub(crate) const PUSH_DELAY: Duration = Duration::from_secs(1);
+/// Delay after the first failed push message of a subscription. Each further failure doubles it.
+const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
+/// Maximum delay between retries of a push message.
+const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
+
+/// State that all notifiers of a node share.
+pub(crate) struct NotifierContext {
+    pub(crate) store: MailStore,
+    pub(crate) directory: Directory,
+    pub(crate) client: PushClient,
+    /// Limits the number of accounts that are read at the same time.
+    pub(crate) reads: Semaphore,
+    /// Limits the number of accounts that are watched.
+    pub(crate) watched: Arc<Semaphore>,
+}
+
+/// Notifies the subscriptions of an account.
+pub(crate) struct Notifier {
+    context: Arc<NotifierContext>,
+    account: AccountId,
+    watch_permit: Option<OwnedSemaphorePermit>,
+    /// Subscriptions whose last push has failed, with the time of the next attempt.
+    retries: HashMap<[u8; 16], (Backoff, Instant)>,
+}
+
+impl Notifier {
+    pub(crate) fn new(context: Arc<NotifierContext>, account: AccountId) -> Self {
+        Self { context, account, watch_permit: None, retries: HashMap::new() }
+    }
+
+    /// Runs until it is cancelled.
+    pub(crate) async fn run(mut self) {
+        loop {
+            // The watch is set before the states are read, so that no change is missed.
+            let (began, watch) = (Instant::now(), self.watch().await);
+            let mut pause = JMAP_PUSH_CHECK_INTERVAL;
+            let result = match self.notify().await {
+                Err(Error::NotFound(_)) => self.forget_deleted().await,
+                result => result,
+            };
+            if let Err(error) = result.as_ref().and(watch.as_ref()) {
+                tracing::debug!(%error, account = %self.account, "cannot look for changes to push, will retry");
+                pause = PUSH_RETRY_FIRST;
+            }
+            let retries = self.retries.values().map(|(_, at)| *at).filter(|at| *at > began);
+            let due = retries.fold(Instant::now() + pause, Instant::min);
+            let watch = watch.ok().flatten();
+            let changed = async {
+                match watch {
+                    // A watch is served by a voter of the cluster. The watch fails if that voter fails, or if
+                    // there are too many watches.
+                    Some(watch) => {
+                        if watch.await.is_err() {
+                            sleep(PUSH_RETRY_FIRST).await;
+                        }
+                    }
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                // The delay combines several changes within a short time into one push message.
+                () = changed => sleep(PUSH_DELAY).await,
+                () = sleep_until(due) => {}
+            }
+        }
+    }
+
+    /// Returns a watch of the account, or `None` if too many accounts are watched already.
+    async fn watch(&mut self) -> Result<Option<Watch>> {
+        let context = &self.context;
+        self.watch_permit =
+            self.watch_permit.take().or_else(|| context.watched.clone().try_acquire_owned().ok());
+        if self.watch_permit.is_none() {
+            return Ok(None);
+        }
+        let _permit = context.reads.acquire().await;
+        context.store.watch_for_push(self.account).await.map(Some)
+    }
+
+    async fn forget_deleted(&self) -> Result<()> {
+        match self.context.store.push_subscriptions(self.account).await {
+            Err(Error::NotFound(_)) => self.context.store.forget_push_account(self.account).await,
+            result => result.map(drop),
+        }
+    }
+
+    /// Destroys the subscriptions that have expired or were revoked. Sends each verified subscription the
+    /// changes that it has not received yet.
+    async fn notify(&mut self) -> Result<()> {
+        let (context, id) = (self.context.clone(), self.account);
+        let permit = context.reads.acquire().await;
+        let all = context.store.push_subscriptions(id).await?.list;
+        self.retries.retain(|id, _| all.iter().any(|one| one.id == *id));
+        let MaybeStale { found: account, is_current } =
+            context.directory.account_of_enabled_domain(id).await?;
+        if !is_current {
+            return Err(Error::Unavailable("the directory returned a possibly stale account".into()));
+        }
+        let (now, mut live) = (Timestamp::now(), Vec::new());
+        for one in all {
+            if one.expires <= now {
+                // The expiry is checked again in the transaction, because the client may have extended the
+                // subscription meanwhile.
+                self.change(|all| all.list.retain(|one| one.expires > now)).await?;
+            } else if self.is_revoked(account.as_deref(), &one).await? {
+                self.destroy(&one, "its credential is revoked").await?;
+            } else if one.is_verified && account.as_ref().is_some_and(|account| account.may_log_in()) {
+                live.push(one);
+            }
+        }
+        if live.is_empty() {
+            return Ok(());
+        }
+        let states = States::read(&context.store, id).await?;
+        drop(permit);
+        for one in &live {
+            self.push(one, &states).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the subscription's credential is no longer valid. `account` is `None` while the
+    /// account's domain is disabled.
+    async fn is_revoked(&self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
+        if account.is_some_and(|account| credential_mark(account, one.credential) != one.credential_mark) {
+            return Ok(true);
+        }
+        match one.credential {
+            Credential::AppPassword(id) => {
+                let password = self.context.directory.app_password(self.account, id).await?;
+                Ok(password.is_none_or(|password| password.restrictions.is_expired(Timestamp::now())))
+            }
+            other => {
+                let Some(account) = account else { return Ok(false) };
+                let domain = self.context.directory.domain_by_id(account.domain).await?;
+                Ok(domain.is_some_and(|domain| !session_validity::is_usable(other, account, &domain)))
+            }
+        }
+    }
+
+    async fn push(&mut self, one: &PushSubscription, states: &States) -> Result<()> {
+        let Some(change) = states.since(&one.notified, self.account, one.types.as_deref()) else {
+            return Ok(());
+        };
+        if self.retries.get(&one.id).is_some_and(|(_, at)| *at > Instant::now())
+            || one.expires <= Timestamp::now()
+        {
+            return Ok(());
+        }
+        match self.context.client.send(&one.url, one.keys.as_ref(), message(change)).await {
+            Ok(()) => {
+                self.retries.remove(&one.id);
+                let record = |all: &mut PushSubscriptions| {
+                    for stored in all.list.iter_mut().filter(|stored| stored.id == one.id) {
+                        stored.notified = states.hashes();
+                    }
+                };
+                self.change(record).await
+            }
+            Err(PushError::Gone) => self.destroy(one, "the push service reports it as gone").await,
+            Err(PushError::Failed { reason, retry_after }) => {
+                let first = (Backoff::new(PUSH_RETRY_FIRST, PUSH_RETRY_LONGEST), Instant::now());
+                let (backoff, at) = self.retries.entry(one.id).or_insert(first);
+                let wanted = retry_after.unwrap_or(Duration::ZERO).min(PUSH_RETRY_LONGEST);
+                let delay = backoff.next_delay().max(wanted);
+                *at = Instant::now() + delay;
+                tracing::info!(account = %self.account, reason, retry_s = delay.as_secs(), "cannot send a push message");
+                Ok(())
+            }
+        }
+    }
+
+    async fn destroy(&self, one: &PushSubscription, reason: &str) -> Result<()> {
+        self.change(|all| all.list.retain(|stored| stored.id != one.id)).await?;
+        tracing::info!(account = %self.account, reason, "push subscription destroyed");
+        Ok(())
+    }
+
+    async fn change(&self, change: impl Fn(&mut PushSubscriptions) + Send + Sync) -> Result<()> {
+        self.context.store.change_push_subscriptions(self.account, change).await
+    }
+}
+
+/// Returns a `StateChange` as text. The state strings grow with the number of mailboxes. If they are too long
+/// for a push service, they are replaced by hashes. The client then sees that the hashes differ from its own
+/// states, and asks for the changes.
+fn message(mut change: Value) -> String {
+    if change.to_string().len() > PLAINTEXT_OCTETS {
+        let accounts =
+            change["changed"].as_object_mut().into_iter().flat_map(|accounts| accounts.values_mut());
+        for state in accounts.filter_map(Value::as_object_mut).flat_map(|types| types.values_mut()) {
+            *state = of_content(&*state).into();
+        }
+    }
+    change.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_states_fit_into_push_message() {
+        let text = |state: &str| {
+            let states = States::from_id(&format!("{state}.{state}")).expect("valid");
+            message(states.since(&[], AccountId(1), None).expect("all have changed"))
+        };
+        assert!(text("short").contains(r#""Email":"short""#));
+        let (one, other) = (text(&"a".repeat(2000)), text(&"b".repeat(2000)));
+        assert!(one.len() < 200 && one != other, "{one}");
+    }
+}

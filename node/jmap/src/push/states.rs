@@ -1,0 +1,77 @@
+//! The states that all kinds of push report, and the `StateChange` object (RFC 8620 §7.1).
+
+use serde_json::{Map, Value, json};
+use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_types::{AccountId, Result};
+
+use crate::protocol::ids;
+use crate::store::folders::Folders;
+use crate::store::state::{EmailState, MailboxState};
+
+/// The types that change with the mail. Add new types only at the end, because subscriptions store
+/// [`States::hashes`] in this order.
+pub(crate) const TYPES: [&str; 4] = ["Email", "Thread", "Mailbox", "EmailDelivery"];
+
+/// States of all types that change with the mail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct States {
+    email: String,
+    mailbox: String,
+}
+
+impl States {
+    pub(crate) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
+        let folders = Folders::read(store, account).await?;
+        Ok(Self { email: EmailState::of(&folders).encode(), mailbox: MailboxState::of(&folders).encode() })
+    }
+
+    /// Returns each of [`TYPES`] with its state.
+    fn by_type(&self) -> [(&'static str, String); 4] {
+        // The state of `EmailDelivery` is the number of UIDs assigned so far. It grows with each new message,
+        // but stays the same when flags change (RFC 8621 §1.5).
+        let mailboxes = EmailState::decode(&self.email).unwrap_or_default().mailboxes;
+        let added: u64 = mailboxes.iter().map(|mailbox| u64::from(mailbox.uid_next.saturating_sub(1))).sum();
+        let [email, thread, mailbox, delivery] = TYPES;
+        [
+            (email, self.email.clone()),
+            (thread, self.email.clone()),
+            (mailbox, self.mailbox.clone()),
+            (delivery, added.to_string()),
+        ]
+    }
+
+    /// Returns a hash of each type's state.
+    pub(crate) fn hashes(&self) -> Vec<u64> {
+        let hash = |(_, state): (_, String)| {
+            u64::from_be_bytes(
+                *blake3::hash(state.as_bytes()).as_bytes().first_chunk().expect("the hash has 32 octets"),
+            )
+        };
+        self.by_type().map(hash).into()
+    }
+
+    /// Returns a `StateChange` for the changed types among `types`, or `None` if none has changed. A type has
+    /// changed if its current hash differs from its hash in `known`.
+    pub(crate) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
+        let (hashes, mut changed) = (self.hashes(), Map::new());
+        for (at, (name, state)) in self.by_type().into_iter().enumerate() {
+            if known.get(at) != hashes.get(at)
+                && types.is_none_or(|types| types.iter().any(|one| one == name))
+            {
+                changed.insert(name.to_owned(), state.into());
+            }
+        }
+        (!changed.is_empty())
+            .then(|| json!({"@type": "StateChange", "changed": {ids::account(account): changed}}))
+    }
+
+    /// Returns an id for `Last-Event-ID`.
+    pub(crate) fn id(&self) -> String {
+        format!("{}.{}", self.email, self.mailbox)
+    }
+
+    pub(crate) fn from_id(id: &str) -> Option<Self> {
+        let (email, mailbox) = id.split_once('.')?;
+        Some(Self { email: email.to_owned(), mailbox: mailbox.to_owned() })
+    }
+}

@@ -1,0 +1,187 @@
+//! The mailboxes of an account as JMAP shows them: a tree with roles (RFC 8621 §2).
+
+use std::collections::HashMap;
+
+use sterna_gateway_message::mailbox_id;
+use sterna_storage_stores::mailstore::{Counters, MailStore, Mailbox, MailboxName, SpecialUse};
+use sterna_storage_types::{AccountId, MailboxId, Result};
+
+/// A mailbox of the store, with the properties that JMAP derives for it.
+#[derive(Debug, Clone)]
+pub(crate) struct Folder {
+    pub(crate) mailbox: Mailbox,
+    pub(crate) counters: Counters,
+    pub(crate) id: String,
+    /// The last level of the mailbox's name.
+    pub(crate) name: String,
+    /// Identifier of the parent mailbox.
+    pub(crate) parent: Option<String>,
+    pub(crate) role: Option<&'static str>,
+}
+
+/// All mailboxes of an account, sorted by name.
+#[derive(Debug, Clone)]
+pub(crate) struct Folders {
+    pub(crate) list: Vec<Folder>,
+    /// Positions in `list`, by JMAP identifier and by identifier in the store.
+    by_id: HashMap<String, usize>,
+    by_mailbox: HashMap<MailboxId, usize>,
+}
+
+/// Returns the role for a special use.
+pub(crate) fn role(special_use: SpecialUse) -> &'static str {
+    match special_use {
+        SpecialUse::All => "all",
+        SpecialUse::Archive => "archive",
+        SpecialUse::Drafts => "drafts",
+        SpecialUse::Flagged => "flagged",
+        SpecialUse::Junk => "junk",
+        SpecialUse::Sent => "sent",
+        SpecialUse::Trash => "trash",
+    }
+}
+
+/// Returns the special use for a role, or `None` if that role cannot be assigned to a mailbox.
+pub(crate) fn special_use(wanted: &str) -> Option<SpecialUse> {
+    use SpecialUse::{All, Archive, Drafts, Flagged, Junk, Sent, Trash};
+    [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)
+}
+
+/// Returns the `sortOrder` of a mailbox with this role.
+pub(crate) fn sort_order(role: Option<&str>) -> u32 {
+    let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
+    let position = role.and_then(|role| roles.iter().position(|one| *one == role));
+    position.map_or(100, |position| 10 * (position as u32 + 1))
+}
+
+impl Folders {
+    /// Reads all mailboxes of an account, with their counters.
+    pub(crate) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
+        Ok(Self::new(account, store.counted_mailboxes(account).await?))
+    }
+
+    fn new(account: AccountId, mailboxes: Vec<(Mailbox, Counters)>) -> Self {
+        let ids: HashMap<MailboxName, String> = mailboxes
+            .iter()
+            .map(|(mailbox, _)| (mailbox.name.clone(), mailbox_id(account, mailbox.uid_validity)))
+            .collect();
+        // Each role is given to only one mailbox: the first by name.
+        let mut roles = Vec::new();
+        let mut role_of = |mailbox: &Mailbox| {
+            let wanted = if mailbox.name.is_inbox() { Some("inbox") } else { mailbox.special_use.map(role) };
+            let role = wanted.filter(|role| !roles.contains(role))?;
+            roles.push(role);
+            Some(role)
+        };
+        let folder = |(mailbox, counters): (Mailbox, Counters)| {
+            // The parent is the nearest ancestor that exists. For example, if `a/b` was deleted, then `a/b/c`
+            // becomes a child of `a`, with the name `b/c`.
+            let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
+            let above = parent.as_ref().map_or(0, |parent| parent.as_str().len() + 1);
+            let name = if mailbox.name.is_inbox() { "Inbox" } else { &mailbox.name.as_str()[above..] };
+            Folder {
+                id: ids[&mailbox.name].clone(),
+                name: name.to_owned(),
+                parent: parent.map(|parent| ids[&parent].clone()),
+                role: role_of(&mailbox),
+                mailbox,
+                counters,
+            }
+        };
+        let list: Vec<Folder> = mailboxes.into_iter().map(folder).collect();
+        let by_id = list.iter().map(|folder| folder.id.clone()).zip(0..).collect();
+        let by_mailbox = list.iter().map(|folder| folder.mailbox.id).zip(0..).collect();
+        Self { list, by_id, by_mailbox }
+    }
+
+    /// Finds a mailbox by its JMAP identifier.
+    pub(crate) fn find(&self, id: &str) -> Option<&Folder> {
+        self.by_id.get(id).map(|at| &self.list[*at])
+    }
+
+    /// Finds a mailbox by its identifier in the store.
+    pub(crate) fn of(&self, mailbox: MailboxId) -> Option<&Folder> {
+        self.by_mailbox.get(&mailbox).map(|at| &self.list[*at])
+    }
+}
+
+impl Folder {
+    /// Returns the mailbox's `sortOrder`, which puts mailboxes with a role first.
+    pub(crate) fn sort_order(&self) -> u32 {
+        sort_order(self.role)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::state::MailboxState;
+
+    fn folders(names: &[(&str, Option<SpecialUse>)]) -> Folders {
+        let mailbox = |(at, (name, special_use)): (u32, &(&str, Option<SpecialUse>))| {
+            let name = name.parse().expect("valid");
+            let id = MailboxId(at.into());
+            let (special_use, uid_validity) = (*special_use, at + 1);
+            (Mailbox { id, name, special_use, uid_validity, subscribed: true }, Counters::new(uid_validity))
+        };
+        Folders::new(AccountId(7), (0..).zip(names).map(mailbox).collect())
+    }
+
+    #[test]
+    fn mailboxes_form_tree_with_one_role_each() {
+        let sent = Some(SpecialUse::Sent);
+        let folders = folders(&[("INBOX", None), ("INBOX/a", None), ("Old/Sent", sent), ("Sent", sent)]);
+        let seen: Vec<_> = folders
+            .list
+            .iter()
+            .map(|folder| (folder.name.as_str(), folder.parent.as_deref(), folder.role))
+            .collect();
+        let expected = [
+            ("Inbox", None, Some("inbox")),
+            ("a", Some("F7-1"), None),
+            ("Old/Sent", None, Some("sent")),
+            ("Sent", None, None),
+        ];
+        assert_eq!(seen, expected);
+    }
+
+    #[test]
+    fn deleting_parent_updates_its_children() {
+        let before = folders(&[("a", None), ("a/b", None), ("a/b/c", None)]);
+        let kept = before.list[1..].iter().map(|folder| (folder.mailbox.clone(), folder.counters));
+        let after = MailboxState::of(&Folders::new(AccountId(7), kept.collect()));
+        let before = MailboxState::of(&before);
+        let changed: Vec<bool> = before
+            .iter()
+            .skip(1)
+            .zip(after.iter())
+            .map(|(old, new)| old.properties != new.properties)
+            .collect();
+        assert_eq!(changed, [true, false]);
+    }
+
+    #[test]
+    fn draft_flag_changes_mailbox_state() {
+        let mut folders = folders(&[("INBOX", None)]);
+        let before = MailboxState::of(&folders);
+        // Setting `$draft` changes JMAP's `unreadEmails`, but the only counter that it changes in the store
+        // is HIGHESTMODSEQ.
+        folders.list[0].counters.highest_modseq.0 += 1;
+        assert_ne!(MailboxState::of(&folders), before);
+    }
+
+    #[test]
+    fn flag_change_updates_mailboxes_that_share_threads() {
+        let trash = Some(SpecialUse::Trash);
+        let mut folders = folders(&[("INBOX", None), ("Sent", None), ("Trash", trash), ("Unused", None)]);
+        for folder in &mut folders.list[..3] {
+            folder.counters.messages = 1;
+        }
+        let before = MailboxState::of(&folders);
+        // Reading a reply in INBOX changes `unreadThreads` of Sent.
+        folders.list[0].counters.highest_modseq.0 += 1;
+        let after = MailboxState::of(&folders);
+        let changed: Vec<bool> = before.iter().zip(after.iter()).map(|(old, new)| old != new).collect();
+        assert_eq!(changed, [true, true, false, false]);
+    }
+}
