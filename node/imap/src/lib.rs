@@ -1,8 +1,8 @@
 //! IMAP4rev2 and IMAP4rev1 (RFC 9051, RFC 3501) with the extensions listed in `session::capability`.
 //!
 //! In reading order: `codec` (octets to commands and back), `session` (which commands are allowed, what the
-//! client knows), `cmd` (what each command does), `driver` (the socket), `response` (results of commands).
-//! Messages are read, searched, sorted and threaded by `sterna_node_mailbox`.
+//! client knows), `response` (results of commands), `output` (buffers responses), `cmd` (what each command
+//! does), `driver` (the socket). Messages are read, searched, sorted and threaded by `sterna_node_mailbox`.
 
 mod cmd;
 pub mod codec;

@@ -199,7 +199,8 @@ async fn idle_sessions_end_on_account_change_or_shutdown() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_reports_message_after_failed_read() {
     const OUTAGE: Duration = Duration::from_millis(300);
-    let (is_armed, away_since) = (Arc::<AtomicBool>::default(), Mutex::new(None::<Instant>));
+    let is_armed = Arc::<AtomicBool>::default();
+    let away_since = Mutex::new(None::<Instant>);
     let armed = is_armed.clone();
     // Reads fail for a moment after the commit.
     let engine = InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |call| {

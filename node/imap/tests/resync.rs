@@ -76,7 +76,8 @@ impl Synchronized {
     /// Runs a command and applies its responses as RFC 7162 §6 says.
     async fn command(&mut self, command: &str) {
         self.client.send(format!("q {command}\r\n").as_bytes()).await;
-        let (mut highest, mut stated) = (0, None);
+        let mut highest = 0;
+        let mut stated = None;
         loop {
             let line = self.client.line().await.expect("connected");
             if let Some(modseq) = between(&line, "[HIGHESTMODSEQ ", "]") {

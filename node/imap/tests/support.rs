@@ -84,7 +84,8 @@ impl Node {
         }
         let made =
             rcgen::generate_simple_self_signed(vec!["mail.example".to_owned()]).expect("a certificate");
-        let (chain, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+        let chain = made.cert.pem();
+        let key = made.signing_key.serialize_pem();
         let tls = ServerTls::from_pem(chain.as_bytes(), key.as_bytes()).expect("a certificate");
         let defaults = ImapConfig::default();
         let trusted = "127.0.0.0/8".parse().expect("a network");
@@ -95,7 +96,8 @@ impl Node {
             ..defaults
         };
         let budget = Budget::new(setting.budget_octets.unwrap_or(64 << 20));
-        let (drain, recent) = (Drain::new(), RecentMarks::default());
+        let drain = Drain::new();
+        let recent = RecentMarks::default();
         let tls = Some(tls);
         let context = ImapContext {
             store,
@@ -118,7 +120,8 @@ impl Node {
 
     /// Stores a message as a delivery does.
     pub(super) async fn file(&self, mailbox: &str, flags: Flags, message: Vec<u8>) {
-        let (store, account) = (&self.context.store, self.account.id);
+        let store = &self.context.store;
+        let account = self.account.id;
         let name: MailboxName = mailbox.parse().expect("a name");
         let mailbox = match store.mailbox(account, &name).await {
             Ok(mailbox) => mailbox.id,
@@ -144,7 +147,8 @@ impl Node {
     /// Marks all messages of the mailbox as already reported to an earlier session, so that they are not
     /// `\Recent`.
     pub(super) async fn forget_recent(&self, mailbox: &str) {
-        let (store, account) = (&self.context.store, self.account.id);
+        let store = &self.context.store;
+        let account = self.account.id;
         let mailbox = store.mailbox(account, &mailbox.parse().expect("a name")).await.expect("exists").id;
         let uid_next = store.status(account, mailbox).await.expect("exists").uid_next;
         store.claim_recent(account, mailbox, uid_next).await.expect("claimed");

@@ -87,7 +87,9 @@ async fn play(name: &str, transcript: &Transcript) -> Vec<String> {
         engine: None,
     };
     let node = Node::start(&setting).await;
-    let (clients, closed, failures) = (BTreeMap::new(), false, Vec::new());
+    let clients = BTreeMap::new();
+    let closed = false;
+    let failures = Vec::new();
     let mut player = Player { name, node, transcript, clients, closed, failures };
     for (at, step) in &transcript.steps {
         // After a few failures, further ones are only consequences of the first.

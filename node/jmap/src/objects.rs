@@ -90,7 +90,8 @@ impl GetArguments {
             Some(ids) => {
                 let mut known: HashMap<String, Map<String, Value>> =
                     objects.into_iter().map(|object| (id(&object), object)).collect();
-                let (mut found, mut seen) = (Vec::new(), HashSet::new());
+                let mut found = Vec::new();
+                let mut seen = HashSet::new();
                 for wanted in ids.iter().filter(|id| seen.insert(*id)) {
                     match known.remove(wanted) {
                         Some(object) => found.push(object),
@@ -197,7 +198,7 @@ impl SetResults {
     }
 
     /// Returns the response to `/set`. `old` and `new` are the states before and after the call.
-    pub(crate) fn into_value(self, account: &str, (old, new): (&str, &str)) -> Value {
+    pub(crate) fn into_value(self, account: &str, old: &str, new: &str) -> Value {
         let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };
         let destroyed = if self.destroyed.is_empty() { Value::Null } else { self.destroyed.into() };
         object_of([

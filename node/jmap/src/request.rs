@@ -1,4 +1,5 @@
 //! What each method receives: the account, the ids of objects that the request has created, and its budget.
+//! Also what it returns.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -68,6 +69,19 @@ impl<'c> Request<'c> {
     /// Returns the quotas of the account and its domain.
     pub(crate) async fn quota(&self) -> MethodResult<Quota> {
         Ok(Quota::of(&self.context.services.directory, &self.account).await?)
+    }
+}
+
+/// What a method returns.
+pub(crate) struct Responses {
+    pub(crate) own: Value,
+    /// The response of an `Email/set` that the method has called implicitly.
+    pub(crate) email_set: Option<Value>,
+}
+
+impl From<Value> for Responses {
+    fn from(own: Value) -> Self {
+        Self { own, email_set: None }
     }
 }
 

@@ -133,7 +133,8 @@ impl ColumnLoader<'_> {
             return Ok(());
         }
         let summary = loaded.as_ref().map(LoadedSummary::get).transpose()?;
-        let (summary, mut from_header) = (summary.as_ref(), None);
+        let summary = summary.as_ref();
+        let mut from_header = None;
         if let Some(summary) = summary
             && columns.iter().any(|column| column.key.kind == ColumnKind::Thread)
         {

@@ -40,7 +40,8 @@ pub async fn sorted(
     criteria: &[SortCriterion],
     progress: &mut Progress<'_>,
 ) -> MailboxResult<(Vec<Uid>, Reservation)> {
-    let (mut kinds, mut reversed) = (Vec::new(), Vec::new());
+    let mut kinds = Vec::new();
+    let mut reversed = Vec::new();
     for SortCriterion { key, reverse } in criteria {
         // A repeated sort key is skipped, because it would only compare values that are already known to be
         // equal.

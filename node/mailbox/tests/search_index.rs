@@ -111,7 +111,8 @@ impl TestMailbox {
             let summary = Summary::from_message(message.as_bytes()).encode().expect("short");
             let body = self.bodies.write(DomainId(1), message.as_bytes()).await.expect("stages").into();
             let local_header = Bytes::from_static(b"Delivered-To: ann@example.org\r\n");
-            let (flags, internal_date) = (Flags::default(), Timestamp::now());
+            let flags = Flags::default();
+            let internal_date = Timestamp::now();
             messages.push(NewMessage { body, local_header, summary, flags, internal_date });
         }
         let MailboxKey { account, mailbox } = self.mailbox;
@@ -212,7 +213,8 @@ impl TestMailbox {
             .expect("searches");
         let covered = answer.covered.intersection(&present);
         for ((needle, expected), found) in needles.iter().zip(&expected).zip(&answer.matches) {
-            let (expected, found) = (expected.intersection(&covered), found.intersection(&covered));
+            let expected = expected.intersection(&covered);
+            let found = found.intersection(&covered);
             assert_eq!(found, expected, "{needle:?}, seed {}", self.seed);
         }
         covered.len()
@@ -281,7 +283,8 @@ async fn index_of_earlier_text_version_is_rebuilt() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut test = TestMailbox::create(folder.path()).await;
     test.add(300).await;
-    let (store, last) = (test.store.clone(), Uid::new(300).expect("not zero"));
+    let store = test.store.clone();
+    let last = Uid::new(300).expect("not zero");
     store.schedule_existing_mail(TEXT_VERSION - 1).await.expect("commits");
     let mut old = store.write_index_part(test.mailbox, Uid::MIN, TEXT_VERSION - 1).await.expect("begins");
     old.push(Uid::MIN, "earlier header".into(), "earlier text".into()).await.expect("adds");
@@ -305,7 +308,8 @@ async fn postponed_mailbox_gets_its_documents_indexed() {
     let message: &[u8] = b"MIME-Version: 1.0\r\nContent-Type: application/pdf\r\n\r\n%PDF-1.4\r\n";
     let summary = Summary::from_message(message).encode().expect("short");
     let body = test.bodies.write(DomainId(1), message).await.expect("stages").into();
-    let (flags, internal_date) = (Flags::default(), Timestamp::now());
+    let flags = Flags::default();
+    let internal_date = Timestamp::now();
     let new = NewMessage { body, local_header: Bytes::new(), summary, flags, internal_date };
     test.store.append(ACCOUNT, test.mailbox.mailbox, vec![new], Quota::default()).await.expect("commits");
     test.store.rebuild_index(Some(ACCOUNT)).await.expect("commits");

@@ -103,7 +103,7 @@ impl CommandContext<'_> {
         // The name is checked before the address, so that the error does not show whether the account exists.
         let name: MailboxName = if name.is_empty() { return Err(nonexistent().into()) } else { parse(name)? };
         let owner = match address {
-            Some(address) => self.context.directory.account_by_address(&address).await?,
+            Some(address) => self.imap.directory.account_by_address(&address).await?,
             None => None,
         };
         // Each mailbox has only one valid name. The name of another account's mailbox must start with
@@ -129,7 +129,7 @@ impl CommandContext<'_> {
     /// Checks the user's rights at a name. If the user may not see the mailbox, the error does not disclose
     /// whether it exists (RFC 4314 §6).
     async fn permit(&self, path: MailboxPath, need: Need) -> CommandResult<Permitted> {
-        let store = &self.context.store;
+        let store = &self.imap.store;
         let acl_revision = if path.is_shared() { store.acl_revision(path.account).await? } else { 0 };
         let rights = store.rights(self.user(), path.account, &path.name).await?;
         if need.is_met_by(rights) {
@@ -144,14 +144,15 @@ impl CommandContext<'_> {
         &self,
         Permitted { path, rights, .. }: Permitted,
     ) -> CommandResult<FoundMailbox> {
-        let mailbox = self.context.store.mailbox_id(path.account, &path.name).await?;
+        let mailbox = self.imap.store.mailbox_id(path.account, &path.name).await?;
         Ok(FoundMailbox { path, mailbox, rights })
     }
 
     /// Opens a mailbox as the user sees it. In a mailbox of another user, the view has per-user `\Seen` flags
     /// if the user has the right to set them.
     pub(super) async fn open_view(&self, found: &FoundMailbox) -> Result<UserView> {
-        let (store, mailbox) = (&self.context.store, found.key());
+        let store = &self.imap.store;
+        let mailbox = found.key();
         match found.has_own_seen() {
             true => store.open_with_own_seen(mailbox, self.user()).await,
             false => Ok(UserView::common(store.open(mailbox.account, mailbox.mailbox).await?)),
@@ -162,7 +163,7 @@ impl CommandContext<'_> {
     /// client could create it (RFC 9051 §6.4.7).
     pub(super) async fn find_target(&self, target: Permitted) -> CommandResult<FoundMailbox> {
         let Permitted { path, rights, .. } = target;
-        match self.context.store.mailbox_id(path.account, &path.name).await {
+        match self.imap.store.mailbox_id(path.account, &path.name).await {
             Ok(mailbox) => Ok(FoundMailbox { path, mailbox, rights }),
             Err(Error::NotFound(_)) if !rights.contains(Rights::CREATE) => Err(nonexistent().into()),
             Err(error) => Err(try_create(error)),
@@ -176,7 +177,8 @@ impl CommandContext<'_> {
         else {
             return Ok(());
         };
-        let (store, known) = (&self.context.store, selected.acl_revision);
+        let store = &self.imap.store;
+        let known = selected.acl_revision;
         let mailbox = selected.key();
         let revision = store.acl_revision(mailbox.account).await?;
         if revision == known {
@@ -199,19 +201,19 @@ impl CommandContext<'_> {
         if account == self.user() {
             return Ok(Arc::clone(self.session.account()));
         }
-        self.context.directory.account(account).await?.ok_or(Error::NotFound("account".into()))
+        self.imap.directory.account(account).await?.ok_or(Error::NotFound("account".into()))
     }
 
     /// Returns the quotas of an account and its domain.
     pub(super) async fn quota_of(&self, account: AccountId) -> CommandResult<Quota> {
         let account = self.account_by_id(account).await?;
-        Ok(Quota::of(&self.context.directory, &account).await?)
+        Ok(Quota::of(&self.imap.directory, &account).await?)
     }
 }
 
 /// Whether the open mailbox of the session has this name.
-pub(super) fn is_open(call: &CommandContext<'_>, account: AccountId, name: &MailboxName) -> bool {
-    let selected = call.session.selected.as_deref();
+pub(super) fn is_open(context: &CommandContext<'_>, account: AccountId, name: &MailboxName) -> bool {
+    let selected = context.session.selected.as_deref();
     selected.is_some_and(|selected| selected.path.account == account && selected.path.name == *name)
 }
 

@@ -16,40 +16,40 @@ const ANYONE: &str = "anyone";
 
 /// SETACL.
 pub(super) async fn set(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Permitted,
     identifier: &str,
     rights: &str,
 ) -> CommandResult {
     let change = rights_change(rights)?;
-    let found = call.find(named).await?;
-    change_entry(call, &found, identifier, change).await?;
+    let found = context.find(named).await?;
+    change_entry(context, &found, identifier, change).await?;
     Ok(StatusResponse::ok("SETACL completed"))
 }
 
 /// DELETEACL.
 pub(super) async fn delete(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Permitted,
     identifier: &str,
 ) -> CommandResult {
-    let found = call.find(named).await?;
-    change_entry(call, &found, identifier, RightsChange::Replace(Rights::NONE)).await?;
+    let found = context.find(named).await?;
+    change_entry(context, &found, identifier, RightsChange::Replace(Rights::NONE)).await?;
     Ok(StatusResponse::ok("DELETEACL completed"))
 }
 
 async fn change_entry(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     found: &FoundMailbox,
     identifier: &str,
     change: RightsChange,
 ) -> CommandResult<()> {
-    let (grantee, is_negative) = grantee(call, found, identifier).await?;
+    let (grantee, is_negative) = grantee(context, found, identifier).await?;
     let grantee = match grantee {
         Named::Known(grantee) => grantee,
         Named::Unknown => return Err(no_such_account().into()),
         Named::Foreign(_) if change == RightsChange::Replace(Rights::NONE) => return Ok(()),
-        Named::Foreign(account) if call.context.store.shares_across_domains() => {
+        Named::Foreign(account) if context.imap.store.shares_across_domains() => {
             Grantee::Account(account.ok_or_else(no_such_account)?)
         }
         Named::Foreign(_) => {
@@ -69,9 +69,9 @@ async fn change_entry(
             false => Err(StatusResponse::no("CANNOT", "The owner always has all rights").into()),
         };
     }
-    call.context.store.change_acl(account, &found.path.name, (grantee, is_negative), change).await?;
+    context.imap.store.change_acl(account, &found.path.name, (grantee, is_negative), change).await?;
     // The change may affect the user's own rights on the open mailbox.
-    call.update_rights().await
+    context.update_rights().await
 }
 
 fn rights_change(text: &str) -> Result<RightsChange, StatusResponse> {
@@ -101,7 +101,7 @@ fn no_such_account() -> StatusResponse {
 
 /// Returns the users that an identifier names, and whether the identifier is negative (denies rights).
 async fn grantee(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     found: &FoundMailbox,
     identifier: &str,
 ) -> CommandResult<(Named, bool)> {
@@ -115,12 +115,12 @@ async fn grantee(
     // As with logins, the domain may be left out.
     let address: Result<Address, _> = match name.contains('@') {
         true => name.parse(),
-        false => Address::new(name, call.session.account().address.domain().clone()),
+        false => Address::new(name, context.session.account().address.domain().clone()),
     };
     let address = address.map_err(|_| StatusResponse::bad("An identifier is an address or anyone"))?;
-    let owner = call.account_by_id(found.path.account).await?;
-    let acl = call.context.store.acl(owner.id, Some(&found.path.name)).await?;
-    let named = match call.context.directory.account_by_address(&address).await? {
+    let owner = context.account_by_id(found.path.account).await?;
+    let acl = context.imap.store.acl(owner.id, Some(&found.path.name)).await?;
+    let named = match context.imap.directory.account_by_address(&address).await? {
         Some(user) if user.domain == owner.domain || acl.names(user.id) => {
             Named::Known(Grantee::Account(user.id))
         }
@@ -131,72 +131,73 @@ async fn grantee(
 }
 
 /// GETACL.
-pub(super) async fn get(call: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
-    let found = call.find(named).await?;
-    let acl = call.context.store.acl(found.path.account, Some(&found.path.name)).await?;
-    let mut entries = vec![(call.account_by_id(found.path.account).await?.address.to_string(), Rights::ALL)];
+pub(super) async fn get(context: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
+    let found = context.find(named).await?;
+    let acl = context.imap.store.acl(found.path.account, Some(&found.path.name)).await?;
+    let mut entries =
+        vec![(context.account_by_id(found.path.account).await?.address.to_string(), Rights::ALL)];
     for AclEntry { grantee, is_negative, rights } in acl.entries() {
-        if let Some(name) = identifier(call, *grantee).await? {
+        if let Some(name) = identifier(context, *grantee).await? {
             entries.push((format!("{}{name}", if *is_negative { "-" } else { "" }), *rights));
         }
     }
-    write_name(call, "ACL", &found.path.to_string());
+    write_name(context, "ACL", &found.path.to_string());
     for (name, rights) in entries {
-        call.out.buffer.push(b' ');
-        writer::astring(call.out.buffer, name.as_bytes());
-        writer::text(call.out.buffer, format_args!(" {}", WithObsolete(rights)));
+        context.out.buffer.push(b' ');
+        writer::astring(context.out.buffer, name.as_bytes());
+        writer::text(context.out.buffer, format_args!(" {}", WithObsolete(rights)));
     }
-    call.out.buffer.extend_from_slice(b"\r\n");
+    context.out.buffer.extend_from_slice(b"\r\n");
     Ok(StatusResponse::ok("GETACL completed"))
 }
 
 /// Returns the identifier of a grantee, or `None` if its account was deleted.
-async fn identifier(call: &CommandContext<'_>, grantee: Grantee) -> CommandResult<Option<String>> {
+async fn identifier(context: &CommandContext<'_>, grantee: Grantee) -> CommandResult<Option<String>> {
     Ok(match grantee {
         Grantee::Domain => Some(ANYONE.to_owned()),
         Grantee::Account(id) => {
-            call.context.directory.account(id).await?.map(|account| account.address.to_string())
+            context.imap.directory.account(id).await?.map(|account| account.address.to_string())
         }
     })
 }
 
 /// LISTRIGHTS.
 pub(super) async fn list_rights(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Permitted,
     identifier: &str,
 ) -> CommandResult {
-    let found = call.find(named).await?;
-    let rights: &[u8] = match grantee(call, &found, identifier).await? {
+    let found = context.find(named).await?;
+    let rights: &[u8] = match grantee(context, &found, identifier).await? {
         (Named::Unknown, _) => return Err(no_such_account().into()),
         (Named::Known(Grantee::Account(user)), false) if user == found.path.account => b" lrswipkxteacd\r\n",
-        (Named::Foreign(_), _) if !call.context.store.shares_across_domains() => b" \"\"\r\n",
+        (Named::Foreign(_), _) if !context.imap.store.shares_across_domains() => b" \"\"\r\n",
         (Named::Known(_) | Named::Foreign(_), _) => b" \"\" l r s w i p k x t e a c d\r\n",
     };
-    write_name(call, "LISTRIGHTS", &found.path.to_string());
-    call.out.buffer.push(b' ');
-    writer::astring(call.out.buffer, identifier.as_bytes());
-    call.out.buffer.extend_from_slice(rights);
+    write_name(context, "LISTRIGHTS", &found.path.to_string());
+    context.out.buffer.push(b' ');
+    writer::astring(context.out.buffer, identifier.as_bytes());
+    context.out.buffer.extend_from_slice(rights);
     Ok(StatusResponse::ok("LISTRIGHTS completed"))
 }
 
 /// MYRIGHTS.
-pub(super) async fn my_rights(call: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
-    let found = call.find(named).await?;
-    write_my_rights(call, &found.path.to_string(), found.rights);
+pub(super) async fn my_rights(context: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
+    let found = context.find(named).await?;
+    write_my_rights(context, &found.path.to_string(), found.rights);
     Ok(StatusResponse::ok("MYRIGHTS completed"))
 }
 
 /// Writes the `MYRIGHTS` response of a mailbox.
-pub(super) fn write_my_rights(call: &mut CommandContext<'_>, name: &str, rights: Rights) {
-    write_name(call, "MYRIGHTS", name);
-    writer::text(call.out.buffer, format_args!(" {}\r\n", WithObsolete(rights)));
+pub(super) fn write_my_rights(context: &mut CommandContext<'_>, name: &str, rights: Rights) {
+    write_name(context, "MYRIGHTS", name);
+    writer::text(context.out.buffer, format_args!(" {}\r\n", WithObsolete(rights)));
 }
 
-fn write_name(call: &mut CommandContext<'_>, response: &str, name: &str) {
-    let encoding = call.session.enabled.names();
-    writer::text(call.out.buffer, format_args!("* {response} "));
-    writer::mailbox(call.out.buffer, name, encoding);
+fn write_name(context: &mut CommandContext<'_>, response: &str, name: &str) {
+    let encoding = context.session.enabled.names();
+    writer::text(context.out.buffer, format_args!("* {response} "));
+    writer::mailbox(context.out.buffer, name, encoding);
 }
 
 /// Writes rights including the obsolete rights `c` and `d`, which older clients look for (RFC 4314 §2.1.1).

@@ -36,24 +36,26 @@ pub(crate) struct AppendTarget {
 /// Checks whether a message will be accepted, before the client sends the message. `staged_octets` is the
 /// size of the command's earlier messages.
 pub(crate) async fn admit(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     head: &AppendArguments,
-    (options, literal): (&AppendOptions, Option<LiteralHead>),
+    options: &AppendOptions,
+    literal: Option<LiteralHead>,
     staged_octets: u64,
 ) -> CommandResult<AppendTarget> {
-    let permitted = call.authorize(Requirements::of_append(head)).await?.target()?;
+    let permitted = context.authorize(Requirements::of_append(head)).await?.target()?;
     let replaces = match head.replaces {
-        Some(replaced) => Some(replaced_uid(call, replaced)?),
+        Some(replaced) => Some(replaced_uid(context, replaced)?),
         None => None,
     };
-    let found = call.find_target(permitted).await?;
-    let (mailbox, account) = (found.key(), found.path.account);
-    if replaces.is_some() && account != call.account() {
+    let found = context.find_target(permitted).await?;
+    let mailbox = found.key();
+    let account = found.path.account;
+    if replaces.is_some() && account != context.account() {
         return Err(StatusResponse::no("CANNOT", "REPLACE works within one account").into());
     }
     // The size of a message that consists of several parts (CATENATE) is known only later.
     let announced = literal.map_or(0, |literal| literal.octets);
-    if announced > call.context.config.append_limit_octets {
+    if announced > context.imap.config.append_limit_octets {
         return Err(StatusResponse::no("TOOBIG", "The message is larger than the server takes").into());
     }
     if announced == 0 && options.urls.is_none() {
@@ -61,29 +63,29 @@ pub(crate) async fn admit(
     }
     let mut octets = staged_octets.saturating_add(announced);
     if let Some(uid) = replaces {
-        let open = call.mailbox();
+        let open = context.mailbox();
         octets = octets
-            .saturating_sub(call.context.store.record_with_expunged(account, open, uid).await?.size_octets);
+            .saturating_sub(context.imap.store.record_with_expunged(account, open, uid).await?.size_octets);
     }
-    let limits = call.quota_of(account).await?;
-    call.context.store.check_quota(account, octets, limits).await?;
+    let limits = context.quota_of(account).await?;
+    context.imap.store.check_quota(account, octets, limits).await?;
     let target = own_seen::Target::from(&found);
     // Without `r`, the user must not learn which messages the folder contains.
     let is_shared_sent = found.path.is_shared()
         && found.rights.contains(Rights::READ)
-        && call.account_by_id(account).await?.shared
+        && context.account_by_id(account).await?.shared
         && {
-            let record = call.context.store.mailbox(account, &found.path.name).await.map_err(try_create)?;
+            let record = context.imap.store.mailbox(account, &found.path.name).await.map_err(try_create)?;
             record.id == found.mailbox && record.special_use == Some(SpecialUse::Sent)
         };
     Ok(AppendTarget { mailbox, target, flags: found.rights.flags(), is_shared_sent, replaces })
 }
 
-fn replaced_uid(call: &mut CommandContext<'_>, replaced: Replaced) -> CommandResult<Uid> {
-    if call.session.enabled.uid_only && !replaced.uid {
+fn replaced_uid(context: &mut CommandContext<'_>, replaced: Replaced) -> CommandResult<Uid> {
+    if context.session.enabled.uid_only && !replaced.uid {
         return Err(uid_required().into());
     }
-    let known = &call.session.selected().client_view;
+    let known = &context.session.selected().client_view;
     let message = match replaced.uid {
         true => Uid::new(replaced.number.get()).and_then(|uid| known.by_uid(uid)),
         false => known.by_sequence(replaced.number.get()),
@@ -97,14 +99,14 @@ fn replaced_uid(call: &mut CommandContext<'_>, replaced: Replaced) -> CommandRes
 /// Writes the body of a message to the store, so that it need not stay in memory until the command's last
 /// message has arrived.
 pub(crate) async fn stage(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     target: AppendTarget,
     options: AppendOptions,
     message: Bytes,
 ) -> CommandResult<NewMessage> {
-    let domain = call.account_by_id(target.mailbox.account).await?.domain;
+    let domain = context.account_by_id(target.mailbox.account).await?.domain;
     let summary = offload::summarize(message.clone()).await.map_err(std::io::Error::other)?;
-    let write = call.context.bodies.write(domain, &message);
+    let write = context.imap.bodies.write(domain, &message);
     Ok(NewMessage {
         body: BodySource::Staged(long_work_if(message.len() >= OFFLOAD_FROM_OCTETS, write).await?),
         local_header: Bytes::new(),
@@ -116,30 +118,30 @@ pub(crate) async fn stage(
 
 /// Stores the messages, all or none. The client's view includes them before the tagged response is sent.
 pub(crate) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     head: &AppendArguments,
     AppendTarget { mailbox: key, target, is_shared_sent, replaces, .. }: AppendTarget,
     mut messages: Vec<NewMessage>,
 ) -> CommandResult {
     let MailboxKey { account, mailbox } = key;
-    if account != call.user() {
+    if account != context.user() {
         // The messages may have taken hours to arrive.
-        call.authorize(Requirements::of_append(head)).await?;
+        context.authorize(Requirements::of_append(head)).await?;
     }
     if let ([message], true, None) = (messages.as_slice(), is_shared_sent, replaces)
-        && let Some(copy) = sent_copy::find(call, key, &message.summary).await?
+        && let Some(copy) = sent_copy::find(context, key, &message.summary).await?
     {
         let code = format!("APPENDUID {} {}", copy.uid_validity, sequences(&copy.uids));
         return Ok(StatusResponse::ok_with(code, "The server has filed this message already"));
     }
-    own_seen::prepare(call, target).await?;
+    own_seen::prepare(context, target).await?;
     let seen = if target.has_own_seen { own_seen::take_seen(&mut messages) } else { Vec::new() };
-    let limits = call.quota_of(account).await?;
-    let store = &call.context.store;
+    let limits = context.quota_of(account).await?;
+    let store = &context.imap.store;
     // Once `replace` or `append` succeeds, the messages are durable and the server is responsible for them.
     let appended = match (replaces, messages.pop()) {
         (Some(uid), Some(message)) => {
-            let open = call.session.selected().mailbox;
+            let open = context.session.selected().mailbox;
             store.replace(account, (open, uid), (mailbox, message), limits).await?
         }
         (_, last) => {
@@ -148,19 +150,19 @@ pub(crate) async fn run(
         }
     };
     let seen = seen.iter().filter_map(|at| appended.uids.get(*at).copied()).collect();
-    own_seen::mark(call, target, &seen).await;
+    own_seen::mark(context, target, &seen).await;
     // APPENDUID lists the UIDs in the order of the messages, which is always ascending.
     let code = format!("APPENDUID {} {}", appended.uid_validity, sequences(&appended.uids));
     if replaces.is_some() {
         // RFC 8508 §4.3: APPENDUID is sent before the EXPUNGE response.
-        writer::text(call.out.buffer, format_args!("* OK [{code}] Replacement stored\r\n"));
-        call.try_refresh_and_send(Expunges::Send).await?;
-        return Ok(call.after_expunge("REPLACE completed"));
+        writer::text(context.out.buffer, format_args!("* OK [{code}] Replacement stored\r\n"));
+        context.try_refresh_and_send(Expunges::Send).await?;
+        return Ok(context.after_expunge("REPLACE completed"));
     }
-    if call.session.selected.as_ref().is_some_and(|selected| selected.key() == key) {
-        call.try_refresh_and_send(Expunges::Send).await?;
+    if context.session.selected.as_ref().is_some_and(|selected| selected.key() == key) {
+        context.try_refresh_and_send(Expunges::Send).await?;
     } else {
-        call.send_updates(Expunges::Send).await?;
+        context.send_updates(Expunges::Send).await?;
     }
     Ok(StatusResponse::ok_with(code, "APPEND completed"))
 }

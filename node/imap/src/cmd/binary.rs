@@ -65,12 +65,14 @@ impl<'p> EncodedPart<'p> {
     async fn each(
         &self,
         decoder: Option<Decoder>,
-        (reader, budget): (&MessageReader, &Budget),
+        reader: &MessageReader,
+        budget: &Budget,
         mut take: impl FnMut(&[u8]),
     ) -> Result<()> {
         let Some(mut decoder) = decoder else { return Ok(()) };
         let mut pieces = body_stream::begin(reader, self.range.clone(), budget).await?;
-        let (mut decoded, mut pacer) = (Vec::new(), Pacer::new());
+        let mut decoded = Vec::new();
+        let mut pacer = Pacer::new();
         while let Some(piece) = pieces.next().await {
             decoded.clear();
             decoder.push(&piece?, &mut decoded);
@@ -87,17 +89,18 @@ impl<'p> EncodedPart<'p> {
     pub(super) async fn size(&self, reader: &MessageReader, budget: &Budget) -> CommandResult<u64> {
         match self.decoder()? {
             None => Ok(self.range.end - self.range.start),
-            decoder => Ok(self.measure(decoder, (reader, budget)).await?.octets),
+            decoder => Ok(self.measure(decoder, reader, budget).await?.octets),
         }
     }
 
     async fn measure(
         &self,
         decoder: Option<Decoder>,
-        source: (&MessageReader, &Budget),
+        reader: &MessageReader,
+        budget: &Budget,
     ) -> Result<DecodedSize> {
         let mut measure = DecodedSize { octets: 0, has_nul: false };
-        self.each(decoder, source, |piece| {
+        self.each(decoder, reader, budget, |piece| {
             measure.octets += piece.len() as u64;
             measure.has_nul |= piece.contains(&0);
         })
@@ -108,44 +111,47 @@ impl<'p> EncodedPart<'p> {
     /// Writes the value of a `BINARY` item. The caller has checked that [`Self::decoder`] succeeds.
     pub(super) async fn write(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         partial: Option<Partial>,
         reader: &MessageReader,
     ) -> CommandResult<()> {
         if let Some(partial) = partial {
-            writer::text(call.out.buffer, format_args!("<{}>", partial.offset));
+            writer::text(context.out.buffer, format_args!("<{}>", partial.offset));
         }
-        call.out.buffer.push(b' ');
+        context.out.buffer.push(b' ');
         let decoder = self.decoder()?;
-        let (budget, encoded_octets) = (&call.context.budget, self.range.end - self.range.start);
+        let budget = &context.imap.budget;
+        let encoded_octets = self.range.end - self.range.start;
         if decoder.is_some() && encoded_octets <= IMAP_BINARY_OCTETS {
             let _held = memory::hold(budget, encoded_octets as usize).await?;
             let mut decoded = Vec::with_capacity(encoded_octets as usize);
-            self.each(decoder, (reader, budget), |piece| decoded.extend_from_slice(piece)).await?;
+            self.each(decoder, reader, budget, |piece| decoded.extend_from_slice(piece)).await?;
             let within = partial_range(0..decoded.len() as u64, partial);
             let octets = &decoded[within.start as usize..within.end as usize];
-            writer::literal_head(call.out.buffer, octets.len() as u64, octets.contains(&0));
-            return Ok(call.out.send(octets).await?);
+            writer::literal_head(context.out.buffer, octets.len() as u64, octets.contains(&0));
+            return Ok(context.out.send(octets).await?);
         }
         let measure = match decoder.clone() {
             None => DecodedSize { octets: self.range.end - self.range.start, has_nul: true },
-            decoder => self.measure(decoder, (reader, budget)).await?,
+            decoder => self.measure(decoder, reader, budget).await?,
         };
         let within = partial_range(0..measure.octets, partial);
-        let octets = body_stream::begin(reader, self.range.clone(), &call.context.budget).await?;
-        writer::literal_head(call.out.buffer, within.end - within.start, measure.has_nul);
-        self.send(call, decoder, within, octets).await
+        let octets = body_stream::begin(reader, self.range.clone(), &context.imap.budget).await?;
+        writer::literal_head(context.out.buffer, within.end - within.start, measure.has_nul);
+        self.send(context, decoder, within, octets).await
     }
 
     /// Sends the range `within` of the decoded octets.
     async fn send(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         mut decoder: Option<Decoder>,
         within: Range<u64>,
         mut pieces: BoxStream<'static, Result<Bytes>>,
     ) -> CommandResult<()> {
-        let (mut at, mut decoded, mut pacer) = (0, Vec::new(), Pacer::new());
+        let mut at = 0;
+        let mut decoded = Vec::new();
+        let mut pacer = Pacer::new();
         while at < within.end {
             pacer.step().await;
             decoded.clear();
@@ -161,8 +167,9 @@ impl<'p> EncodedPart<'p> {
                 }
             }
             let end = at + decoded.len() as u64;
-            let (from, to) = (within.start.clamp(at, end), within.end.clamp(at, end));
-            call.out.send(&decoded[(from - at) as usize..(to - at) as usize]).await?;
+            let from = within.start.clamp(at, end);
+            let to = within.end.clamp(at, end);
+            context.out.send(&decoded[(from - at) as usize..(to - at) as usize]).await?;
             at = end;
             if is_last && at < within.end {
                 return Err(abort_literal(&sterna_storage_types::Error::Corrupt(

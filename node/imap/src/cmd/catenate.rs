@@ -68,14 +68,14 @@ impl FoundPart {
 }
 
 /// Finds what a URL names. Fails with `NO [BADURL …]` if there is no such part, or the user may not read it.
-pub(crate) async fn find(call: &mut CommandContext<'_>, url: &str) -> CommandResult<FoundPart> {
+pub(crate) async fn find(context: &mut CommandContext<'_>, url: &str) -> CommandResult<FoundPart> {
     let bad_url = || {
         let shown: String =
             url.chars().filter(|letter| !matches!(letter, ']' | '\r' | '\n' | '\0')).collect();
         StatusResponse::no(format!("BADURL {shown}"), "The URL names no part of a message")
     };
     let part = PartUrl::parse(url).ok_or_else(bad_url)?;
-    match locate(call, part).await {
+    match locate(context, part).await {
         Ok(Some(found)) => Ok(found),
         Ok(None) => Err(bad_url().into()),
         Err(CommandError::Refused(status)) if is_missing(&status) => Err(bad_url().into()),
@@ -87,41 +87,41 @@ fn is_missing(status: &StatusResponse) -> bool {
     matches!(status.code.as_deref(), Some("NONEXISTENT" | "NOPERM" | "CANNOT"))
 }
 
-async fn locate(call: &mut CommandContext<'_>, part: PartUrl) -> CommandResult<Option<FoundPart>> {
-    let raw = part.mailbox.map(|name| mailbox_name::encode(&name, call.session.enabled.names()));
-    if raw.is_none() && call.session.selected.is_none() {
+async fn locate(context: &mut CommandContext<'_>, part: PartUrl) -> CommandResult<Option<FoundPart>> {
+    let raw = part.mailbox.map(|name| mailbox_name::encode(&name, context.session.enabled.names()));
+    if raw.is_none() && context.session.selected.is_none() {
         return Ok(None);
     }
-    let mut granted = call.authorize(Requirements::of_url(raw.as_ref().map(String::as_bytes))).await?;
+    let mut granted = context.authorize(Requirements::of_url(raw.as_ref().map(String::as_bytes))).await?;
     let (mailbox, validity) = if raw.is_some() {
-        let found = call.find(granted.named()?).await?;
-        let counters = call.context.store.status(found.path.account, found.mailbox).await?;
+        let found = context.find(granted.named()?).await?;
+        let counters = context.imap.store.status(found.path.account, found.mailbox).await?;
         (found.key(), counters.uid_validity)
     } else {
-        let selected = call.session.selected();
+        let selected = context.session.selected();
         (selected.key(), selected.client_view.uid_validity)
     };
     let uid = part.uid.and_then(|uid| Uid::new(uid.get()));
     let Some(uid) = uid.filter(|_| part.uid_validity.is_none_or(|known| known == validity)) else {
         return Ok(None);
     };
-    let store = &call.context.store;
+    let store = &context.imap.store;
     let MailboxKey { account, mailbox } = mailbox;
     let record: MessageMetadata = match store.record(account, mailbox, uid).await {
         Ok(record) => record,
         Err(Error::NotFound(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let (reader, prefix) = (store.read(&record).await?, u64::from(record.local_header_octets));
-    let loader = MessageLoader { context: call.context.mailboxes(), account, mailbox };
+    let reader = store.read(&record).await?;
+    let prefix = u64::from(record.local_header_octets);
+    let loader = MessageLoader { context: context.imap.mailboxes(), account, mailbox };
     let content = if section::needs_structure(&part.section) {
         let loaded = MessageRecords { uid, record: Some(record), summary: None };
         let Some(summarized) = loader.summary(&loaded).await? else { return Ok(None) };
         let summary = summarized.get()?;
-        section::find(&part.section, Some(&summary.structure), (&reader, prefix), &call.context.budget)
-            .await?
+        section::find(&part.section, Some(&summary.structure), &reader, prefix, &context.imap.budget).await?
     } else {
-        section::find(&part.section, None, (&reader, prefix), &call.context.budget).await?
+        section::find(&part.section, None, &reader, prefix, &context.imap.budget).await?
     };
     let is_absent = matches!(content, Content::Absent);
     Ok((!is_absent).then_some(FoundPart { reader, content, partial: part.partial }))

@@ -7,21 +7,22 @@ use super::context::CommandContext;
 use crate::response::{CommandResult, StatusResponse};
 
 /// Closes the mailbox. CLOSE first removes messages marked `\Deleted`, without EXPUNGE responses.
-pub(super) async fn run(call: &mut CommandContext<'_>, expunge: bool) -> CommandResult {
-    let selected = call.session.selected();
+pub(super) async fn run(context: &mut CommandContext<'_>, expunge: bool) -> CommandResult {
+    let selected = context.session.selected();
     // Without the right to expunge, CLOSE only closes the mailbox (RFC 4314 §4).
     if expunge && !selected.read_only && selected.rights.contains(Rights::EXPUNGE) {
         // Other sessions may have marked messages as `\Deleted` since this session's last response.
-        let view = call.session.selected().view.clone();
+        let view = context.session.selected().view.clone();
         match view.refresh().await {
             Ok(current) if current.deleted() > 0 => {
-                let (account, mailbox) = (call.account(), call.mailbox());
-                call.context.store.expunge(account, mailbox, None).await?;
+                let account = context.account();
+                let mailbox = context.mailbox();
+                context.imap.store.expunge(account, mailbox, None).await?;
             }
             Ok(_) | Err(Error::NotFound(_)) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    call.session.selected = None;
+    context.session.selected = None;
     Ok(StatusResponse::ok(if expunge { "CLOSE completed" } else { "UNSELECT completed" }))
 }

@@ -26,7 +26,7 @@ pub(crate) struct CommandContext<'c> {
     /// The client's session.
     pub session: &'c mut Session,
     /// State shared by all IMAP sessions of the node.
-    pub context: &'c ImapContext,
+    pub imap: &'c ImapContext,
     /// Buffers and sends the responses.
     pub out: Output<'c>,
     /// The command's tag, for ESEARCH.
@@ -51,14 +51,14 @@ impl<'c> CommandContext<'c> {
 
     /// Returns the loader for the messages of the open mailbox.
     pub(crate) fn loader(&mut self) -> MessageLoader<'c> {
-        MessageLoader { context: self.context.mailboxes(), account: self.account(), mailbox: self.mailbox() }
+        MessageLoader { context: self.imap.mailboxes(), account: self.account(), mailbox: self.mailbox() }
     }
 
     /// Reserves memory for the lists of UIDs that a command makes from these messages of the open mailbox.
     pub(crate) async fn hold_for(&self, uids: &UidSet) -> CommandResult<Reservation> {
         let known = self.session.selected.as_ref().map_or(0, |selected| selected.client_view.len());
         let octets = uids.len().min(known.into()) as usize * UID_LIST_OCTETS;
-        Ok(memory::hold(&self.context.budget, octets).await?)
+        Ok(memory::hold(&self.imap.budget, octets).await?)
     }
 
     /// Sends the changes of the open mailbox, without refreshing the node's view first.
@@ -117,7 +117,8 @@ impl<'c> CommandContext<'c> {
     async fn reopen_inbox(&mut self) -> CommandResult<Arc<Snapshot>> {
         // RFC 2180 §3.3: nothing that the client knows about a deleted mailbox is valid any more.
         let gone = || CommandError::Bye("The open mailbox was deleted");
-        let (account, store) = (self.account(), &self.context.store);
+        let account = self.account();
+        let store = &self.imap.store;
         let selected = self.session.selected();
         if !selected.path.name.is_inbox() {
             return Err(gone());
@@ -150,7 +151,8 @@ impl<'c> CommandContext<'c> {
         // A client can stall a command for as long as it likes, so the rights at the command's start do not
         // cover messages that have arrived since.
         self.update_rights().await?;
-        let (enabled, budget) = (self.session.enabled, &self.context.budget);
+        let enabled = self.session.enabled;
+        let budget = &self.imap.budget;
         let known = &self.session.selected().client_view;
         let new_uids = known.uid_next..newer.uid_next;
         let most_expunged = (known.len() as usize + new_uids.len()).saturating_sub(newer.len() as usize);
@@ -182,7 +184,7 @@ impl<'c> CommandContext<'c> {
 
     /// Returns whether a claim to the messages below `uid_next` may need a commit.
     fn claim_commits(&mut self, uid_next: u32) -> bool {
-        self.claims_recent() && !self.context.recent.covers((self.account(), self.mailbox()), uid_next)
+        self.claims_recent() && !self.imap.recent.covers(self.session.selected().key(), uid_next)
     }
 
     /// Whether this session takes the `\Recent` flag away from other sessions.
@@ -198,8 +200,9 @@ impl<'c> CommandContext<'c> {
         if self.session.enabled.rev2 {
             return;
         }
-        let (mailbox, claims) = ((self.account(), self.mailbox()), self.claims_recent());
-        let first = match self.context.recent.first(&self.context.store, mailbox, uid_next, claims).await {
+        let mailbox = self.session.selected().key();
+        let claims = self.claims_recent();
+        let first = match self.imap.recent.first(&self.imap.store, mailbox, uid_next, claims).await {
             Ok(first) => first,
             Err(error) => {
                 // RFC 3501 §2.3.2: if the server cannot determine whether a message is recent, it counts as

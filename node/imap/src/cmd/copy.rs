@@ -25,21 +25,21 @@ pub(super) struct Arguments {
 /// Copies or moves messages to an existing mailbox. COPY copies all of them or none; MOVE can end early if a
 /// mailbox is deleted meanwhile.
 pub(super) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     target: Permitted,
     arguments: Arguments,
 ) -> CommandResult {
     let done = if arguments.remove { "MOVE completed" } else { "COPY completed" };
-    let uids = call.session.selected().resolve_set(&arguments.set, arguments.uid)?;
-    let from = call.session.selected().key();
-    let _held = call.hold_for(&uids).await?;
-    let found = call.find_target(target).await?;
-    let limits = call.quota_of(found.path.account).await?;
-    let selected = call.session.selected();
+    let uids = context.session.selected().resolve_set(&arguments.set, arguments.uid)?;
+    let from = context.session.selected().key();
+    let _held = context.hold_for(&uids).await?;
+    let found = context.find_target(target).await?;
+    let limits = context.quota_of(found.path.account).await?;
+    let selected = context.session.selected();
     let has_own_seen = selected.view.own_seen().is_some() || found.has_own_seen();
     let known = Arc::clone(&selected.client_view);
     let target = own_seen::Target::from(&found);
-    own_seen::prepare(call, target).await?;
+    own_seen::prepare(context, target).await?;
     let mut flags = found.rights.flags();
     if has_own_seen && from.account != found.path.account {
         // If either mailbox has per-user `\Seen` flags, `\Seen` is not copied between accounts, because the
@@ -48,7 +48,7 @@ pub(super) async fn run(
     }
     let target_key = found.key();
     let to = CopyTarget { mailbox: target_key, flags, limits };
-    let store = &call.context.store;
+    let store = &context.imap.store;
     let copied = match arguments.remove {
         true => store.move_to(from, to, &uids).await?,
         false => store.copy_to(from, to, &uids).await?,
@@ -65,12 +65,14 @@ pub(super) async fn run(
         let is_seen = |uid| known.by_uid(uid).is_some_and(|message| message.flags.contains(SystemFlag::Seen));
         let copies = copied.source.iter().zip(&copied.target);
         let seen = copies.filter(|(source, _)| is_seen(**source)).map(|(_, target)| *target).collect();
-        own_seen::mark(call, target, &seen).await;
+        own_seen::mark(context, target, &seen).await;
     }
-    if let Some(teacher) = &call.context.teacher
+    if let Some(teacher) = &context.imap.teacher
         && from.account == target_key.account
     {
-        let (account, from, to) = (from.account, from.mailbox, target_key.mailbox);
+        let account = from.account;
+        let from = from.mailbox;
+        let to = target_key.mailbox;
         teacher.moved(Moved { account, from, to, uids: copied.target.clone() });
     }
     let code = format!(
@@ -80,16 +82,16 @@ pub(super) async fn run(
         sequences(&copied.target)
     );
     if !arguments.remove {
-        call.try_refresh_and_send(Expunges::Send).await?;
+        context.try_refresh_and_send(Expunges::Send).await?;
         return Ok(StatusResponse::ok_with(code, done));
     }
     // RFC 6851 §4.3: COPYUID is sent in an untagged OK, before the EXPUNGE responses.
-    writer::text(call.out.buffer, format_args!("* OK [{code}] Moved\r\n"));
-    call.try_refresh_and_send(Expunges::Send).await?;
+    writer::text(context.out.buffer, format_args!("* OK [{code}] Moved\r\n"));
+    context.try_refresh_and_send(Expunges::Send).await?;
     if copied.target_deleted {
         return Ok(StatusResponse::no("NONEXISTENT", "The mailbox went away before all messages were moved"));
     }
-    Ok(call.after_expunge(done))
+    Ok(context.after_expunge(done))
 }
 
 /// Formats a uid-set in the given order, because the two sets of COPYUID correspond element by element.

@@ -8,7 +8,11 @@ use super::context::CommandContext;
 use crate::response::{CommandResult, StatusResponse};
 
 /// Creates the mailbox and its missing superiors.
-pub(super) async fn run(call: &mut CommandContext<'_>, target: Permitted, uses: &[String]) -> CommandResult {
+pub(super) async fn run(
+    context: &mut CommandContext<'_>,
+    target: Permitted,
+    uses: &[String],
+) -> CommandResult {
     let path = target.path;
     let special_use = match uses {
         [] => None,
@@ -18,7 +22,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, target: Permitted, uses: 
     if special_use.is_some() && path.is_shared() {
         return Err(refused("Special uses are for your own mailboxes").into());
     }
-    let created = call.context.store.create_mailbox(path.account, &path.name, special_use).await?;
+    let created = context.imap.store.create_mailbox(path.account, &path.name, special_use).await?;
     let id = object_id::mailbox(path.account, created.uid_validity);
     Ok(StatusResponse::ok_with(format!("MAILBOXID ({id})"), "CREATE completed"))
 }

@@ -17,28 +17,28 @@ use crate::session::selected::Expunges;
 /// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
 // The future is boxed, so that an idle connection needs no memory for it.
-pub(crate) fn run<'a>(call: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
-    Box::pin(run_with_updates(call, command))
+pub(crate) fn run<'a>(context: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
+    Box::pin(run_with_updates(context, command))
 }
 
-async fn run_with_updates(call: &mut CommandContext<'_>, command: Command) -> CommandResult {
+async fn run_with_updates(context: &mut CommandContext<'_>, command: Command) -> CommandResult {
     let expunges = updates_after(&command);
-    let was_behind = call.is_behind();
-    let changed_names = notify::changed_names(call, &command);
-    let outcome = match call.authorize(Requirements::of(&command)).await {
-        Ok(granted) => route(call, command, granted).await,
-        Err(CommandError::Refused(status)) => refuse(call, &command, status),
+    let was_behind = context.is_behind();
+    let changed_names = notify::changed_names(context, &command);
+    let outcome = match context.authorize(Requirements::of(&command)).await {
+        Ok(granted) => route(context, command, granted).await,
+        Err(CommandError::Refused(status)) => refuse(context, &command, status),
         Err(error) => return Err(error),
     };
-    notify::note_own_change(call, changed_names).await;
+    notify::note_own_change(context, changed_names).await;
     if let Some(expunges) = expunges.filter(|_| outcome.is_ok()) {
-        call.send_updates(expunges).await?;
+        context.send_updates(expunges).await?;
     }
     if outcome.is_ok() {
-        notify::send_new(call).await?;
+        notify::send_new(context).await?;
     }
-    if was_behind || call.is_behind() {
-        call.write_complete_modseq();
+    if was_behind || context.is_behind() {
+        context.write_complete_modseq();
     }
     outcome
 }
@@ -57,9 +57,9 @@ fn updates_after(command: &Command) -> Option<Expunges> {
 }
 
 /// Answers a command whose requirements are not met.
-fn refuse(call: &mut CommandContext<'_>, command: &Command, status: StatusResponse) -> CommandResult {
+fn refuse(context: &mut CommandContext<'_>, command: &Command, status: StatusResponse) -> CommandResult {
     match command {
-        Command::Select { .. } => select::close_previous(call),
+        Command::Select { .. } => select::close_previous(context),
         // A mailbox that the user cannot see is not subscribed.
         Command::Unsubscribe(_) if status.code.as_deref() == Some("NONEXISTENT") => {
             return Ok(subscribe::completed(false));
@@ -69,59 +69,61 @@ fn refuse(call: &mut CommandContext<'_>, command: &Command, status: StatusRespon
     Err(status.into())
 }
 
-async fn route(call: &mut CommandContext<'_>, command: Command, mut granted: Granted) -> CommandResult {
+async fn route(context: &mut CommandContext<'_>, command: Command, mut granted: Granted) -> CommandResult {
     match command {
-        Command::Noop => noop::run(call, "NOOP completed").await,
-        Command::Check => noop::run(call, "CHECK completed").await,
-        Command::Id(fields) => id::run(call, &fields),
-        Command::Enable(names) => enable::run(call, &names),
+        Command::Noop => noop::run(context, "NOOP completed").await,
+        Command::Check => noop::run(context, "CHECK completed").await,
+        Command::Id(fields) => id::run(context, &fields),
+        Command::Enable(names) => enable::run(context, &names),
         Command::Select { read_only, condstore, resync, .. } => {
             let parameters = select::Parameters { read_only, condstore, resync };
-            Box::pin(select::run(call, granted.named()?, parameters)).await
+            Box::pin(select::run(context, granted.named()?, parameters)).await
         }
-        Command::Create { special_use, .. } => create::run(call, granted.target()?, &special_use).await,
-        Command::Delete(_) => delete::run(call, granted.named()?).await,
-        Command::Rename { .. } => rename::run(call, granted.named()?, granted.target()?).await,
-        Command::Subscribe(_) => subscribe::run(call, granted.named()?, true).await,
-        Command::Unsubscribe(_) => subscribe::run(call, granted.named()?, false).await,
-        Command::List(arguments) => Box::pin(list::run(call, granted.listed()?, arguments)).await,
+        Command::Create { special_use, .. } => create::run(context, granted.target()?, &special_use).await,
+        Command::Delete(_) => delete::run(context, granted.named()?).await,
+        Command::Rename { .. } => rename::run(context, granted.named()?, granted.target()?).await,
+        Command::Subscribe(_) => subscribe::run(context, granted.named()?, true).await,
+        Command::Unsubscribe(_) => subscribe::run(context, granted.named()?, false).await,
+        Command::List(arguments) => Box::pin(list::run(context, granted.listed()?, arguments)).await,
         Command::Lsub { reference, pattern } => {
-            Box::pin(lsub::run(call, granted.listed()?, &reference, &pattern)).await
+            Box::pin(lsub::run(context, granted.listed()?, &reference, &pattern)).await
         }
-        Command::Namespace => namespace::run(call),
-        Command::Status { items, .. } => status::run(call, granted.named()?, &items).await,
+        Command::Namespace => namespace::run(context),
+        Command::Status { items, .. } => status::run(context, granted.named()?, &items).await,
         Command::SetAcl { identifier, rights, .. } => {
-            acl::set(call, granted.named()?, &identifier, &rights).await
+            acl::set(context, granted.named()?, &identifier, &rights).await
         }
-        Command::DeleteAcl { identifier, .. } => acl::delete(call, granted.named()?, &identifier).await,
-        Command::GetAcl(_) => acl::get(call, granted.named()?).await,
-        Command::ListRights { identifier, .. } => acl::list_rights(call, granted.named()?, &identifier).await,
-        Command::MyRights(_) => acl::my_rights(call, granted.named()?).await,
-        Command::GetQuota(root) => Box::pin(quota::get(call, granted.listed()?, &root)).await,
-        Command::GetQuotaRoot(_) => quota::get_root(call, granted.named()?).await,
+        Command::DeleteAcl { identifier, .. } => acl::delete(context, granted.named()?, &identifier).await,
+        Command::GetAcl(_) => acl::get(context, granted.named()?).await,
+        Command::ListRights { identifier, .. } => {
+            acl::list_rights(context, granted.named()?, &identifier).await
+        }
+        Command::MyRights(_) => acl::my_rights(context, granted.named()?).await,
+        Command::GetQuota(root) => Box::pin(quota::get(context, granted.listed()?, &root)).await,
+        Command::GetQuotaRoot(_) => quota::get_root(context, granted.named()?).await,
         Command::GetMetadata(arguments) => {
             let named = (!arguments.mailbox.is_empty()).then(|| granted.named()).transpose()?;
-            metadata::get(call, named, &arguments).await
+            metadata::get(context, named, &arguments).await
         }
         Command::SetMetadata { mailbox, values } => {
             let named = (!mailbox.is_empty()).then(|| granted.named()).transpose()?;
-            metadata::set(call, named, values).await
+            metadata::set(context, named, values).await
         }
-        Command::Notify(request) => Box::pin(notify::run(call, granted.listed()?, request)).await,
-        Command::Close => close::run(call, true).await,
-        Command::Unselect => close::run(call, false).await,
-        Command::Expunge(set) => expunge::run(call, set.as_ref()).await,
-        Command::Search(arguments) => Box::pin(search::run(call, &arguments)).await,
+        Command::Notify(request) => Box::pin(notify::run(context, granted.listed()?, request)).await,
+        Command::Close => close::run(context, true).await,
+        Command::Unselect => close::run(context, false).await,
+        Command::Expunge(set) => expunge::run(context, set.as_ref()).await,
+        Command::Search(arguments) => Box::pin(search::run(context, &arguments)).await,
         Command::MultiSearch(arguments) => {
-            Box::pin(multi_search::run(call, granted.listed()?, &arguments)).await
+            Box::pin(multi_search::run(context, granted.listed()?, &arguments)).await
         }
-        Command::UidBatches(arguments) => uid_batches::run(call, arguments).await,
-        Command::Sort(arguments) => Box::pin(sort::run(call, &arguments)).await,
-        Command::Thread(arguments) => Box::pin(thread::run(call, &arguments)).await,
-        Command::Fetch(arguments) => Box::pin(fetch::run(call, &arguments)).await,
-        Command::Store(arguments) => Box::pin(store::run(call, &arguments)).await,
+        Command::UidBatches(arguments) => uid_batches::run(context, arguments).await,
+        Command::Sort(arguments) => Box::pin(sort::run(context, &arguments)).await,
+        Command::Thread(arguments) => Box::pin(thread::run(context, &arguments)).await,
+        Command::Fetch(arguments) => Box::pin(fetch::run(context, &arguments)).await,
+        Command::Store(arguments) => Box::pin(store::run(context, &arguments)).await,
         Command::Copy { set, uid, remove, .. } => {
-            Box::pin(copy::run(call, granted.target()?, copy::Arguments { set, uid, remove })).await
+            Box::pin(copy::run(context, granted.target()?, copy::Arguments { set, uid, remove })).await
         }
         Command::Capability
         | Command::Logout

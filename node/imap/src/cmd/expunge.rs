@@ -6,13 +6,14 @@ use crate::response::CommandResult;
 use crate::session::selected::Expunges;
 
 /// Removes messages marked `\Deleted`: all of them, or those in the UID set.
-pub(super) async fn run(call: &mut CommandContext<'_>, set: Option<&SequenceSet>) -> CommandResult {
-    let (account, mailbox) = (call.account(), call.mailbox());
+pub(super) async fn run(context: &mut CommandContext<'_>, set: Option<&SequenceSet>) -> CommandResult {
+    let account = context.account();
+    let mailbox = context.mailbox();
     let uids = match set {
-        Some(set) => Some(call.session.selected().resolve_set(set, true)?),
+        Some(set) => Some(context.session.selected().resolve_set(set, true)?),
         None => None,
     };
-    call.context.store.expunge(account, mailbox, uids.as_ref()).await?;
-    call.try_refresh_and_send(Expunges::Send).await?;
-    Ok(call.after_expunge("EXPUNGE completed"))
+    context.imap.store.expunge(account, mailbox, uids.as_ref()).await?;
+    context.try_refresh_and_send(Expunges::Send).await?;
+    Ok(context.after_expunge("EXPUNGE completed"))
 }

@@ -86,20 +86,20 @@ fn reads_octets(item: &FetchItem) -> bool {
 
 /// Answers FETCH. A message that another session has expunged may still be in the client's view. Such a
 /// message is returned as long as the store keeps it.
-pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult {
-    if fetch.vanished && !call.session.enabled.qresync {
+pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult {
+    if fetch.vanished && !context.session.enabled.qresync {
         return Err(StatusResponse::bad("ENABLE QRESYNC first").into());
     }
     if fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq) {
-        call.enable_condstore();
+        context.enable_condstore();
     }
-    call.send_updates(Expunges::Defer).await?;
-    let mut uids = call.session.selected().resolve_set(&fetch.set, fetch.uid)?;
-    let _held = call.hold_for(&uids).await?;
+    context.send_updates(Expunges::Defer).await?;
+    let mut uids = context.session.selected().resolve_set(&fetch.set, fetch.uid)?;
+    let _held = context.hold_for(&uids).await?;
     if fetch.vanished {
-        send_vanished(call, fetch).await?;
+        send_vanished(context, fetch).await?;
     }
-    let known = &call.session.selected().client_view;
+    let known = &context.session.selected().client_view;
     if let Some(range) = fetch.partial {
         uids = range.page(&known.messages_in(&uids).map(|message| message.uid).collect());
     }
@@ -107,27 +107,27 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
         uids =
             known.changed_since(since).map(|message| message.uid).filter(|uid| uids.contains(*uid)).collect();
     }
-    let selected = call.session.selected();
+    let selected = context.session.selected();
     let keeps_unseen = selected.read_only || !selected.rights.contains(Rights::SEEN);
-    let plan = Plan::new(fetch, call.session.enabled, keeps_unseen);
+    let plan = Plan::new(fetch, context.session.enabled, keeps_unseen);
     if plan.wanted == RequiredData::default() {
-        from_view(call, &plan, &uids).await?;
+        from_view(context, &plan, &uids).await?;
         return Ok(StatusResponse::ok("FETCH completed"));
     }
     let mut failure = None;
-    let known = Arc::clone(&call.session.selected().client_view);
-    let loader = call.loader();
+    let known = Arc::clone(&context.session.selected().client_view);
+    let loader = context.loader();
     let ahead = if plan.octets { loader.room_ahead(uids.len()) } else { None };
     if ahead.is_some() {
-        call.out.begin_large_writes();
+        context.out.begin_large_writes();
     }
     let mut pacer = Pacer::new();
     for batch in batches(&known, &uids) {
         pacer.step().await;
-        let refused = from_store(call, &plan, loader, ahead.as_ref(), &batch).await?;
+        let refused = from_store(context, &plan, loader, ahead.as_ref(), &batch).await?;
         failure = failure.or(refused);
     }
-    call.out.end_large_writes().await?;
+    context.out.end_large_writes().await?;
     match failure {
         Some(status) => Err(status.into()),
         None => Ok(StatusResponse::ok("FETCH completed")),
@@ -137,23 +137,23 @@ pub(super) async fn run(call: &mut CommandContext<'_>, fetch: &Fetch) -> Command
 /// Reports which messages of the set were expunged since the given MODSEQ (RFC 7162 §3.2.6). Here `*` also
 /// covers UIDs above that of the last existing message, because an expunged message may have had a higher
 /// UID.
-async fn send_vanished(call: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult<()> {
-    let known = Arc::clone(&call.session.selected().client_view);
+async fn send_vanished(context: &mut CommandContext<'_>, fetch: &Fetch) -> CommandResult<()> {
+    let known = Arc::clone(&context.session.selected().client_view);
     let uids = match &fetch.set {
-        SequenceSet::Saved => UidSet::clone(&call.session.selected().saved_result),
+        SequenceSet::Saved => UidSet::clone(&context.session.selected().saved_result),
         set => set.resolve(known.uid_next - 1),
     };
     let since = fetch.changed_since.unwrap_or(ModSeq(0));
-    let vanished = resync::vanished_since(call, &known, &uids, (since, 0)).await?;
-    resync::write_vanished(call, &vanished).await
+    let vanished = resync::vanished_since(context, &known, &uids, since, 0).await?;
+    resync::write_vanished(context, &vanished).await
 }
 
 /// Answers from the in-memory view of the mailbox, without reading the store. Each distinct set of flags is
 /// formatted once, unless it has many keywords.
-async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) -> CommandResult<()> {
-    let known = Arc::clone(&call.session.selected().client_view);
-    let enabled = call.session.enabled;
-    let recent = if enabled.rev2 { UidSet::new() } else { call.session.selected().recent.clone() };
+async fn from_view(context: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) -> CommandResult<()> {
+    let known = Arc::clone(&context.session.selected().client_view);
+    let enabled = context.session.enabled;
+    let recent = if enabled.rev2 { UidSet::new() } else { context.session.selected().recent.clone() };
     let mut written: Vec<Option<Box<[u8]>>> = vec![None; known.flag_set_count().min(CACHED_FLAG_SETS)];
     let is_cached = |message: MessageEntry<'_>| {
         (message.flags_id.0 as usize) < CACHED_FLAG_SETS
@@ -161,7 +161,7 @@ async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) ->
             && !recent.contains(message.uid)
     };
     for message in known.messages_in(uids) {
-        let out = &mut *call.out.buffer;
+        let out = &mut *context.out.buffer;
         open_fetch(out, message, enabled);
         for (position, item) in plan.items.iter().enumerate() {
             if position > 0 {
@@ -181,8 +181,8 @@ async fn from_view(call: &mut CommandContext<'_>, plan: &Plan, uids: &UidSet) ->
             }
         }
         out.extend_from_slice(b")\r\n");
-        if call.out.is_full() {
-            call.out.flush().await?;
+        if context.out.is_full() {
+            context.out.flush().await?;
         }
     }
     Ok(())
@@ -216,14 +216,15 @@ fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, 
 /// Writes the responses for the messages of a batch. Returns the first failure; the other messages are still
 /// sent.
 async fn from_store(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     plan: &Plan,
     loader: MessageLoader<'_>,
     ahead: Option<&Reservation>,
     batch: &UidBatch,
 ) -> CommandResult<Option<StatusResponse>> {
-    let known = Arc::clone(&call.session.selected().client_view);
-    let (mut failure, mut given) = (None, UidSet::new());
+    let known = Arc::clone(&context.session.selected().client_view);
+    let mut failure = None;
+    let mut given = UidSet::new();
     let (messages, _held) = loader.read(batch, plan.wanted).await?;
     let mut readers = plan.octets.then(|| loader.octets(messages.iter(), ahead));
     let mut pacer = Pacer::new();
@@ -233,7 +234,7 @@ async fn from_store(
             (Some(readers), Some(_)) => readers.next().await,
             _ => None,
         };
-        match (FetchResponse { plan, records, loader, known: &known }).write(call, reader).await {
+        match (FetchResponse { plan, records, loader, known: &known }).write(context, reader).await {
             Ok(WriteResult { text, refused }) => {
                 failure = failure.or(refused);
                 if text {
@@ -244,24 +245,25 @@ async fn from_store(
             Err(error) => return Err(error),
         }
     }
-    match mark_seen(call, &known, &given).await {
+    match mark_seen(context, &known, &given).await {
         Err(CommandError::Refused(status)) => Ok(failure.or(Some(status))),
         marked => marked.map(|()| failure),
     }
 }
 
 /// Sets `\Seen` on messages after their text was sent, and reports the new flags (RFC 9051 §6.4.5).
-async fn mark_seen(call: &mut CommandContext<'_>, known: &Snapshot, given: &UidSet) -> CommandResult<()> {
+async fn mark_seen(context: &mut CommandContext<'_>, known: &Snapshot, given: &UidSet) -> CommandResult<()> {
     let is_unseen = |message: &MessageEntry<'_>| !message.flags.contains(SystemFlag::Seen);
     let unseen: UidSet = known.messages_in(given).filter(is_unseen).map(|message| message.uid).collect();
     if unseen.is_empty() {
         return Ok(());
     }
     let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
-    let (mailbox, own_seen) = (call.session.selected().key(), call.session.selected().view.own_seen());
+    let mailbox = context.session.selected().key();
+    let own_seen = context.session.selected().view.own_seen();
     let store = StoreFlags { uids: &unseen, change: &change, unchanged_since: None, own_seen };
-    call.context.store.store_flags_of(mailbox, store).await?;
-    call.try_refresh_and_send(Expunges::Defer).await
+    context.imap.store.store_flags_of(mailbox, store).await?;
+    context.try_refresh_and_send(Expunges::Defer).await
 }
 
 /// Writes the FETCH response of one message.
@@ -305,7 +307,7 @@ impl FetchResponse<'_> {
     /// First does all reads that can fail, and only then writes the response.
     async fn write(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         reader: Option<sterna_storage_types::Result<MessageReader>>,
     ) -> CommandResult<WriteResult> {
         let Some(message) = self.known.by_uid(self.records.uid) else {
@@ -322,12 +324,12 @@ impl FetchResponse<'_> {
             false => None,
         };
         let input = FetchInput { record, reader, summarized };
-        self.write_items(call, message, &input).await
+        self.write_items(context, message, &input).await
     }
 
     async fn write_items(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         message: MessageEntry<'_>,
         input: &FetchInput,
     ) -> CommandResult<WriteResult> {
@@ -336,23 +338,24 @@ impl FetchResponse<'_> {
             None => None,
         };
         let data = MessageData { entry: message, input, summary: summary.as_ref() };
-        let start = call.out.buffer.len();
-        open_fetch(call.out.buffer, message, call.session.enabled);
-        let (mut given, mut separator) = (WriteResult::nothing(None), "");
+        let start = context.out.buffer.len();
+        open_fetch(context.out.buffer, message, context.session.enabled);
+        let mut given = WriteResult::nothing(None);
+        let mut separator = "";
         let mut pacer = Pacer::new();
         for item in &self.plan.items {
             if reads_octets(item) {
                 pacer.step().await;
             }
             // An item is rejected before any of it is sent, so the other items are still returned.
-            let before = call.out.buffer.len();
-            match self.write_item(call, item, separator, data).await {
+            let before = context.out.buffer.len();
+            match self.write_item(context, item, separator, data).await {
                 Ok(()) => {
                     separator = " ";
                     given.text |= self.plan.sets_seen && sets_seen(item);
                 }
                 Err(CommandError::Refused(status)) => {
-                    call.out.buffer.truncate(before);
+                    context.out.buffer.truncate(before);
                     given.refused = Some(status);
                 }
                 Err(error) => return Err(error),
@@ -361,27 +364,27 @@ impl FetchResponse<'_> {
         match separator {
             // A response needs at least one item (RFC 9051 §9 `msg-att`), so a response without items is
             // dropped.
-            "" => call.out.buffer.truncate(start),
-            _ => call.out.buffer.extend_from_slice(b")\r\n"),
+            "" => context.out.buffer.truncate(start),
+            _ => context.out.buffer.extend_from_slice(b")\r\n"),
         }
         // The response is sent while the memory for the summary is still reserved.
-        call.out.drain().await?;
+        context.out.drain().await?;
         Ok(given)
     }
 
     async fn write_item(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         item: &FetchItem,
         separator: &str,
         data: MessageData<'_>,
     ) -> CommandResult<()> {
         if reads_octets(item) {
-            return self.write_octets(call, item, separator, data).await;
+            return self.write_octets(context, item, separator, data).await;
         }
         let MessageData { entry: message, input, summary } = data;
-        let is_recent = !call.session.enabled.rev2 && call.session.selected().is_recent(message.uid);
-        let out = &mut *call.out.buffer;
+        let is_recent = !context.session.enabled.rev2 && context.session.selected().is_recent(message.uid);
+        let out = &mut *context.out.buffer;
         out.extend_from_slice(separator.as_bytes());
         match (item, &input.record, summary) {
             (FetchItem::InternalDate, Some(record), _) => {
@@ -397,7 +400,7 @@ impl FetchResponse<'_> {
                 date::write_date_time(out, record.save_date);
             }
             (FetchItem::EmailId, Some(record), _) => {
-                let local_header = call.context.store.local_header(record).await?;
+                let local_header = context.imap.store.local_header(record).await?;
                 let id = object_id::email(record, &local_header);
                 writer::text(out, format_args!("EMAILID ({id})"));
             }
@@ -421,7 +424,7 @@ impl FetchResponse<'_> {
     /// Writes an item that is read from the message's octets.
     async fn write_octets(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         item: &FetchItem,
         separator: &str,
         data: MessageData<'_>,
@@ -433,10 +436,10 @@ impl FetchResponse<'_> {
         match item {
             FetchItem::Section { section, name, partial, .. } => {
                 let needed = structure.filter(|_| section::needs_structure(section));
-                let content = section::find(section, needed, (reader, prefix), &call.context.budget).await?;
-                call.out.buffer.extend_from_slice(separator.as_bytes());
-                write_section_name(call.out.buffer, item, *name);
-                section::write(call, content, *partial, reader).await
+                let content = section::find(section, needed, reader, prefix, &context.imap.budget).await?;
+                context.out.buffer.extend_from_slice(separator.as_bytes());
+                write_section_name(context.out.buffer, item, *name);
+                section::write(context, content, *partial, reader).await
             }
             FetchItem::Binary { part, partial, .. } => {
                 let encoded =
@@ -444,23 +447,23 @@ impl FetchResponse<'_> {
                 if let Some(encoded) = &encoded {
                     encoded.decoder()?;
                 }
-                call.out.buffer.extend_from_slice(separator.as_bytes());
-                write_binary_name(call.out.buffer, "BINARY", part);
+                context.out.buffer.extend_from_slice(separator.as_bytes());
+                write_binary_name(context.out.buffer, "BINARY", part);
                 match encoded {
-                    Some(encoded) => encoded.write(call, *partial, reader).await,
-                    None => section::write(call, section::Content::Absent, *partial, reader).await,
+                    Some(encoded) => encoded.write(context, *partial, reader).await,
+                    None => section::write(context, section::Content::Absent, *partial, reader).await,
                 }
             }
             FetchItem::BinarySize { part } => {
                 let encoded =
                     structure.and_then(|structure| EncodedPart::find(structure, part, prefix, reader));
                 let octets = match encoded {
-                    Some(encoded) => encoded.size(reader, &call.context.budget).await?,
+                    Some(encoded) => encoded.size(reader, &context.imap.budget).await?,
                     None => 0,
                 };
-                call.out.buffer.extend_from_slice(separator.as_bytes());
-                write_binary_name(call.out.buffer, "BINARY.SIZE", part);
-                writer::text(call.out.buffer, format_args!(" {octets}"));
+                context.out.buffer.extend_from_slice(separator.as_bytes());
+                write_binary_name(context.out.buffer, "BINARY.SIZE", part);
+                writer::text(context.out.buffer, format_args!(" {octets}"));
                 Ok(())
             }
             _ => Ok(()),

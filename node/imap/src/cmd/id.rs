@@ -3,12 +3,12 @@
 use super::context::CommandContext;
 use crate::response::{CommandResult, StatusResponse};
 
-pub(super) fn run(call: &mut CommandContext<'_>, fields: &[(String, Option<String>)]) -> CommandResult {
+pub(super) fn run(context: &mut CommandContext<'_>, fields: &[(String, Option<String>)]) -> CommandResult {
     let field = |name: &str| {
         let found = fields.iter().find(|(field, _)| field.eq_ignore_ascii_case(name));
         found.and_then(|(_, value)| value.as_deref()).unwrap_or("").to_owned()
     };
     tracing::debug!(name = field("name"), version = field("version"), "IMAP client identified itself");
-    call.out.buffer.extend_from_slice(b"* ID (\"name\" \"Sterna\")\r\n");
+    context.out.buffer.extend_from_slice(b"* ID (\"name\" \"Sterna\")\r\n");
     Ok(StatusResponse::ok("ID completed"))
 }

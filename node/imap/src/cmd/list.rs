@@ -15,15 +15,15 @@ use crate::codec::writer;
 use crate::response::{CommandError, CommandResult, StatusResponse};
 
 /// Lists the mailboxes that match.
-pub(super) async fn run(call: &mut CommandContext<'_>, listed: Rights, list: List) -> CommandResult {
-    let encoding = call.session.enabled.names();
+pub(super) async fn run(context: &mut CommandContext<'_>, listed: Rights, list: List) -> CommandResult {
+    let encoding = context.session.enabled.names();
     if !list.extended && list.patterns.iter().all(Vec::is_empty) {
         // An empty pattern requests the hierarchy separator and the root.
-        call.out.buffer.extend_from_slice(b"* LIST (\\Noselect) \"/\" \"\"\r\n");
+        context.out.buffer.extend_from_slice(b"* LIST (\\Noselect) \"/\" \"\"\r\n");
         return Ok(StatusResponse::ok("LIST completed"));
     }
     let patterns = patterns(&list.reference, &list.patterns, encoding);
-    let names = MailboxTree::read(call, listed, &patterns).await?;
+    let names = MailboxTree::read(context, listed, &patterns).await?;
     let matched = names.matching(&patterns).await?;
     let mut pacer = Pacer::new();
     for (name, node) in names.names.iter().filter(|(name, _)| matched.contains(name)) {
@@ -36,22 +36,22 @@ pub(super) async fn run(call: &mut CommandContext<'_>, listed: Rights, list: Lis
         if !(satisfies(node, list.select) || hidden_child) {
             continue;
         }
-        ListResponse { name, node, list: &list, children }.write(call);
-        call.out.drain().await?;
+        ListResponse { name, node, list: &list, children }.write(context);
+        context.out.drain().await?;
         let (account, rights) = node.access;
         let Some(mailbox) = node.mailbox.as_ref().filter(|_| satisfies(node, list.select)) else { continue };
         if list.returns.my_rights {
-            acl::write_my_rights(call, name.as_str(), rights);
+            acl::write_my_rights(context, name.as_str(), rights);
         }
         if !list.returns.metadata.is_empty() {
             let key = MailboxKey { account, mailbox: mailbox.id };
-            metadata::write_listed(call, name.as_str(), (key, rights), &list.returns.metadata).await?;
+            metadata::write_listed(context, name.as_str(), key, rights, &list.returns.metadata).await?;
         }
         if !list.returns.status.is_empty() && rights.contains(Rights::READ) {
             // RFC 5819 §2: the STATUS response follows its LIST response. It is omitted for a mailbox that
             // was deleted meanwhile, and for a mailbox that is listed only because of its children (§3).
             let mailbox = MailboxKey { account, mailbox: mailbox.id };
-            match status::respond(call, name.as_str(), mailbox, &list.returns.status).await {
+            match status::respond(context, name.as_str(), mailbox, &list.returns.status).await {
                 Err(CommandError::Refused(_)) | Ok(()) => {}
                 Err(error) => return Err(error),
             }
@@ -87,9 +87,9 @@ struct ListResponse<'l> {
 }
 
 impl ListResponse<'_> {
-    fn write(&self, call: &mut CommandContext<'_>) {
-        let enabled = call.session.enabled;
-        let out = &mut *call.out.buffer;
+    fn write(&self, context: &mut CommandContext<'_>) {
+        let enabled = context.session.enabled;
+        let out = &mut *context.out.buffer;
         out.extend_from_slice(b"* LIST (");
         if self.node.mailbox.is_none() {
             let extended = self.list.extended || enabled.rev2;

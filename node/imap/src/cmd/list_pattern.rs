@@ -68,7 +68,8 @@ impl Pattern {
         if self.cannot_match(name) {
             return false;
         }
-        let (pattern, name) = (self.text.as_bytes(), name.as_bytes());
+        let pattern = self.text.as_bytes();
+        let name = name.as_bytes();
         // INBOX is case-insensitive (RFC 9051 §5.1), even if a wildcard follows, as in `inbox*`.
         let any_case = if name.split(|byte| *byte == b'/').next() == Some(b"INBOX") { 5 } else { 0 };
         let exact = any_case.min(self.start)..self.start;

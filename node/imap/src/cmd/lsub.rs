@@ -12,18 +12,18 @@ use crate::response::{CommandResult, StatusResponse};
 /// Lists subscribed names. A pattern with `%` may match an unsubscribed parent but not its subscribed child.
 /// The parent is then listed as `\Noselect`.
 pub(super) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     listed: Rights,
     reference: &[u8],
     pattern: &[u8],
 ) -> CommandResult {
-    let encoding = call.session.enabled.names();
+    let encoding = context.session.enabled.names();
     if pattern.is_empty() {
-        call.out.buffer.extend_from_slice(b"* LSUB (\\Noselect) \"/\" \"\"\r\n");
+        context.out.buffer.extend_from_slice(b"* LSUB (\\Noselect) \"/\" \"\"\r\n");
         return Ok(StatusResponse::ok("LSUB completed"));
     }
     let patterns = patterns(reference, &[pattern.to_vec()], encoding);
-    let names = MailboxTree::read(call, listed, &patterns).await?;
+    let names = MailboxTree::read(context, listed, &patterns).await?;
     let matched = names.matching(&patterns).await?;
     let mut pacer = Pacer::new();
     for (name, node) in names.names.iter().filter(|(name, _)| matched.contains(name)) {
@@ -34,10 +34,10 @@ pub(super) async fn run(
             false if pattern.contains(&b'%') && hides() => "\\Noselect",
             false => continue,
         };
-        writer::text(call.out.buffer, format_args!("* LSUB ({attributes}) \"/\" "));
-        writer::mailbox(call.out.buffer, name.as_str(), encoding);
-        call.out.buffer.extend_from_slice(b"\r\n");
-        call.out.drain().await?;
+        writer::text(context.out.buffer, format_args!("* LSUB ({attributes}) \"/\" "));
+        writer::mailbox(context.out.buffer, name.as_str(), encoding);
+        context.out.buffer.extend_from_slice(b"\r\n");
+        context.out.drain().await?;
     }
     Ok(StatusResponse::ok("LSUB completed"))
 }

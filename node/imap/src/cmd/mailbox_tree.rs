@@ -60,29 +60,34 @@ impl MailboxTree {
     /// Reads the user's mailboxes and subscriptions. If a pattern can match them, also reads the mailboxes of
     /// other accounts on which the user has the rights `listed`.
     pub(super) async fn read(
-        call: &CommandContext<'_>,
+        context: &CommandContext<'_>,
         listed: Rights,
         patterns: &[Pattern],
     ) -> CommandResult<Self> {
         let below_root =
             |pattern: &Pattern| [OTHER_USERS, SHARED].iter().any(|root| pattern.may_match_below(root));
-        Self::read_names(call, patterns.iter().any(below_root).then_some(listed)).await
+        Self::read_names(context, patterns.iter().any(below_root).then_some(listed)).await
     }
 
     /// Reads the user's mailboxes and subscriptions. With `listed`, also reads the mailboxes of other accounts on
     /// which the user has these rights.
-    pub(super) async fn read_names(call: &CommandContext<'_>, listed: Option<Rights>) -> CommandResult<Self> {
-        let (store, user) = (&call.context.store, call.user());
+    pub(super) async fn read_names(
+        context: &CommandContext<'_>,
+        listed: Option<Rights>,
+    ) -> CommandResult<Self> {
+        let store = &context.imap.store;
+        let user = context.user();
         let mut tree =
-            Self { names: BTreeMap::new(), held: call.context.budget.empty_reservation(), octets: 0 };
-        let own = read_within(&mut tree.held, |octets| store.names_within(user, octets)).await?;
-        tree.add_own(user, own).await?;
+            Self { names: BTreeMap::new(), held: context.imap.budget.empty_reservation(), octets: 0 };
+        let (mailboxes, subscriptions) =
+            read_within(&mut tree.held, |octets| store.names_within(user, octets)).await?;
+        tree.add_own(user, mailboxes, subscriptions).await?;
         let Some(listed) = listed else { return Ok(tree) };
         let mut pacer = Pacer::new();
         for account in store.accounts_shared_with(user).await? {
             pacer.step().await;
-            if let Some(owner) = call.context.directory.account(account).await? {
-                let mut shared = read_shared(call, account, &mut tree.held).await?;
+            if let Some(owner) = context.imap.directory.account(account).await? {
+                let mut shared = read_shared(context, account, &mut tree.held).await?;
                 shared.retain(|shared| shared.rights.contains(listed));
                 tree.add_shared(&owner, shared).await?;
             }
@@ -93,10 +98,12 @@ impl MailboxTree {
     async fn add_own(
         &mut self,
         user: AccountId,
-        (mailboxes, subscriptions): (Vec<Mailbox>, Vec<MailboxName>),
+        mailboxes: Vec<Mailbox>,
+        subscriptions: Vec<MailboxName>,
     ) -> CommandResult<()> {
         let own = || MailboxNode::own(user);
-        let (lists_octets, mut pacer) = (self.held.octets(), Pacer::new());
+        let lists_octets = self.held.octets();
+        let mut pacer = Pacer::new();
         for mailbox in mailboxes {
             for superior in mailbox.name.superiors() {
                 self.node(superior, own).has_children = true;
@@ -122,7 +129,8 @@ impl MailboxTree {
     /// user's Sent for its own.
     async fn add_shared(&mut self, owner: &Account, mailboxes: Vec<SharedMailbox>) -> CommandResult<()> {
         let prefix = mailbox_path::prefix(owner);
-        let (lists_octets, mut pacer) = (self.held.octets().saturating_sub(self.octets), Pacer::new());
+        let lists_octets = self.held.octets().saturating_sub(self.octets);
+        let mut pacer = Pacer::new();
         for SharedMailbox { mailbox, rights } in mailboxes {
             let name = mailbox.name.below(&prefix);
             let node = || MailboxNode { leads_to_others: true, ..MailboxNode::own(owner.id) };
@@ -152,7 +160,8 @@ impl MailboxTree {
     /// Returns the names that match any of the patterns. Fails with `NO [LIMIT]` if that would take more than
     /// [`IMAP_LIST_STEPS`].
     pub(super) async fn matching(&self, patterns: &[Pattern]) -> CommandResult<HashSet<&MailboxName>> {
-        let (mut steps, mut pacer) = (0, Pacer::new());
+        let mut steps = 0;
+        let mut pacer = Pacer::new();
         for name in self.names.keys() {
             steps += patterns.iter().map(|pattern| pattern.steps(name.as_str())).sum::<usize>();
             if steps > IMAP_LIST_STEPS {
@@ -166,7 +175,8 @@ impl MailboxTree {
     }
 
     async fn compare(&self, patterns: &[Pattern]) -> HashSet<&MailboxName> {
-        let (mut matching, mut pacer) = (HashSet::new(), Pacer::new());
+        let mut matching = HashSet::new();
+        let mut pacer = Pacer::new();
         for (name, node) in &self.names {
             // Some names, such as `Shared`, are only parents of shared mailboxes and cannot be opened.
             // Patterns with `*` skip these names, because a client that lists with `*` would try to open
@@ -205,11 +215,12 @@ impl MailboxTree {
 
 /// Returns the mailboxes of another account on which the user has any right. Adds their memory to `held`.
 pub(super) async fn read_shared(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     account: AccountId,
     held: &mut Reservation,
 ) -> CommandResult<Vec<SharedMailbox>> {
-    let (store, user) = (&call.context.store, call.user());
+    let store = &context.imap.store;
+    let user = context.user();
     read_within(held, |octets| store.mailboxes_shared_with(user, account, octets)).await
 }
 

@@ -19,19 +19,20 @@ use crate::session::requirements::ANNOTATIONS;
 
 /// GETMETADATA, of the server if no mailbox is named.
 pub(super) async fn get(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Option<Permitted>,
     command: &GetMetadata,
 ) -> CommandResult {
     let (name, (known, _held)) = match named {
-        None => (String::new(), of_server(call).await?),
+        None => (String::new(), of_server(context).await?),
         Some(named) => {
-            let found = call.find(named).await?;
-            (found.path.to_string(), read(call, Some(found.key())).await?)
+            let found = context.find(named).await?;
+            (found.path.to_string(), read(context, Some(found.key())).await?)
         }
     };
     let most = command.max_octets.map_or(usize::MAX, |most| most as usize);
-    let (mut longest, mut written) = (None, Vec::new());
+    let mut longest = None;
+    let mut written = Vec::new();
     let mut pacer = Pacer::new();
     for wanted in &command.entries {
         pacer.step().await;
@@ -40,7 +41,8 @@ pub(super) async fn get(
             written.push((prefixed(wanted.is_private, &wanted.path), None));
         }
         for entry in matching {
-            let (name, octets) = (prefixed(entry.user.is_some(), &entry.name), entry.value.len());
+            let name = prefixed(entry.user.is_some(), &entry.name);
+            let octets = entry.value.len();
             if octets > most {
                 longest = longest.max(Some(octets));
             } else if written.iter().all(|(other, _)| *other != name) {
@@ -48,7 +50,7 @@ pub(super) async fn get(
             }
         }
     }
-    write(call, &name, &written).await?;
+    write(context, &name, &written).await?;
     Ok(match longest {
         Some(octets) => {
             StatusResponse::ok_with(format!("METADATA LONGENTRIES {octets}"), "GETMETADATA completed")
@@ -59,11 +61,11 @@ pub(super) async fn get(
 
 /// SETMETADATA.
 pub(super) async fn set(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Option<Permitted>,
     values: Vec<(MetadataName, Option<Vec<u8>>)>,
 ) -> CommandResult {
-    let user = call.user();
+    let user = context.user();
     if values.iter().any(|(name, _)| name.path.is_empty()) {
         return Err(StatusResponse::bad("/private and /shared have no value").into());
     }
@@ -75,7 +77,7 @@ pub(super) async fn set(
         }
         None => (user, None),
         Some(named) => {
-            let found = call.find(named).await?;
+            let found = context.find(named).await?;
             (found.path.account, Some(found.mailbox))
         }
     };
@@ -90,8 +92,8 @@ pub(super) async fn set(
     };
     let changes: Vec<_> = values.into_iter().map(change).collect();
     // The store reads the annotations that it changes.
-    let _held = memory::hold(&call.context.budget, METADATA_OCTETS).await?;
-    match call.context.store.change_metadata(account, mailbox, &changes).await {
+    let _held = memory::hold(&context.imap.budget, METADATA_OCTETS).await?;
+    match context.imap.store.change_metadata(account, mailbox, &changes).await {
         Err(Error::TooLarge(_)) => {
             Err(StatusResponse::no("METADATA TOOMANY", "There are too many annotations").into())
         }
@@ -101,41 +103,43 @@ pub(super) async fn set(
 
 /// Writes the annotations of a mailbox for LIST (RFC 9590). Annotations that are not set are written as NIL.
 pub(super) async fn write_listed(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     name: &str,
-    (mailbox, rights): (MailboxKey, Rights),
+    mailbox: MailboxKey,
+    rights: Rights,
     wanted: &[MetadataName],
 ) -> CommandResult<()> {
     if !ANNOTATIONS.is_met_by(rights) {
         return Ok(());
     }
-    let (known, _held) = read(call, Some(mailbox)).await?;
+    let (known, _held) = read(context, Some(mailbox)).await?;
     let value = |wanted: &MetadataName| {
         let found = known.iter().find(|entry| is_below(wanted, entry, MetadataDepth::Entry));
         (prefixed(wanted.is_private, &wanted.path), found.map(|entry| &entry.value))
     };
     let entries: Vec<_> = wanted.iter().map(value).collect();
-    write(call, name, &entries).await
+    write(context, name, &entries).await
 }
 
 /// Returns the annotations that the user sees at a mailbox, or at the server, and the memory that they take.
 pub(super) async fn read(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     mailbox: Option<MailboxKey>,
 ) -> CommandResult<(Vec<MetadataEntry>, Reservation)> {
-    let (user, budget) = (call.user(), &call.context.budget);
+    let user = context.user();
+    let budget = &context.imap.budget;
     // The shared annotations, and the user's own.
     let mut held = memory::hold(budget, 2 * METADATA_OCTETS).await?;
     let account = mailbox.map_or(user, |key| key.account);
-    let entries = call.context.store.metadata(account, mailbox.map(|key| key.mailbox), user).await?;
+    let entries = context.imap.store.metadata(account, mailbox.map(|key| key.mailbox), user).await?;
     held.shrink_to(entries.iter().map(|entry| entry.name.len() + entry.value.len()).sum());
     Ok((entries, held))
 }
 
-async fn of_server(call: &CommandContext<'_>) -> CommandResult<(Vec<MetadataEntry>, Reservation)> {
-    let (mut entries, held) = read(call, None).await?;
+async fn of_server(context: &CommandContext<'_>) -> CommandResult<(Vec<MetadataEntry>, Reservation)> {
+    let (mut entries, held) = read(context, None).await?;
     // The address `postmaster` exists in every domain.
-    let value = format!("mailto:postmaster@{}", call.session.account().address.domain()).into_bytes();
+    let value = format!("mailto:postmaster@{}", context.session.account().address.domain()).into_bytes();
     entries.push(MetadataEntry { user: None, name: "/admin".into(), value });
     Ok((entries, held))
 }
@@ -158,20 +162,20 @@ fn prefixed(is_private: bool, path: &str) -> String {
 
 /// Writes a METADATA response, unless there are no entries.
 async fn write(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     mailbox: &str,
     entries: &[(String, Option<&Vec<u8>>)],
 ) -> CommandResult<()> {
     if entries.is_empty() {
         return Ok(());
     }
-    let names = call.session.enabled.names();
-    let out = &mut *call.out.buffer;
+    let names = context.session.enabled.names();
+    let out = &mut *context.out.buffer;
     out.extend_from_slice(b"* METADATA ");
     writer::mailbox(out, mailbox, names);
     for (position, (name, value)) in entries.iter().enumerate() {
-        call.out.drain().await?;
-        let out = &mut *call.out.buffer;
+        context.out.drain().await?;
+        let out = &mut *context.out.buffer;
         out.extend_from_slice(if position == 0 { b" (" } else { b" " });
         writer::astring(out, name.as_bytes());
         out.push(b' ');
@@ -183,6 +187,6 @@ async fn write(
             value => writer::nstring(out, value.map(Vec::as_slice)),
         }
     }
-    call.out.buffer.extend_from_slice(b")\r\n");
+    context.out.buffer.extend_from_slice(b")\r\n");
     Ok(())
 }

@@ -20,7 +20,7 @@ use crate::session::selected::Selected;
 
 /// Answers with one ESEARCH response for each mailbox that has matching messages.
 pub(super) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     listed: Rights,
     command: &MultiSearch,
 ) -> CommandResult {
@@ -29,24 +29,24 @@ pub(super) async fn run(
     if returns.save && command.sources != [SearchSource::Selected] {
         return Err(StatusResponse::bad("SAVE works in the open mailbox only").into());
     }
-    let open = call.session.selected.as_ref().map(|selected| selected.key());
+    let open = context.session.selected.as_ref().map(|selected| selected.key());
     if searches_open {
-        let found = search::matching_or_reset(call, &command.search).await?;
+        let found = search::matching_or_reset(context, &command.search).await?;
         if returns.save {
-            search::save(call, returns, &found);
+            search::save(context, returns, &found);
         }
-        respond(call, command, &found).await?;
+        respond(context, command, &found).await?;
     } else {
-        search::prepare(call, &command.search);
+        search::prepare(context, &command.search);
     }
-    let (mailboxes, _held) = mailboxes(call, listed, &command.sources).await?;
+    let (mailboxes, _held) = mailboxes(context, listed, &command.sources).await?;
     let mut pacer = Pacer::new();
     for found in mailboxes {
         pacer.step().await;
         if searches_open && open == Some(found.key()) {
             continue;
         }
-        let other = match open_unnoticed(call, found).await {
+        let other = match open_unnoticed(context, found).await {
             Ok(other) => other,
             // The mailbox was deleted in the meantime.
             Err(Error::NotFound(_)) => continue,
@@ -54,47 +54,52 @@ pub(super) async fn run(
         };
         // The client may have stalled the command since the rights were read.
         if other.path.is_shared()
-            && !call.context.store.rights_on(call.user(), other.key()).await?.contains(listed)
+            && !context.imap.store.rights_on(context.user(), other.key()).await?.contains(listed)
         {
             continue;
         }
         // A search always works on the session's open mailbox, so `other` temporarily replaces the open
         // mailbox. This is safe because none of the calls below reports mailbox changes to the client.
-        let before = call.session.selected.replace(Box::new(other));
+        let before = context.session.selected.replace(Box::new(other));
         let searched = async {
-            let found = search::matching(call, &command.search).await?;
-            respond(call, command, &found).await
+            let found = search::matching(context, &command.search).await?;
+            respond(context, command, &found).await
         };
         let searched = searched.await;
-        call.session.selected = before;
+        context.session.selected = before;
         searched?;
     }
     Ok(StatusResponse::ok("ESEARCH completed"))
 }
 
-async fn respond(call: &mut CommandContext<'_>, command: &MultiSearch, found: &UidSet) -> CommandResult<()> {
+async fn respond(
+    context: &mut CommandContext<'_>,
+    command: &MultiSearch,
+    found: &UidSet,
+) -> CommandResult<()> {
     let returns = command.search.returns.unwrap_or(EVERYTHING);
     if found.is_empty() || returns.returns_nothing() {
         return Ok(());
     }
-    let selected = call.session.selected();
-    let (name, known) = (selected.path.to_string(), Arc::clone(&selected.client_view));
+    let selected = context.session.selected();
+    let name = selected.path.to_string();
+    let known = Arc::clone(&selected.client_view);
     let by_modseq = search::is_by_modseq(&command.search.key);
     let answer = SearchResponse { found, known: &known, uid: true, by_modseq, mailbox: Some(&name) };
-    answer.extended(call, returns).await
+    answer.extended(context, returns).await
 }
 
 /// Returns the mailboxes that match `sources` and that the user may read, in the order of their names.
 /// Ignores `SearchSource::Selected`.
 async fn mailboxes(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     listed: Rights,
     sources: &[SearchSource],
 ) -> CommandResult<(Vec<FoundMailbox>, Reservation)> {
     if sources.iter().all(|source| *source == SearchSource::Selected) {
-        return Ok((Vec::new(), call.context.budget.empty_reservation()));
+        return Ok((Vec::new(), context.imap.budget.empty_reservation()));
     }
-    let encoding = call.session.enabled.names();
+    let encoding = context.session.enabled.names();
     let names = |names: &[RawName]| {
         let decoded = names.iter().filter_map(|name| mailbox_name::decode(name, encoding).ok());
         decoded.filter_map(|name| name.parse().ok()).collect::<Vec<MailboxName>>()
@@ -112,9 +117,9 @@ async fn mailboxes(
             })
         })
         .collect();
-    let user = call.user();
+    let user = context.user();
     let mut matching = Vec::new();
-    let MailboxTree { names, held, .. } = MailboxTree::read_names(call, Some(listed)).await?;
+    let MailboxTree { names, held, .. } = MailboxTree::read_names(context, Some(listed)).await?;
     let mut pacer = Pacer::new();
     for (name, node) in names {
         pacer.step().await;
@@ -123,22 +128,22 @@ async fn mailboxes(
         let Some(mailbox) = node.mailbox.filter(|_| is_wanted) else {
             continue;
         };
-        let path = path(call, account, &mailbox).await?;
+        let path = path(context, account, &mailbox).await?;
         matching.push(FoundMailbox { path, mailbox: mailbox.id, rights });
     }
     Ok((matching, held))
 }
 
 async fn path(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     account: AccountId,
     mailbox: &Mailbox,
 ) -> CommandResult<MailboxPath> {
     let name = mailbox.name.clone();
-    if account == call.user() {
+    if account == context.user() {
         return Ok(MailboxPath::own(account, name));
     }
-    let owner = call.account_by_id(account).await?;
+    let owner = context.account_by_id(account).await?;
     Ok(MailboxPath::shared(&owner, name))
 }
 
@@ -166,10 +171,10 @@ impl Test {
 
 /// Opens a mailbox without sending a response, and without claiming the mailbox's `\Recent` messages.
 async fn open_unnoticed(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     found: FoundMailbox,
 ) -> sterna_storage_types::Result<Selected> {
-    let view = call.open_view(&found).await?;
+    let view = context.open_view(&found).await?;
     let known = view.snapshot();
     Ok(Selected {
         mailbox: found.mailbox,

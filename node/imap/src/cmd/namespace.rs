@@ -6,9 +6,9 @@ use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
 use crate::session::mailbox_path::{OTHER_USERS, SHARED};
 
-pub(super) fn run(call: &mut CommandContext<'_>) -> CommandResult {
+pub(super) fn run(context: &mut CommandContext<'_>) -> CommandResult {
     writer::text(
-        call.out.buffer,
+        context.out.buffer,
         format_args!("* NAMESPACE ((\"\" \"/\")) ((\"{OTHER_USERS}/\" \"/\")) ((\"{SHARED}/\" \"/\"))\r\n"),
     );
     Ok(StatusResponse::ok("NAMESPACE completed"))

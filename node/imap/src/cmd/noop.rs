@@ -5,7 +5,7 @@ use crate::response::{CommandResult, StatusResponse};
 use crate::session::selected::Expunges;
 
 /// Sends every change that any node has acknowledged before this command.
-pub(super) async fn run(call: &mut CommandContext<'_>, done: &'static str) -> CommandResult {
-    call.refresh_and_send_wanted(Expunges::Send).await?;
+pub(super) async fn run(context: &mut CommandContext<'_>, done: &'static str) -> CommandResult {
+    context.refresh_and_send_wanted(Expunges::Send).await?;
     Ok(StatusResponse::ok(done))
 }

@@ -33,7 +33,7 @@ const OVERFLOW: &str = "NOTIFICATIONOVERFLOW";
 
 /// Replaces the set of events of which the client is notified.
 pub(super) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     listed: Rights,
     request: Option<Box<NotifyRequest>>,
 ) -> CommandResult {
@@ -42,14 +42,14 @@ pub(super) async fn run(
         let code = format!("BADEVENT ({KNOWN_EVENTS})");
         return Err(StatusResponse::no(code, "An event is not supported").into());
     }
-    let before = call.session.notify.take();
-    match begin(call, listed, request).await {
+    let before = context.session.notify.take();
+    match begin(context, listed, request).await {
         Ok(notify) => {
-            call.session.notify = Some(Box::new(notify));
+            context.session.notify = Some(Box::new(notify));
             Ok(StatusResponse::ok("NOTIFY completed"))
         }
         Err(error) => {
-            call.session.notify = before;
+            context.session.notify = before;
             Err(error)
         }
     }
@@ -58,41 +58,41 @@ pub(super) async fn run(
 /// Reads the state against which later changes are compared, and sends the status of the mailboxes if the
 /// client requested that status.
 async fn begin(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     listed: Rights,
     request: NotifyRequest,
 ) -> CommandResult<Notify> {
     // Changes that have accumulated so far are sent at once, even if the client wants no notifications from
     // now on.
-    call.refresh_and_send(Expunges::Send).await?;
+    context.refresh_and_send(Expunges::Send).await?;
     let mut notify = Notify {
         selected: request.selected,
-        groups: groups(call, request.groups),
+        groups: groups(context, request.groups),
         known: BTreeMap::new(),
         server_metadata: Vec::new(),
         own_changes: HashSet::new(),
-        next_uid: next_uid(call),
+        next_uid: next_uid(context),
         listed,
-        held: call.context.budget.empty_reservation(),
+        held: context.imap.budget.empty_reservation(),
     };
-    (notify.known, notify.held) = read(call, &notify).await?;
+    (notify.known, notify.held) = read(context, &notify).await?;
     if notify.wants_server_metadata() {
-        notify.server_metadata = server_metadata(call).await?;
+        notify.server_metadata = server_metadata(context).await?;
     }
     for (name, known) in &notify.known {
         let wants_messages = known.events.messages && known.mailbox.is_some();
         if wants_messages && !known.rights.contains(Rights::READ) {
-            write_list(call, name, known, Listing::NoAccess);
-        } else if request.status && !is_open(call, known) {
-            write_status(call, name, known).await?;
+            write_list(context, name, known, Listing::NoAccess);
+        } else if request.status && !is_open(context, known) {
+            write_status(context, name, known).await?;
         }
-        call.out.drain().await?;
+        context.out.drain().await?;
     }
     Ok(notify)
 }
 
-fn groups(call: &CommandContext<'_>, requested: Vec<EventGroup>) -> Vec<Group> {
-    let encoding = call.session.enabled.names();
+fn groups(context: &CommandContext<'_>, requested: Vec<EventGroup>) -> Vec<Group> {
+    let encoding = context.session.enabled.names();
     // Names that are not valid refer to no mailbox, and are ignored.
     let names = |names: Vec<RawName>| {
         let decoded = names.iter().filter_map(|name| mailbox_name::decode(name, encoding).ok());
@@ -112,19 +112,22 @@ fn groups(call: &CommandContext<'_>, requested: Vec<EventGroup>) -> Vec<Group> {
 
 /// Reads the state of all mailbox names for which the client has requested events.
 async fn read(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     notify: &Notify,
 ) -> CommandResult<(BTreeMap<MailboxName, KnownMailbox>, Reservation)> {
-    let (mut found, mut octets) = (BTreeMap::new(), notify.request_octets());
+    let mut found = BTreeMap::new();
+    let mut octets = notify.request_octets();
     if notify.groups.is_empty() {
-        return Ok((found, memory::hold(&call.context.budget, octets).await?));
+        return Ok((found, memory::hold(&context.imap.budget, octets).await?));
     }
-    let MailboxTree { names, mut held, .. } = MailboxTree::read_names(call, Some(notify.listed)).await?;
-    let (tree_octets, mut watched, mut pacer) = (held.octets(), 0, Pacer::new());
+    let MailboxTree { names, mut held, .. } = MailboxTree::read_names(context, Some(notify.listed)).await?;
+    let tree_octets = held.octets();
+    let mut watched = 0;
+    let mut pacer = Pacer::new();
     for (name, node) in names {
         pacer.step().await;
         let (account, rights) = node.access;
-        let is_personal = account == call.user();
+        let is_personal = account == context.user();
         let events = notify.events(&name, is_personal, node.subscribed);
         if events == Events::default() {
             continue;
@@ -141,7 +144,7 @@ async fn read(
         };
         if let Some(mailbox) = mailbox.filter(|_| rights.contains(Rights::READ)) {
             if events.messages {
-                known.counters = match call.context.store.status(mailbox.account, mailbox.mailbox).await {
+                known.counters = match context.imap.store.status(mailbox.account, mailbox.mailbox).await {
                     Ok(counters) => Some(counters),
                     // The mailbox was deleted a moment ago. The deletion is noticed when the names are read
                     // the next time.
@@ -150,7 +153,7 @@ async fn read(
                 };
             }
             if events.metadata {
-                known.metadata = annotations(&metadata::read(call, Some(mailbox)).await?.0);
+                known.metadata = annotations(&metadata::read(context, Some(mailbox)).await?.0);
             }
         }
         octets += known.octets(&name);
@@ -165,8 +168,8 @@ async fn read(
     Ok((found, held))
 }
 
-async fn server_metadata(call: &CommandContext<'_>) -> CommandResult<Vec<KnownAnnotation>> {
-    Ok(annotations(&metadata::read(call, None).await?.0))
+async fn server_metadata(context: &CommandContext<'_>) -> CommandResult<Vec<KnownAnnotation>> {
+    Ok(annotations(&metadata::read(context, None).await?.0))
 }
 
 fn annotations(entries: &[MetadataEntry]) -> Vec<KnownAnnotation> {
@@ -181,14 +184,14 @@ fn annotations(entries: &[MetadataEntry]) -> Vec<KnownAnnotation> {
 
 /// Records the mailbox names that this client has changed, so that the client is not notified of its own
 /// changes.
-pub(super) async fn note_own_change(call: &mut CommandContext<'_>, names: Vec<RawName>) {
+pub(super) async fn note_own_change(context: &mut CommandContext<'_>, names: Vec<RawName>) {
     for raw in names {
         let name = match raw.is_empty() {
             // An empty name means the annotations of the server.
             true => Ok(String::new()),
-            false => call.path(&raw).await.map(|path| path.to_string()),
+            false => context.path(&raw).await.map(|path| path.to_string()),
         };
-        if let (Ok(name), Some(notify)) = (name, &mut call.session.notify)
+        if let (Ok(name), Some(notify)) = (name, &mut context.session.notify)
             && notify.own_changes.len() < OWN_CHANGES
         {
             notify.own_changes.insert(name);
@@ -197,8 +200,8 @@ pub(super) async fn note_own_change(call: &mut CommandContext<'_>, names: Vec<Ra
 }
 
 /// Returns the mailbox names that a command changes, if the client has requested notifications.
-pub(super) fn changed_names(call: &CommandContext<'_>, command: &Command) -> Vec<RawName> {
-    if call.session.notify.is_none() {
+pub(super) fn changed_names(context: &CommandContext<'_>, command: &Command) -> Vec<RawName> {
+    if context.session.notify.is_none() {
         return Vec::new();
     }
     match command {
@@ -213,16 +216,16 @@ pub(super) fn changed_names(call: &CommandContext<'_>, command: &Command) -> Vec
 }
 
 /// Reports changes of the open mailbox, but only the events that the client has requested.
-pub(crate) async fn report_open(call: &mut CommandContext<'_>, expunges: Expunges) -> CommandResult<()> {
-    call.update_rights().await?;
-    call.refresh_and_send_wanted(expunges).await?;
-    send_new(call).await
+pub(crate) async fn report_open(context: &mut CommandContext<'_>, expunges: Expunges) -> CommandResult<()> {
+    context.update_rights().await?;
+    context.refresh_and_send_wanted(expunges).await?;
+    send_new(context).await
 }
 
 /// Sends the requested data items of messages that are new in the open mailbox.
-pub(crate) async fn send_new(call: &mut CommandContext<'_>) -> CommandResult<()> {
-    let next = next_uid(call);
-    let Some(notify) = &mut call.session.notify else { return Ok(()) };
+pub(crate) async fn send_new(context: &mut CommandContext<'_>) -> CommandResult<()> {
+    let next = next_uid(context);
+    let Some(notify) = &mut context.session.notify else { return Ok(()) };
     let first = std::mem::replace(&mut notify.next_uid, next);
     let (Some(first), Some(last)) = (NonZeroU32::new(first), NonZeroU32::new(next.saturating_sub(1))) else {
         return Ok(());
@@ -232,7 +235,7 @@ pub(crate) async fn send_new(call: &mut CommandContext<'_>) -> CommandResult<()>
     let range = (SequenceNumber::Number(first), SequenceNumber::Number(last));
     let set = SequenceSet::Ranges(vec![range]);
     let fetch = Fetch { set, uid: true, items, changed_since: None, vanished: false, partial: None };
-    match Box::pin(fetch::run(call, &fetch)).await {
+    match Box::pin(fetch::run(context, &fetch)).await {
         Err(CommandError::Refused(status)) => {
             tracing::debug!(?status, "cannot send data of new messages");
             Ok(())
@@ -242,48 +245,49 @@ pub(crate) async fn send_new(call: &mut CommandContext<'_>) -> CommandResult<()>
 }
 
 /// Returns the UIDNEXT of the open mailbox as the client knows it.
-fn next_uid(call: &CommandContext<'_>) -> u32 {
-    call.session.selected.as_ref().map_or(1, |selected| selected.client_view.uid_next)
+fn next_uid(context: &CommandContext<'_>) -> u32 {
+    context.session.selected.as_ref().map_or(1, |selected| selected.client_view.uid_next)
 }
 
 /// Reads all mailboxes for which the client has requested events, and reports their changes. Changes to the
 /// messages of the open mailbox are left to [`report_open`].
-pub(crate) async fn report_others(call: &mut CommandContext<'_>) -> CommandResult<()> {
-    let Some(mut notify) = call.session.notify.take() else { return Ok(()) };
-    let reported = match compare(call, &mut notify).await {
+pub(crate) async fn report_others(context: &mut CommandContext<'_>) -> CommandResult<()> {
+    let Some(mut notify) = context.session.notify.take() else { return Ok(()) };
+    let reported = match compare(context, &mut notify).await {
         Err(CommandError::Refused(status)) if status.code.as_deref() == Some(OVERFLOW) => {
             // RFC 5465 §5.8: the server goes on as after `NOTIFY NONE`.
-            StatusResponse::ok_with(OVERFLOW, "Too many mailboxes for NOTIFY").write(call.out.buffer, "*");
+            StatusResponse::ok_with(OVERFLOW, "Too many mailboxes for NOTIFY").write(context.out.buffer, "*");
             (notify.selected, notify.groups, notify.known) = (None, Vec::new(), BTreeMap::new());
             notify.held.shrink_to(0);
             Ok(())
         }
         reported => reported,
     };
-    call.session.notify = Some(notify);
+    context.session.notify = Some(notify);
     reported
 }
 
 /// Reports what has changed in one mailbox.
-pub(crate) async fn report_one(call: &mut CommandContext<'_>, mailbox: MailboxKey) -> CommandResult<()> {
-    let counters = match call.context.store.status(mailbox.account, mailbox.mailbox).await {
+pub(crate) async fn report_one(context: &mut CommandContext<'_>, mailbox: MailboxKey) -> CommandResult<()> {
+    let counters = match context.imap.store.status(mailbox.account, mailbox.mailbox).await {
         Ok(counters) => counters,
-        Err(Error::NotFound(_)) => return report_others(call).await,
+        Err(Error::NotFound(_)) => return report_others(context).await,
         Err(error) => return Err(error.into()),
     };
-    let Some(notify) = &mut call.session.notify else { return Ok(()) };
+    let Some(notify) = &mut context.session.notify else { return Ok(()) };
     // The watch of a mailbox outlives the user's right to read it.
     let found =
         notify.known.iter_mut().find(|(_, known)| known.mailbox == Some(mailbox) && known.counters.is_some());
     let Some((name, known)) = found else { return Ok(()) };
     let before = known.clone();
     known.counters = Some(counters);
-    let (name, now) = (name.clone(), known.clone());
-    write_changed_status(call, &name, (&before, &now)).await
+    let name = name.clone();
+    let now = known.clone();
+    write_changed_status(context, &name, &before, &now).await
 }
 
-async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandResult<()> {
-    let (now, held) = read(call, notify).await?;
+async fn compare(context: &mut CommandContext<'_>, notify: &mut Notify) -> CommandResult<()> {
+    let (now, held) = read(context, notify).await?;
     let before = std::mem::replace(&mut notify.known, now);
     let _held_before = std::mem::replace(&mut notify.held, held);
     let own = std::mem::take(&mut notify.own_changes);
@@ -300,11 +304,13 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
     let mut pacer = Pacer::new();
     for (name, known) in now {
         pacer.step().await;
-        let (old, was) = (renamed.get(name).copied(), before.get(name));
+        let old = renamed.get(name).copied();
+        let was = before.get(name);
         let exists_anew = known.mailbox.is_some() && was.is_none_or(|was| was.mailbox.is_none());
         // Renaming a mailbox also renames its children. The client is notified only of the parent's rename.
         let moved_along = old.is_some_and(|old| {
-            let (parent, old_parent) = (name.parent(), old.parent());
+            let parent = name.parent();
+            let old_parent = old.parent();
             parent.is_some_and(|parent| {
                 old_parent.is_some() && renamed.get(&parent).copied() == old_parent.as_ref()
             })
@@ -315,7 +321,7 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
             known.events.subscriptions && was.is_some_and(|was| was.subscribed != known.subscribed);
         if (names || subscriptions) && !own.contains(name.as_str()) {
             write_list(
-                call,
+                context,
                 name,
                 known,
                 old.filter(|_| exists_anew).map_or(Listing::Plain, Listing::Renamed),
@@ -323,14 +329,15 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
         }
         if let Some(was) = was.or_else(|| before.get(old?)) {
             write_metadata(
-                call,
+                context,
                 name.as_str(),
-                (&was.metadata, &known.metadata),
+                &was.metadata,
+                &known.metadata,
                 own.contains(name.as_str()),
             );
-            write_changed_status(call, name, (was, known)).await?;
+            write_changed_status(context, name, was, known).await?;
         }
-        call.out.drain().await?;
+        context.out.drain().await?;
     }
     let old_names: HashSet<_> = renamed.values().collect();
     for (name, was) in &before {
@@ -338,14 +345,14 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
         let was_renamed = old_names.contains(&name);
         if is_gone && was.events.names && !was_renamed && !own.contains(name.as_str()) {
             let gone = KnownMailbox { mailbox: None, subscribed: false, has_children: false, ..was.clone() };
-            write_list(call, name, now.get(name).unwrap_or(&gone), Listing::Plain);
-            call.out.drain().await?;
+            write_list(context, name, now.get(name).unwrap_or(&gone), Listing::Plain);
+            context.out.drain().await?;
         }
     }
     if notify.wants_server_metadata() {
-        let metadata = server_metadata(call).await?;
+        let metadata = server_metadata(context).await?;
         let is_own = own.contains("");
-        write_metadata(call, "", (&notify.server_metadata, &metadata), is_own);
+        write_metadata(context, "", &notify.server_metadata, &metadata, is_own);
         notify.server_metadata = metadata;
     }
     Ok(())
@@ -353,9 +360,10 @@ async fn compare(call: &mut CommandContext<'_>, notify: &mut Notify) -> CommandR
 
 /// Writes the names of annotations that have changed (RFC 5464 §4.4.2).
 fn write_metadata(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     mailbox: &str,
-    (before, now): (&[KnownAnnotation], &[KnownAnnotation]),
+    before: &[KnownAnnotation],
+    now: &[KnownAnnotation],
     is_own: bool,
 ) {
     let differing = |one: &[KnownAnnotation], other: &[KnownAnnotation]| {
@@ -369,41 +377,42 @@ fn write_metadata(
     if names.is_empty() || is_own {
         return;
     }
-    let encoding = call.session.enabled.names();
-    call.out.buffer.extend_from_slice(b"* METADATA ");
-    writer::mailbox(call.out.buffer, mailbox, encoding);
+    let encoding = context.session.enabled.names();
+    context.out.buffer.extend_from_slice(b"* METADATA ");
+    writer::mailbox(context.out.buffer, mailbox, encoding);
     for name in names {
-        call.out.buffer.push(b' ');
-        writer::astring(call.out.buffer, name.as_bytes());
+        context.out.buffer.push(b' ');
+        writer::astring(context.out.buffer, name.as_bytes());
     }
-    call.out.buffer.extend_from_slice(b"\r\n");
+    context.out.buffer.extend_from_slice(b"\r\n");
 }
 
-fn is_open(call: &CommandContext<'_>, known: &KnownMailbox) -> bool {
-    let open = call.session.selected.as_ref().map(|selected| selected.key());
+fn is_open(context: &CommandContext<'_>, known: &KnownMailbox) -> bool {
+    let open = context.session.selected.as_ref().map(|selected| selected.key());
     open.is_some() && open == known.mailbox
 }
 
 /// Writes the status if a requested event has happened. Skips the open mailbox, because other responses
 /// report its changes.
 async fn write_changed_status(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     name: &MailboxName,
-    (was, known): (&KnownMailbox, &KnownMailbox),
+    was: &KnownMailbox,
+    known: &KnownMailbox,
 ) -> CommandResult<()> {
     let (Some(before), Some(now)) = (&was.counters, &known.counters) else { return Ok(()) };
     let messages = (before.uid_validity, before.uid_next, before.messages)
         != (now.uid_validity, now.uid_next, now.messages);
-    let flags = before.unseen != now.unseen || call.session.enabled.condstore;
+    let flags = before.unseen != now.unseen || context.session.enabled.condstore;
     let flags = flags && known.events.flags && before.highest_modseq != now.highest_modseq;
-    if (messages || flags) && !is_open(call, known) {
-        write_status(call, name, known).await?;
+    if (messages || flags) && !is_open(context, known) {
+        write_status(context, name, known).await?;
     }
     Ok(())
 }
 
 async fn write_status(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     name: &MailboxName,
     known: &KnownMailbox,
 ) -> CommandResult<()> {
@@ -412,10 +421,10 @@ async fn write_status(
     if known.events.flags {
         items.push(StatusItem::Unseen);
     }
-    if call.session.enabled.condstore {
+    if context.session.enabled.condstore {
         items.push(StatusItem::HighestModSeq);
     }
-    match status::respond(call, name.as_str(), mailbox, &items).await {
+    match status::respond(context, name.as_str(), mailbox, &items).await {
         // The mailbox was deleted in the meantime.
         Err(CommandError::Refused(_)) => Ok(()),
         written => written,
@@ -428,9 +437,14 @@ enum Listing<'n> {
     Renamed(&'n MailboxName),
 }
 
-fn write_list(call: &mut CommandContext<'_>, name: &MailboxName, known: &KnownMailbox, listing: Listing<'_>) {
-    let names = call.session.enabled.names();
-    let out = &mut *call.out.buffer;
+fn write_list(
+    context: &mut CommandContext<'_>,
+    name: &MailboxName,
+    known: &KnownMailbox,
+    listing: Listing<'_>,
+) {
+    let names = context.session.enabled.names();
+    let out = &mut *context.out.buffer;
     out.extend_from_slice(b"* LIST (");
     if matches!(listing, Listing::NoAccess) {
         out.extend_from_slice(b"\\NoAccess ");

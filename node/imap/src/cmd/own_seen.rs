@@ -30,9 +30,9 @@ impl From<&FoundMailbox> for Target {
 /// Initializes the user's own `\Seen` flags from the mailbox's common flags, before messages are added.
 /// Without this step, the user's flags would start empty when the first new message is marked as seen, and
 /// all other messages would become unseen.
-pub(super) async fn prepare(call: &CommandContext<'_>, target: Target) -> CommandResult<()> {
+pub(super) async fn prepare(context: &CommandContext<'_>, target: Target) -> CommandResult<()> {
     if target.has_own_seen {
-        call.context.store.open_with_own_seen(target.mailbox, call.user()).await?;
+        context.imap.store.open_with_own_seen(target.mailbox, context.user()).await?;
     }
     Ok(())
 }
@@ -50,14 +50,14 @@ pub(super) fn take_seen(messages: &mut [NewMessage]) -> Vec<usize> {
 }
 
 /// Marks new messages as seen by the user. The messages are already stored, so an error is only logged.
-pub(super) async fn mark(call: &CommandContext<'_>, target: Target, seen: &UidSet) {
+pub(super) async fn mark(context: &CommandContext<'_>, target: Target, seen: &UidSet) {
     if seen.is_empty() || !target.rights.contains(Rights::SEEN) {
         return;
     }
     let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
-    let own_seen = target.has_own_seen.then(|| call.user());
+    let own_seen = target.has_own_seen.then(|| context.user());
     let store = StoreFlags { uids: seen, change: &change, unchanged_since: None, own_seen };
-    if let Err(error) = call.context.store.store_flags_of(target.mailbox, store).await {
+    if let Err(error) = context.imap.store.store_flags_of(target.mailbox, store).await {
         tracing::warn!(%error, "cannot mark new messages in a shared mailbox as seen");
     }
 }

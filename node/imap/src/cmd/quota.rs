@@ -16,63 +16,66 @@ use crate::response::{CommandResult, StatusResponse};
 use crate::session::mailbox_path::MailboxPath;
 
 /// GETQUOTA.
-pub(super) async fn get(call: &mut CommandContext<'_>, listed: Rights, root: &[u8]) -> CommandResult {
-    let account =
-        if root.is_empty() { Arc::clone(call.session.account()) } else { owner(call, listed, root).await? };
-    write_quota(call, root, &account).await?;
+pub(super) async fn get(context: &mut CommandContext<'_>, listed: Rights, root: &[u8]) -> CommandResult {
+    let account = if root.is_empty() {
+        Arc::clone(context.session.account())
+    } else {
+        owner(context, listed, root).await?
+    };
+    write_quota(context, root, &account).await?;
     Ok(StatusResponse::ok("GETQUOTA completed"))
 }
 
 /// Returns the account that the quota root `root` belongs to. The user must have the rights `listed` on at least
 /// one mailbox of that account.
-async fn owner(call: &CommandContext<'_>, listed: Rights, root: &[u8]) -> CommandResult<Arc<Account>> {
+async fn owner(context: &CommandContext<'_>, listed: Rights, root: &[u8]) -> CommandResult<Arc<Account>> {
     let unknown = || StatusResponse::no("NONEXISTENT", "No such quota root");
     let inbox = [root, b"INBOX"].concat();
-    let path = call.path(&inbox).await.map_err(|_| unknown())?;
-    let is_root = path.is_shared() && path.name.is_inbox() && root_of(call, &path).as_bytes() == root;
-    let mut held = call.context.budget.empty_reservation();
+    let path = context.path(&inbox).await.map_err(|_| unknown())?;
+    let is_root = path.is_shared() && path.name.is_inbox() && root_of(context, &path).as_bytes() == root;
+    let mut held = context.imap.budget.empty_reservation();
     let shared = match is_root {
-        true => read_shared(call, path.account, &mut held).await?,
+        true => read_shared(context, path.account, &mut held).await?,
         false => Vec::new(),
     };
     match shared.iter().any(|mailbox| mailbox.rights.contains(listed)) {
-        true => Ok(call.account_by_id(path.account).await?),
+        true => Ok(context.account_by_id(path.account).await?),
         false => Err(unknown().into()),
     }
 }
 
 /// GETQUOTAROOT. If the name is in the user's own account, the mailbox need not exist.
-pub(super) async fn get_root(call: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
+pub(super) async fn get_root(context: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
     let path = named.path;
-    let account = call.account_by_id(path.account).await?;
-    let names = call.session.enabled.names();
-    call.out.buffer.extend_from_slice(b"* QUOTAROOT ");
-    writer::mailbox(call.out.buffer, &path.to_string(), names);
-    call.out.buffer.push(b' ');
-    let root = root_of(call, &path);
-    writer::astring(call.out.buffer, root.as_bytes());
-    call.out.buffer.extend_from_slice(b"\r\n");
-    write_quota(call, root.as_bytes(), &account).await?;
+    let account = context.account_by_id(path.account).await?;
+    let names = context.session.enabled.names();
+    context.out.buffer.extend_from_slice(b"* QUOTAROOT ");
+    writer::mailbox(context.out.buffer, &path.to_string(), names);
+    context.out.buffer.push(b' ');
+    let root = root_of(context, &path);
+    writer::astring(context.out.buffer, root.as_bytes());
+    context.out.buffer.extend_from_slice(b"\r\n");
+    write_quota(context, root.as_bytes(), &account).await?;
     Ok(StatusResponse::ok("GETQUOTAROOT completed"))
 }
 
 /// Returns the quota root of a mailbox, encoded like a mailbox name.
-fn root_of(call: &CommandContext<'_>, path: &MailboxPath) -> String {
-    mailbox_name::encode(path.prefix(), call.session.enabled.names())
+fn root_of(context: &CommandContext<'_>, path: &MailboxPath) -> String {
+    mailbox_name::encode(path.prefix(), context.session.enabled.names())
 }
 
 /// Writes usage and limit in units of 1,024 octets. If the account has no limit, the list of resources is
 /// empty.
-async fn write_quota(call: &mut CommandContext<'_>, root: &[u8], account: &Account) -> CommandResult<()> {
+async fn write_quota(context: &mut CommandContext<'_>, root: &[u8], account: &Account) -> CommandResult<()> {
     let limit = match account.quota_octets {
         Some(limit) => {
-            let used = call.context.store.usage(account.id).await?.octets.div_ceil(1024);
+            let used = context.imap.store.usage(account.id).await?.octets.div_ceil(1024);
             format!("STORAGE {used} {}", limit / 1024)
         }
         None => String::new(),
     };
-    call.out.buffer.extend_from_slice(b"* QUOTA ");
-    writer::astring(call.out.buffer, root);
-    writer::text(call.out.buffer, format_args!(" ({limit})\r\n"));
+    context.out.buffer.extend_from_slice(b"* QUOTA ");
+    writer::astring(context.out.buffer, root);
+    writer::text(context.out.buffer, format_args!(" ({limit})\r\n"));
     Ok(())
 }

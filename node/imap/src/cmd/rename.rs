@@ -7,8 +7,9 @@ use crate::session::selected::Expunges;
 
 /// Renames the mailbox and all mailboxes below it. If INBOX is renamed, its messages move to the new name and
 /// INBOX continues to exist.
-pub(super) async fn run(call: &mut CommandContext<'_>, from: Permitted, to: Permitted) -> CommandResult {
-    let (from, to) = (from.path, to.path);
+pub(super) async fn run(context: &mut CommandContext<'_>, from: Permitted, to: Permitted) -> CommandResult {
+    let from = from.path;
+    let to = to.path;
     if from.account != to.account {
         return Err(StatusResponse::no("CANNOT", "A mailbox cannot move to another account").into());
     }
@@ -16,9 +17,10 @@ pub(super) async fn run(call: &mut CommandContext<'_>, from: Permitted, to: Perm
         return Err(StatusResponse::no("ALREADYEXISTS", "INBOX exists already").into());
     }
     // `rename_mailbox_for` also checks the rights on the mailboxes below this one.
-    let (account, names) = (from.account, (&from.name, &to.name));
-    call.context.store.rename_mailbox_for(call.user(), account, names).await?;
-    if let Some(selected) = &mut call.session.selected
+    let account = from.account;
+    let names = (&from.name, &to.name);
+    context.imap.store.rename_mailbox_for(context.user(), account, names).await?;
+    if let Some(selected) = &mut context.session.selected
         && selected.path.account == account
         && !from.name.is_inbox()
         && (selected.path.name == from.name || selected.path.name.is_inferior_to(&from.name))
@@ -27,7 +29,7 @@ pub(super) async fn run(call: &mut CommandContext<'_>, from: Permitted, to: Perm
         selected.path.name = renamed;
     }
     if from.name.is_inbox() {
-        call.try_refresh_and_send(Expunges::Send).await?;
+        context.try_refresh_and_send(Expunges::Send).await?;
     }
     Ok(StatusResponse::ok("RENAME completed"))
 }

@@ -12,27 +12,27 @@ use crate::codec::writer;
 use crate::response::CommandResult;
 
 /// Answers the QRESYNC parameter after the mailbox was opened.
-pub(super) async fn run(call: &mut CommandContext<'_>, resync: &Resync) -> CommandResult<()> {
-    let known = Arc::clone(&call.session.selected().client_view);
+pub(super) async fn run(context: &mut CommandContext<'_>, resync: &Resync) -> CommandResult<()> {
+    let known = Arc::clone(&context.session.selected().client_view);
     if known.uid_validity != resync.uid_validity.get() {
         // The client sees that UIDVALIDITY has changed, and discards its cached state.
         return Ok(());
     }
     let uids = resync.known_uids.as_ref().map_or_else(UidSet::all, |set| set.resolve(0));
-    let vanished = vanished(call, &known, &uids, resync).await?;
-    write_vanished(call, &vanished).await?;
-    let enabled = call.session.enabled;
+    let vanished = vanished(context, &known, &uids, resync).await?;
+    write_vanished(context, &vanished).await?;
+    let enabled = context.session.enabled;
     for message in known.changed_since(resync.modseq) {
         if uids.contains(message.uid) {
-            call.session.selected().write_change(message, enabled, call.out.buffer);
-            call.out.drain().await?;
+            context.session.selected().write_change(message, enabled, context.out.buffer);
+            context.out.drain().await?;
         }
     }
     Ok(())
 }
 
 async fn vanished(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     known: &Snapshot,
     uids: &UidSet,
     resync: &Resync,
@@ -41,19 +41,21 @@ async fn vanished(
         Some((sequences, uids)) => last_match(known, &sequences.resolve(0), &uids.resolve(0)),
         None => 0,
     };
-    vanished_since(call, known, uids, (resync.modseq, matched)).await
+    vanished_since(context, known, uids, resync.modseq, matched).await
 }
 
 /// Returns the UIDs of the set that were expunged after `since`. If the store's history does not reach back
 /// that far, returns all UIDs of the set that are above `matched` and not in the mailbox.
 pub(super) async fn vanished_since(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     known: &Snapshot,
     uids: &UidSet,
-    (since, matched): (ModSeq, u32),
+    since: ModSeq,
+    matched: u32,
 ) -> CommandResult<UidSet> {
-    let (account, mailbox) = (call.account(), call.mailbox());
-    let (expunged, is_complete) = call.context.store.vanished(account, mailbox, since).await?;
+    let account = context.account();
+    let mailbox = context.mailbox();
+    let (expunged, is_complete) = context.imap.store.vanished(account, mailbox, since).await?;
     if is_complete {
         // A message that was expunged after the snapshot is reported later, by VANISHED without EARLIER.
         return Ok(known.missing(&expunged.intersection(uids)));
@@ -77,19 +79,19 @@ fn last_match(known: &Snapshot, sequences: &UidSet, uids: &UidSet) -> u32 {
 }
 
 /// Writes `* VANISHED (EARLIER) 1:5,7`, unless the set is empty.
-pub(super) async fn write_vanished(call: &mut CommandContext<'_>, uids: &UidSet) -> CommandResult<()> {
+pub(super) async fn write_vanished(context: &mut CommandContext<'_>, uids: &UidSet) -> CommandResult<()> {
     let mut separator = "* VANISHED (EARLIER) ";
     for range in uids.ranges() {
-        let out = &mut *call.out.buffer;
+        let out = &mut *context.out.buffer;
         match range.start() == range.end() {
             true => writer::text(out, format_args!("{separator}{}", range.start())),
             false => writer::text(out, format_args!("{separator}{}:{}", range.start(), range.end())),
         }
         separator = ",";
-        call.out.drain().await?;
+        context.out.drain().await?;
     }
     if !uids.is_empty() {
-        call.out.buffer.extend_from_slice(b"\r\n");
+        context.out.buffer.extend_from_slice(b"\r\n");
     }
     Ok(())
 }

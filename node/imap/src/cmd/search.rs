@@ -34,19 +34,19 @@ const SHORT_SEARCH_STEPS: usize = 1 << 20;
 
 /// Searches and answers with `SEARCH` (IMAP4rev1), or with `ESEARCH` if the client gave return options or has
 /// enabled IMAP4rev2.
-pub(super) async fn run(call: &mut CommandContext<'_>, search: &Search) -> CommandResult {
-    let found = matching_or_reset(call, search).await?;
-    let known = Arc::clone(&call.session.selected().client_view);
+pub(super) async fn run(context: &mut CommandContext<'_>, search: &Search) -> CommandResult {
+    let found = matching_or_reset(context, search).await?;
+    let known = Arc::clone(&context.session.selected().client_view);
     if let Some(returns) = search.returns.filter(|returns| returns.save) {
-        save(call, returns, &found);
+        save(context, returns, &found);
     }
     let by_modseq = is_by_modseq(&search.key);
     let answer = SearchResponse { found: &found, known: &known, uid: search.uid, by_modseq, mailbox: None };
-    match search.returns.or(call.session.enabled.rev2.then_some(EVERYTHING)) {
+    match search.returns.or(context.session.enabled.rev2.then_some(EVERYTHING)) {
         // Only SAVE was requested.
         Some(returns) if returns.returns_nothing() => {}
-        Some(returns) => answer.extended(call, returns).await?,
-        None => answer.plain(call).await?,
+        Some(returns) => answer.extended(context, returns).await?,
+        None => answer.plain(context).await?,
     }
     Ok(StatusResponse::ok("SEARCH completed"))
 }
@@ -63,46 +63,46 @@ pub(super) fn is_by_modseq(key: &SearchKey) -> bool {
 /// Returns the matching messages in ascending order. With SAVE, a search that fails leaves `$` empty
 /// (RFC 5182 §2.1).
 pub(super) async fn matching_or_reset(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     search: &Search,
 ) -> CommandResult<UidSet> {
-    call.send_updates(Expunges::Defer).await?;
-    let found = matching(call, search).await;
+    context.send_updates(Expunges::Defer).await?;
+    let found = matching(context, search).await;
     if found.is_err() && search.returns.is_some_and(|returns| returns.save) {
-        call.session.selected().saved_result = Arc::default();
+        context.session.selected().saved_result = Arc::default();
     }
     found
 }
 
 /// Sets `$` to what a search returns.
-pub(super) fn save(call: &mut CommandContext<'_>, returns: SearchReturn, found: &UidSet) {
+pub(super) fn save(context: &mut CommandContext<'_>, returns: SearchReturn, found: &UidSet) {
     let page = returns.partial.map(|range| range.page(found)).unwrap_or_default();
-    save_result(call, returns, found, ends(returns, found).into_iter().chain(page.iter()));
+    save_result(context, returns, found, ends(returns, found).into_iter().chain(page.iter()));
 }
 
 /// Sets `$` (RFC 5182 §2.4, RFC 9394 §3.2). If the search has MIN, MAX or PARTIAL, but neither COUNT nor ALL,
 /// `$` contains only the messages that those options return.
 pub(super) fn save_result(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     returns: SearchReturn,
     found: &UidSet,
     ends_and_page: impl Iterator<Item = Uid>,
 ) {
     let is_part = !returns.all && !returns.count && (returns.min || returns.max || returns.partial.is_some());
     let saved = if is_part { ends_and_page.collect() } else { found.clone() };
-    call.session.selected().saved_result = Arc::new(saved);
+    context.session.selected().saved_result = Arc::new(saved);
 }
 
 /// Enables the extensions that the search uses.
-pub(super) fn prepare(call: &mut CommandContext<'_>, search: &Search) {
+pub(super) fn prepare(context: &mut CommandContext<'_>, search: &Search) {
     if is_by_modseq(&search.key) {
-        call.enable_condstore();
+        context.enable_condstore();
     }
 }
 
 /// Returns the matching messages in ascending order.
-pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> CommandResult<UidSet> {
-    prepare(call, search);
+pub(super) async fn matching(context: &mut CommandContext<'_>, search: &Search) -> CommandResult<UidSet> {
+    prepare(context, search);
     let charset = search.charset.as_deref().unwrap_or("UTF-8");
     let Some(encoding) = encoding_rs::Encoding::for_label(charset.as_bytes()) else {
         return Err(StatusResponse::no("BADCHARSET (UTF-8)", "Unknown charset").into());
@@ -111,28 +111,28 @@ pub(super) async fn matching(call: &mut CommandContext<'_>, search: &Search) -> 
         return Err(StatusResponse::no("LIMIT", "Too many keys in one search").into());
     }
     let decode = |octets: &[u8]| encoding.decode_without_bom_handling(octets).0.into_owned();
-    let query = CompiledQuery::new(search_key::query(&search.key, call.session.selected(), &decode));
+    let query = CompiledQuery::new(search_key::query(&search.key, context.session.selected(), &decode));
     let size = query.size();
     if size.texts > IMAP_SEARCH_TEXTS || size.fields > IMAP_SEARCH_HEADERS {
         return Err(StatusResponse::no("LIMIT", "Too many texts in one search").into());
     }
-    let known = Arc::clone(&call.session.selected().client_view);
+    let known = Arc::clone(&context.session.selected().client_view);
     if matches!(search.key, SearchKey::All) {
         return Ok(all_uids(&known).await);
     }
     let texts = size.envelopes + size.fields + size.texts;
     let is_long = texts > SHORT_SEARCH_TEXTS || size.keys * known.len() as usize > SHORT_SEARCH_STEPS;
-    long_work_if(is_long, evaluate(call, &query, &known)).await
+    long_work_if(is_long, evaluate(context, &query, &known)).await
 }
 
 async fn evaluate(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     query: &CompiledQuery,
     known: &Snapshot,
 ) -> CommandResult<UidSet> {
-    let _held = call.hold_for(&UidSet::all()).await?;
-    let search = MailboxSearch { loader: call.loader(), known, query };
-    Ok(search.all(&mut Progress::new(call)).await?)
+    let _held = context.hold_for(&UidSet::all()).await?;
+    let search = MailboxSearch { loader: context.loader(), known, query };
+    Ok(search.all(&mut Progress::new(context)).await?)
 }
 
 /// Returns the UIDs of all messages.
@@ -164,33 +164,33 @@ pub(super) struct SearchResponse<'a> {
 
 impl SearchResponse<'_> {
     /// Writes `* SEARCH 2 3 6` (RFC 3501 §7.2.5), with the highest MODSEQ if the search has a MODSEQ key.
-    async fn plain(&self, call: &mut CommandContext<'_>) -> CommandResult<()> {
-        call.out.buffer.extend_from_slice(b"* SEARCH");
+    async fn plain(&self, context: &mut CommandContext<'_>) -> CommandResult<()> {
+        context.out.buffer.extend_from_slice(b"* SEARCH");
         for message in self.known.messages_in(self.found) {
-            call.out.buffer.push(b' ');
+            context.out.buffer.push(b' ');
             let number = if self.uid { message.uid.get() } else { message.sequence };
-            writer::number(call.out.buffer, u64::from(number));
-            call.out.drain().await?;
+            writer::number(context.out.buffer, u64::from(number));
+            context.out.drain().await?;
         }
         if let Some(highest) = self.highest(None) {
-            writer::text(call.out.buffer, format_args!(" (MODSEQ {})", highest.0));
+            writer::text(context.out.buffer, format_args!(" (MODSEQ {})", highest.0));
         }
-        call.out.buffer.extend_from_slice(b"\r\n");
+        context.out.buffer.extend_from_slice(b"\r\n");
         Ok(())
     }
 
     /// Writes `* ESEARCH (TAG "a") UID ALL 1:3` (RFC 9051 §7.3.4).
     pub(super) async fn extended(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         returns: SearchReturn,
     ) -> CommandResult<()> {
         let octets = self.found.ranges().count() * RANGE_OCTETS;
-        let _held = memory::hold(&call.context.budget, octets).await?;
-        let names = call.session.enabled.names();
-        let out = &mut *call.out.buffer;
+        let _held = memory::hold(&context.imap.budget, octets).await?;
+        let names = context.session.enabled.names();
+        let out = &mut *context.out.buffer;
         out.extend_from_slice(b"* ESEARCH (TAG ");
-        writer::string(out, call.tag.as_bytes());
+        writer::string(out, context.tag.as_bytes());
         if let Some(name) = self.mailbox {
             out.extend_from_slice(b" MAILBOX ");
             writer::mailbox(out, name, names);
@@ -221,7 +221,7 @@ impl SearchResponse<'_> {
             writer::text(out, format_args!(" MODSEQ {}", highest.0));
         }
         out.extend_from_slice(b"\r\n");
-        Ok(call.out.drain().await?)
+        Ok(context.out.drain().await?)
     }
 
     /// Returns the matches as UIDs or sequence numbers, whichever the command uses.
@@ -260,12 +260,15 @@ mod tests {
 
     #[tokio::test]
     async fn all_uids_keeps_gaps_across_batches() {
-        let (db, folder) = (Database::new(MemoryEngine::new()), tempfile::tempdir().expect("a folder"));
+        let db = Database::new(MemoryEngine::new());
+        let folder = tempfile::tempdir().expect("a folder");
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let config = BodyStoreConfig { single_node: true, ..BodyStoreConfig::default() };
         let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), config).await.expect("opens");
         let store = MailStore::new(db, bodies.clone(), MailStoreConfig::default());
-        let (account, domain, count) = (AccountId(1), DomainId(1), 3 * BATCH + 10);
+        let account = AccountId(1);
+        let domain = DomainId(1);
+        let count = 3 * BATCH + 10;
         store.init_account(account, domain).await.expect("commits");
         let inbox = store.mailbox(account, &MailboxName::inbox()).await.expect("exists").id;
         let mut messages = Vec::new();

@@ -37,7 +37,8 @@ pub(super) fn needs_structure(section: &Section) -> bool {
 pub(super) async fn find(
     section: &Section,
     structure: Option<&Structure<'_>>,
-    (reader, prefix_octets): (&MessageReader, u64),
+    reader: &MessageReader,
+    prefix_octets: u64,
     budget: &Budget,
 ) -> CommandResult<Content> {
     let Some(structure) = structure else { return Ok(Content::Octets(0..reader.len())) };
@@ -69,28 +70,28 @@ pub(super) async fn find(
 /// function returns `CommandError::Refused`, nothing was sent, and the caller must remove the incomplete item
 /// from the output buffer.
 pub(super) async fn write(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     content: Content,
     partial: Option<Partial>,
     reader: &MessageReader,
 ) -> CommandResult<()> {
     if let Some(partial) = partial {
-        writer::text(call.out.buffer, format_args!("<{}>", partial.offset));
+        writer::text(context.out.buffer, format_args!("<{}>", partial.offset));
     }
-    call.out.buffer.push(b' ');
+    context.out.buffer.push(b' ');
     match content {
-        Content::Absent => call.out.buffer.extend_from_slice(b"NIL"),
+        Content::Absent => context.out.buffer.extend_from_slice(b"NIL"),
         Content::Generated(octets, _held) => {
             let within = partial_range(0..octets.len() as u64, partial);
-            writer::literal_head(call.out.buffer, within.end - within.start, false);
-            call.out.send(&octets[within.start as usize..within.end as usize]).await?;
+            writer::literal_head(context.out.buffer, within.end - within.start, false);
+            context.out.send(&octets[within.start as usize..within.end as usize]).await?;
         }
         Content::Octets(range) => {
             let range = partial_range(range, partial);
-            let octets = body_stream::begin(reader, range.clone(), &call.context.budget).await?;
-            writer::literal_head(call.out.buffer, range.end - range.start, false);
+            let octets = body_stream::begin(reader, range.clone(), &context.imap.budget).await?;
+            writer::literal_head(context.out.buffer, range.end - range.start, false);
             if range.start < range.end {
-                stream(call, octets, range.end - range.start).await?;
+                stream(context, octets, range.end - range.start).await?;
             }
         }
     }
@@ -108,7 +109,7 @@ pub(super) fn partial_range(range: Range<u64>, partial: Option<Partial>) -> Rang
 /// Sends exactly the announced number of octets. If the store cannot return them, the connection is closed,
 /// because no error can be reported inside a literal.
 async fn stream(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     octets: impl Stream<Item = Result<Bytes>> + Send,
     announced: u64,
 ) -> CommandResult<()> {
@@ -118,7 +119,7 @@ async fn stream(
         let piece = piece.map_err(|error| abort_literal(&error))?;
         let piece = &piece[..piece.len().min(usize::try_from(left).unwrap_or(usize::MAX))];
         left -= piece.len() as u64;
-        call.out.send(piece).await?;
+        context.out.send(piece).await?;
     }
     if left > 0 {
         return Err(abort_literal(&Error::Corrupt("the body is shorter than its recorded size".into())));

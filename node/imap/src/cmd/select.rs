@@ -32,23 +32,23 @@ const CHANGING: Rights = Rights::INSERT
 
 /// Opens a mailbox. The previously selected mailbox is closed even if the new one cannot be opened.
 pub(super) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Permitted,
     Parameters { read_only, condstore, resync }: Parameters,
 ) -> CommandResult {
-    if resync.is_some() && !call.session.enabled.qresync {
+    if resync.is_some() && !context.session.enabled.qresync {
         return Err(StatusResponse::bad("ENABLE QRESYNC first").into());
     }
-    close_previous(call);
+    close_previous(context);
     if condstore {
-        call.enable_condstore();
+        context.enable_condstore();
     }
     let acl_revision = named.acl_revision;
-    let found = call.find(named).await?;
+    let found = context.find(named).await?;
     let mailbox = found.mailbox;
     let examines = read_only;
     let read_only = examines || !found.rights.has_any(CHANGING);
-    let view = call.open_view(&found).await?;
+    let view = context.open_view(&found).await?;
     let known = view.refresh().await?;
     let saved = Default::default();
     let selected = Selected {
@@ -64,14 +64,14 @@ pub(super) async fn run(
         recent: UidSet::new(),
         saved_result: saved,
     };
-    call.session.selected = Some(Box::new(selected));
-    if let Some(notify) = &mut call.session.notify {
+    context.session.selected = Some(Box::new(selected));
+    if let Some(notify) = &mut context.session.notify {
         notify.next_uid = known.uid_next;
     }
-    call.claim_recent(known.uid_next..known.uid_next).await;
-    announce(call);
+    context.claim_recent(known.uid_next..known.uid_next).await;
+    announce(context);
     if let Some(resync) = &resync {
-        resync::run(call, resync).await?;
+        resync::run(context, resync).await?;
     }
     Ok(match read_only {
         true if examines => StatusResponse::ok_with("READ-ONLY", "EXAMINE completed"),
@@ -81,18 +81,18 @@ pub(super) async fn run(
 }
 
 /// Closes the open mailbox, if there is one.
-pub(super) fn close_previous(call: &mut CommandContext<'_>) {
-    if call.session.selected.take().is_some() {
-        call.out.buffer.extend_from_slice(b"* OK [CLOSED] Previous mailbox closed\r\n");
+pub(super) fn close_previous(context: &mut CommandContext<'_>) {
+    if context.session.selected.take().is_some() {
+        context.out.buffer.extend_from_slice(b"* OK [CLOSED] Previous mailbox closed\r\n");
     }
 }
 
-fn announce(call: &mut CommandContext<'_>) {
-    let account = call.account();
-    let enabled = call.session.enabled;
-    let selected = &*call.session.selected();
+fn announce(context: &mut CommandContext<'_>) {
+    let account = context.account();
+    let enabled = context.session.enabled;
+    let selected = &*context.session.selected();
     let known = &selected.client_view;
-    let out = &mut *call.out.buffer;
+    let out = &mut *context.out.buffer;
     write_flags_response(out, known);
     write_permanent_flags(out, selected);
     writer::text(out, format_args!("* {} EXISTS\r\n", known.len()));
@@ -100,7 +100,8 @@ fn announce(call: &mut CommandContext<'_>) {
     if let Some(first) = known.first_unseen().filter(|_| !enabled.rev2 && !enabled.uid_only) {
         writer::text(out, format_args!("* OK [UNSEEN {first}] First unseen\r\n"));
     }
-    let (validity, next) = (known.uid_validity, known.uid_next);
+    let validity = known.uid_validity;
+    let next = known.uid_next;
     let highest = known.highest_modseq.0.max(1);
     writer::text(out, format_args!("* OK [UIDVALIDITY {validity}] UIDs valid\r\n"));
     writer::text(out, format_args!("* OK [UIDNEXT {next}] Predicted next UID\r\n"));

@@ -16,20 +16,20 @@ const MESSAGES: u32 = 50;
 /// Returns the location of the copy that the server has already stored. The copy is found by its Message-ID.
 /// `summary` is the summary of the message that the client appends.
 pub(super) async fn find(
-    call: &CommandContext<'_>,
+    context: &CommandContext<'_>,
     key: MailboxKey,
     summary: &Bytes,
 ) -> CommandResult<Option<AppendUid>> {
     let Ok(summary) = Summary::decode(summary) else { return Ok(None) };
     let Some(wanted) = summary.envelope.message_id.as_ref() else { return Ok(None) };
-    let known = call.context.store.open(key.account, key.mailbox).await?.refresh().await?;
+    let known = context.imap.store.open(key.account, key.mailbox).await?.refresh().await?;
     let first = known.len().saturating_sub(MESSAGES) + 1;
     let uids: Vec<_> = known.iter(first..=known.len()).map(|message| message.uid).collect();
     if uids.is_empty() {
         return Ok(None);
     }
     let loader =
-        MessageLoader { context: call.context.mailboxes(), account: key.account, mailbox: key.mailbox };
+        MessageLoader { context: context.imap.mailboxes(), account: key.account, mailbox: key.mailbox };
     let summaries = RequiredData { records: false, summaries: true };
     let (messages, _held) = loader.read(&UidBatch { uids }, summaries).await?;
     for message in messages {

@@ -25,21 +25,21 @@ impl SortedResults<'_> {
     /// Writes `* SORT 5 3 4`.
     pub(super) async fn write_plain(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         by_modseq: bool,
     ) -> CommandResult<()> {
-        call.out.buffer.extend_from_slice(b"* SORT");
+        context.out.buffer.extend_from_slice(b"* SORT");
         for batch in self.uids.chunks(BATCH_MESSAGES) {
             for uid in batch {
-                call.out.buffer.push(b' ');
-                writer::number(call.out.buffer, u64::from(self.number(*uid)));
+                context.out.buffer.push(b' ');
+                writer::number(context.out.buffer, u64::from(self.number(*uid)));
             }
-            call.out.drain().await?;
+            context.out.drain().await?;
         }
         if by_modseq && let Some(highest) = self.highest_modseq(self.uids.iter()) {
-            writer::text(call.out.buffer, format_args!(" (MODSEQ {highest})"));
+            writer::text(context.out.buffer, format_args!(" (MODSEQ {highest})"));
         }
-        call.out.buffer.extend_from_slice(b"\r\n");
+        context.out.buffer.extend_from_slice(b"\r\n");
         Ok(())
     }
 
@@ -65,13 +65,13 @@ impl SortedResults<'_> {
     /// Writes `* ESEARCH (TAG "a") UID ALL 5,3:4`.
     pub(super) async fn write_extended(
         &self,
-        call: &mut CommandContext<'_>,
+        context: &mut CommandContext<'_>,
         returns: SearchReturn,
         by_modseq: bool,
     ) -> CommandResult<()> {
-        let out = &mut *call.out.buffer;
+        let out = &mut *context.out.buffer;
         out.extend_from_slice(b"* ESEARCH (TAG ");
-        writer::string(out, call.tag.as_bytes());
+        writer::string(out, context.tag.as_bytes());
         out.extend_from_slice(if self.uid { b") UID" } else { b")" });
         if let Some(first) = self.uids.first().filter(|_| returns.min) {
             writer::text(out, format_args!(" MIN {}", self.number(*first)));
@@ -89,21 +89,22 @@ impl SortedResults<'_> {
             writer::text(out, format_args!(" PARTIAL ({range} "));
             match &self.uids[range.of(self.uids.len())] {
                 [] => out.extend_from_slice(b"NIL"),
-                page => self.write_set(call, page).await?,
+                page => self.write_set(context, page).await?,
             }
-            call.out.buffer.push(b')');
+            context.out.buffer.push(b')');
         }
         if returns.all && !self.uids.is_empty() {
-            call.out.buffer.extend_from_slice(b" ALL ");
-            self.write_set(call, self.uids).await?;
+            context.out.buffer.extend_from_slice(b" ALL ");
+            self.write_set(context, self.uids).await?;
         }
-        call.out.buffer.extend_from_slice(b"\r\n");
+        context.out.buffer.extend_from_slice(b"\r\n");
         Ok(())
     }
 
     /// Writes the numbers as a sequence set that keeps their order: only ascending runs become ranges.
-    async fn write_set(&self, call: &mut CommandContext<'_>, uids: &[Uid]) -> CommandResult<()> {
-        let (mut at, mut separator) = (0, "");
+    async fn write_set(&self, context: &mut CommandContext<'_>, uids: &[Uid]) -> CommandResult<()> {
+        let mut at = 0;
+        let mut separator = "";
         while at < uids.len() {
             let first = self.number(uids[at]);
             let mut last = first;
@@ -112,13 +113,13 @@ impl SortedResults<'_> {
                 last += 1;
                 at += 1;
             }
-            let out = &mut *call.out.buffer;
+            let out = &mut *context.out.buffer;
             match first == last {
                 true => writer::text(out, format_args!("{separator}{first}")),
                 false => writer::text(out, format_args!("{separator}{first}:{last}")),
             }
             separator = ",";
-            call.out.drain().await?;
+            context.out.drain().await?;
         }
         Ok(())
     }

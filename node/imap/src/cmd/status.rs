@@ -11,39 +11,40 @@ use crate::response::{CommandResult, StatusResponse};
 
 /// Answers from the mailbox's counters, without reading messages.
 pub(super) async fn run(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     named: Permitted,
     items: &[StatusItem],
 ) -> CommandResult {
-    let found = call.find(named).await?;
-    respond(call, &found.path.to_string(), found.key(), items).await?;
+    let found = context.find(named).await?;
+    respond(context, &found.path.to_string(), found.key(), items).await?;
     Ok(StatusResponse::ok("STATUS completed"))
 }
 
 /// Writes the `STATUS` response of one mailbox, using the name under which the user sees the mailbox.
 pub(super) async fn respond(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     name: &str,
     MailboxKey { account, mailbox }: MailboxKey,
     items: &[StatusItem],
 ) -> CommandResult<()> {
     if items.contains(&StatusItem::HighestModSeq) {
-        call.enable_condstore();
+        context.enable_condstore();
     }
-    let mut counters = call.context.store.status(account, mailbox).await?;
-    if items.contains(&StatusItem::Unseen) && account != call.user() {
-        let own = call.context.store.unseen_by(MailboxKey { account, mailbox }, call.user()).await?;
+    let mut counters = context.imap.store.status(account, mailbox).await?;
+    if items.contains(&StatusItem::Unseen) && account != context.user() {
+        let own = context.imap.store.unseen_by(MailboxKey { account, mailbox }, context.user()).await?;
         counters.unseen = own.unwrap_or(counters.unseen);
     }
     let mut recent = 0;
     if items.contains(&StatusItem::Recent) {
-        let (marks, store) = (&call.context.recent, &call.context.store);
-        let first = marks.first(store, (account, mailbox), counters.uid_next, false).await?;
+        let marks = &context.imap.recent;
+        let store = &context.imap.store;
+        let first = marks.first(store, MailboxKey { account, mailbox }, counters.uid_next, false).await?;
         recent = (counters.uid_next - first).min(counters.messages);
     }
-    let append_limit = call.context.config.append_limit_octets;
-    let names = call.session.enabled.names();
-    let out = &mut *call.out.buffer;
+    let append_limit = context.imap.config.append_limit_octets;
+    let names = context.session.enabled.names();
+    let out = &mut *context.out.buffer;
     out.extend_from_slice(b"* STATUS ");
     writer::mailbox(out, name, names);
     for (position, item) in items.iter().enumerate() {
@@ -68,5 +69,5 @@ pub(super) async fn respond(
         writer::text(out, format_args!("{label} {value}"));
     }
     out.extend_from_slice(b")\r\n");
-    Ok(call.out.drain().await?)
+    Ok(context.out.drain().await?)
 }

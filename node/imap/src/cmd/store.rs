@@ -13,8 +13,8 @@ use crate::session::requirements;
 use crate::session::selected::{Expunges, Selected, open_fetch};
 
 /// Changes flags, then reports the new flags and any other changes of the mailbox.
-pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> CommandResult {
-    let mask = call.session.selected().rights.flags();
+pub(super) async fn run(context: &mut CommandContext<'_>, store: &Store) -> CommandResult {
+    let mask = context.session.selected().rights.flags();
     let flags = mask.restrict(&store.flags);
     // The command succeeds if at least one of its flags is permitted, because clients do not expect NO
     // (RFC 4314 §4).
@@ -22,55 +22,55 @@ pub(super) async fn run(call: &mut CommandContext<'_>, store: &Store) -> Command
         return Err(StatusResponse::no("NOPERM", requirements::STORE.refusal).into());
     }
     if store.unchanged_since.is_some() {
-        call.enable_condstore();
+        context.enable_condstore();
     }
     // Resolve the set before updates are sent: `1:*` must not include messages that the client does not know
     // yet.
-    let uids = call.session.selected().resolve_set(&store.set, store.uid)?;
-    let _held = call.hold_for(&uids).await?;
+    let uids = context.session.selected().resolve_set(&store.set, store.uid)?;
+    let _held = context.hold_for(&uids).await?;
     // A silent STORE sends updates only after its change. If it sent them first, the last flags that the
     // client received would be those from before the change.
     if !store.silent {
-        call.send_updates(Expunges::Defer).await?;
+        context.send_updates(Expunges::Defer).await?;
     }
-    let before = Arc::clone(&call.session.selected().client_view);
+    let before = Arc::clone(&context.session.selected().client_view);
     let change = match store.mode {
         StoreMode::Replace if mask == FlagMask::ALL => FlagChange::Replace(flags),
         StoreMode::Replace => FlagChange::ReplaceSome(flags, mask),
         StoreMode::Add => FlagChange::Add(flags),
         StoreMode::Remove => FlagChange::Remove(flags),
     };
-    let view = call.session.selected().view.clone();
+    let view = context.session.selected().view.clone();
     let flags = StoreFlags {
         uids: &uids,
         change: &change,
         unchanged_since: store.unchanged_since,
         own_seen: view.own_seen(),
     };
-    let mailbox = call.session.selected().key();
-    let stored = call.context.store.store_flags_of(mailbox, flags).await?;
+    let mailbox = context.session.selected().key();
+    let stored = context.imap.store.store_flags_of(mailbox, flags).await?;
     match view.refresh().await {
-        Ok(newer) => send_results(call, store, &uids, &before, &newer).await?,
+        Ok(newer) => send_results(context, store, &uids, &before, &newer).await?,
         // The change is already stored, so the command succeeds despite the error.
         Err(error) => tracing::warn!(%error, "mailbox refresh failed after STORE, flags are reported later"),
     }
     if stored.modified.is_empty() {
         return Ok(StatusResponse::ok("STORE completed"));
     }
-    let failed = named_back(call.session.selected(), &stored.modified, store.uid);
+    let failed = named_back(context.session.selected(), &stored.modified, store.uid);
     Ok(StatusResponse::ok_with(format!("MODIFIED {failed}"), "Conditional STORE failed for some messages"))
 }
 
 /// Sends a response for each message of the set (unless `.SILENT` was given), and for each other message that
 /// changed.
 async fn send_results(
-    call: &mut CommandContext<'_>,
+    context: &mut CommandContext<'_>,
     store: &Store,
     uids: &UidSet,
     before: &Snapshot,
     newer: &Arc<Snapshot>,
 ) -> CommandResult<()> {
-    let enabled = call.session.enabled;
+    let enabled = context.session.enabled;
     // After its own silent change the client already knows the flags, but not the MODSEQ.
     let as_expected = |message: MessageEntry<'_>| {
         let known = before.by_uid(message.uid);
@@ -81,28 +81,28 @@ async fn send_results(
     };
     let mut modseqs_only = Vec::new();
     if store.silent && enabled.condstore {
-        let merged = call.session.selected().client_view.without_expunges(newer);
+        let merged = context.session.selected().client_view.without_expunges(newer);
         let own = merged.messages_in(uids).filter(|message| as_expected(*message));
         modseqs_only =
             own.filter(|message| has_changed(before, *message)).map(|message| message.uid).collect();
     }
     let own: UidSet = modseqs_only.iter().copied().collect();
     let quiet = |message: MessageEntry<'_>| silent(message) || own.contains(message.uid);
-    call.advance_to(newer, Expunges::Defer, quiet).await?;
-    let known = Arc::clone(&call.session.selected().client_view);
+    context.advance_to(newer, Expunges::Defer, quiet).await?;
+    let known = Arc::clone(&context.session.selected().client_view);
     if !store.silent {
         for message in known.messages_in(uids) {
-            call.session.selected().write_change(message, enabled, call.out.buffer);
-            call.out.drain().await?;
+            context.session.selected().write_change(message, enabled, context.out.buffer);
+            context.out.drain().await?;
         }
     }
     for message in known.messages_in(&own) {
-        open_fetch(call.out.buffer, message, enabled);
+        open_fetch(context.out.buffer, message, enabled);
         if !enabled.uid_only {
-            writer::text(call.out.buffer, format_args!("UID {} ", message.uid));
+            writer::text(context.out.buffer, format_args!("UID {} ", message.uid));
         }
-        writer::text(call.out.buffer, format_args!("MODSEQ ({}))\r\n", message.modseq.0));
-        call.out.drain().await?;
+        writer::text(context.out.buffer, format_args!("MODSEQ ({}))\r\n", message.modseq.0));
+        context.out.drain().await?;
     }
     Ok(())
 }

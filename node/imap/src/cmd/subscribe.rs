@@ -8,13 +8,18 @@ use crate::response::{CommandError, CommandResult, StatusResponse};
 
 /// Adds the name to the subscriptions or removes it. Names stay subscribed when their mailbox is deleted. A
 /// name without a mailbox can be unsubscribed, but not subscribed.
-pub(super) async fn run(call: &mut CommandContext<'_>, named: Permitted, subscribed: bool) -> CommandResult {
+pub(super) async fn run(
+    context: &mut CommandContext<'_>,
+    named: Permitted,
+    subscribed: bool,
+) -> CommandResult {
     let done = completed(subscribed);
-    let (store, user) = (&call.context.store, call.user());
+    let store = &context.imap.store;
+    let user = context.user();
     if named.path.is_shared() {
         // Mailboxes of other accounts are subscribed by default, so the store records only the mailboxes from
         // which the user has unsubscribed.
-        return match call.find(named).await {
+        return match context.find(named).await {
             Ok(found) => {
                 store.set_shared_subscribed(user, found.key(), subscribed).await?;
                 Ok(done)

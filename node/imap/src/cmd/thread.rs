@@ -12,16 +12,17 @@ use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
 
 /// Searches, then answers with `THREAD`.
-pub(super) async fn run(call: &mut CommandContext<'_>, thread: &Thread) -> CommandResult {
-    let found = search::matching_or_reset(call, &thread.search).await?;
-    let known = Arc::clone(&call.session.selected().client_view);
-    let loader = call.loader();
-    let threads = Threads::build(loader, &known, found, thread.algorithm, &mut Progress::new(call)).await?;
-    call.out.buffer.extend_from_slice(b"* THREAD");
+pub(super) async fn run(context: &mut CommandContext<'_>, thread: &Thread) -> CommandResult {
+    let found = search::matching_or_reset(context, &thread.search).await?;
+    let known = Arc::clone(&context.session.selected().client_view);
+    let loader = context.loader();
+    let threads =
+        Threads::build(loader, &known, found, thread.algorithm, &mut Progress::new(context)).await?;
+    context.out.buffer.extend_from_slice(b"* THREAD");
     // A space precedes the first list, and follows each message that has children.
     let mut needs_space = true;
     for step in threads.steps() {
-        let out = &mut *call.out.buffer;
+        let out = &mut *context.out.buffer;
         if needs_space && step != ThreadStep::Close {
             out.push(b' ');
         }
@@ -32,8 +33,8 @@ pub(super) async fn run(call: &mut CommandContext<'_>, thread: &Thread) -> Comma
             ThreadStep::Message(uid) => writer::number(out, known.sequence_of(uid).unwrap_or(0).into()),
             ThreadStep::Close => out.push(b')'),
         }
-        call.out.drain().await?;
+        context.out.drain().await?;
     }
-    call.out.buffer.extend_from_slice(b"\r\n");
+    context.out.buffer.extend_from_slice(b"\r\n");
     Ok(StatusResponse::ok("THREAD completed"))
 }

@@ -10,7 +10,7 @@ use crate::response::{CommandResult, StatusResponse};
 /// as a substitute for sequence numbers (RFC 10022 §3.1.3.2).
 const IMAP_UID_BATCH_MIN: u32 = 500;
 
-pub(super) async fn run(call: &mut CommandContext<'_>, command: UidBatches) -> CommandResult {
+pub(super) async fn run(context: &mut CommandContext<'_>, command: UidBatches) -> CommandResult {
     let size = command.messages.get();
     if size < IMAP_UID_BATCH_MIN {
         return Err(
@@ -25,10 +25,10 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: UidBatches) -> C
         Some((first, last)) => (first.get(), last.get()),
         None => (1, u32::MAX),
     };
-    let known = std::sync::Arc::clone(&call.session.selected().client_view);
-    call.out.buffer.extend_from_slice(b"* UIDBATCHES (TAG ");
-    writer::string(call.out.buffer, call.tag.as_bytes());
-    call.out.buffer.push(b')');
+    let known = std::sync::Arc::clone(&context.session.selected().client_view);
+    context.out.buffer.extend_from_slice(b"* UIDBATCHES (TAG ");
+    writer::string(context.out.buffer, context.tag.as_bytes());
+    context.out.buffer.push(b')');
     // Returns the UID of the message with this sequence number, or 0 for a position before the first message.
     let uid_at = |sequence: u32| known.by_sequence(sequence).map_or(0, |message| message.uid.get());
     let mut separator = " ";
@@ -36,11 +36,12 @@ pub(super) async fn run(call: &mut CommandContext<'_>, command: UidBatches) -> C
         let newest = known.len() - (batch - 1) * size;
         // The ranges leave no gaps: the lowest UID of a range is one above the highest UID of the next older
         // range. The oldest range extends down to UID 1.
-        let (high, low) = (uid_at(newest), uid_at(newest.saturating_sub(size)) + 1);
-        writer::text(call.out.buffer, format_args!("{separator}{high}:{low}"));
+        let high = uid_at(newest);
+        let low = uid_at(newest.saturating_sub(size)) + 1;
+        writer::text(context.out.buffer, format_args!("{separator}{high}:{low}"));
         separator = ",";
-        call.out.drain().await?;
+        context.out.drain().await?;
     }
-    call.out.buffer.extend_from_slice(b"\r\n");
+    context.out.buffer.extend_from_slice(b"\r\n");
     Ok(StatusResponse::ok("UIDBATCHES completed"))
 }

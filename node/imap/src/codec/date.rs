@@ -75,7 +75,8 @@ pub fn write_date_time(out: &mut Vec<u8>, instant: Timestamp) {
     out.extend_from_slice(b"\"dd-mmm-yyyy hh:mm:ss +0000\"");
     let text = &mut out[start..];
     text[4..7].copy_from_slice(date.month_name().as_bytes());
-    let (century, year) = ((year / 100) as u8, (year % 100) as u8);
+    let century = (year / 100) as u8;
+    let year = (year % 100) as u8;
     for (at, value) in [(1, day), (8, century), (10, year), (13, hour), (16, minute), (19, second)] {
         text[at..at + 2].copy_from_slice(&[b'0' + value / 10, b'0' + value % 10]);
     }

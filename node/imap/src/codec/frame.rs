@@ -173,7 +173,9 @@ mod tests {
 
     /// Feeds `pieces` to the framer as the driver does. Returns a description of each frame.
     fn frames(pieces: &[&[u8]]) -> Vec<String> {
-        let (mut buffer, mut seen, mut framer) = (Vec::new(), Vec::new(), Framer::default());
+        let mut buffer = Vec::new();
+        let mut seen = Vec::new();
+        let mut framer = Framer::default();
         for piece in pieces {
             buffer.extend_from_slice(piece);
             loop {

@@ -158,7 +158,8 @@ mod tests {
 
     fn written(message: &[u8], extended: bool) -> (String, String) {
         let summary = Summary::from_message(message);
-        let (mut first, mut second) = (Vec::new(), Vec::new());
+        let mut first = Vec::new();
+        let mut second = Vec::new();
         envelope(&mut first, &summary.envelope);
         structure(&mut second, &summary.structure, extended);
         (String::from_utf8(first).expect("ASCII"), String::from_utf8(second).expect("ASCII"))

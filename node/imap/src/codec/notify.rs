@@ -44,7 +44,8 @@ impl Cursor<'_> {
         }
         self.expect_word("SET", "NOTIFY SET or NOTIFY NONE expected")?;
         let mut request = NotifyRequest { status: self.take_word(" STATUS"), ..NotifyRequest::default() };
-        let (mut names_selected, mut groups) = (false, 0);
+        let mut names_selected = false;
+        let mut groups = 0;
         while self.take(b' ') {
             groups += 1;
             if groups > IMAP_NOTIFY_GROUPS {
@@ -97,7 +98,9 @@ impl Cursor<'_> {
         if self.take_word("NONE") {
             return Ok(parsed);
         }
-        let (mut new, mut expunge, mut annotations) = (false, false, false);
+        let mut new = false;
+        let mut expunge = false;
+        let mut annotations = false;
         self.expect(b'(', "a parenthesized list of events expected")?;
         loop {
             let event = self.word()?;

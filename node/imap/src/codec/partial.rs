@@ -30,11 +30,14 @@ impl PartialRange {
     /// Returns the members of `set` that this range selects.
     pub fn page(self, set: &UidSet) -> UidSet {
         let wanted = self.of(usize::try_from(set.len()).unwrap_or(usize::MAX));
-        let (mut before, mut page) = (0, UidSet::new());
+        let mut before = 0;
+        let mut page = UidSet::new();
         for range in set.ranges() {
-            let (low, high) = (range.start().get(), range.end().get());
+            let low = range.start().get();
+            let high = range.end().get();
             let count = (high - low) as usize + 1;
-            let (start, end) = (wanted.start.max(before), wanted.end.min(before + count));
+            let start = wanted.start.max(before);
+            let end = wanted.end.min(before + count);
             if start < end {
                 let uid = |at: usize| Uid::new(low + (at - before) as u32);
                 if let (Some(first), Some(last)) = (uid(start), uid(end - 1)) {
@@ -85,7 +88,8 @@ mod tests {
             let text = format!("{sign}{}:{sign}{}", ends.0, ends.1);
             let range = Cursor::new(text.as_bytes()).partial_range().expect("valid");
             prop_assert_eq!(range.to_string(), text);
-            let (low, high) = (ends.0.min(ends.1) as usize, ends.0.max(ends.1) as usize);
+            let low = ends.0.min(ends.1) as usize;
+            let high = ends.0.max(ends.1) as usize;
             let mut all: Vec<u32> = uids.iter().copied().collect();
             if from_end { all.reverse() }
             let mut expected: Vec<u32> = all.iter().copied().skip(low - 1).take(high - low + 1).collect();

@@ -25,7 +25,8 @@ impl Cursor<'_> {
     /// Parses what follows the mailbox of SELECT or EXAMINE. Returns whether `CONDSTORE` was given, and the
     /// `QRESYNC` parameter.
     pub(super) fn select_parameters(&mut self) -> Parse<(bool, Option<Resync>)> {
-        let (mut condstore, mut resync) = (false, None);
+        let mut condstore = false;
+        let mut resync = None;
         if self.take(b' ') {
             self.list(|cursor| {
                 match cursor.word()?.as_str() {
@@ -47,7 +48,8 @@ impl Cursor<'_> {
         let uid_validity = self.nonzero()?;
         self.space()?;
         let modseq = ModSeq(self.number64()?);
-        let (mut known_uids, mut matches) = (None, None);
+        let mut known_uids = None;
+        let mut matches = None;
         let mut has_more = self.take(b' ');
         if has_more && self.peek() != Some(b'(') {
             known_uids = Some(self.closed_set()?);

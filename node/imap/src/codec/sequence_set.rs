@@ -135,7 +135,8 @@ mod tests {
             let written = SequenceSet::Ranges(ranges.iter().map(|(a, b)| (end(*a), end(*b))).collect());
             let mut model = BTreeSet::new();
             for (a, b) in ranges {
-                let (a, b) = (if a == 0 { last } else { a }, if b == 0 { last } else { b });
+                let a = if a == 0 { last } else { a };
+                let b = if b == 0 { last } else { b };
                 model.extend(a.min(b)..=a.max(b));
             }
             let resolved: Vec<u32> = written.resolve(last).iter().map(Uid::get).collect();

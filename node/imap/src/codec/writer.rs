@@ -22,7 +22,9 @@ pub fn number(out: &mut Vec<u8>, value: u64) {
     }
     // The digits are collected in a register. If they were written to an array one by one, copying the array
     // would stall the processor.
-    let (mut digits, mut end, mut rest) = (0_u64, out.len(), value as u32);
+    let mut digits = 0_u64;
+    let mut end = out.len();
+    let mut rest = value as u32;
     loop {
         digits = digits << 8 | u64::from(b'0' + (rest % 10) as u8);
         (end, rest) = (end + 1, rest / 10);
@@ -155,7 +157,8 @@ mod tests {
 
         #[test]
         fn numbers_print_in_decimal(bits in any::<u64>(), shift in 0..64) {
-            let (mut out, value) = (Vec::new(), bits >> shift);
+            let mut out = Vec::new();
+            let value = bits >> shift;
             number(&mut out, value);
             prop_assert_eq!(out, value.to_string().into_bytes());
         }

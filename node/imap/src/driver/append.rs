@@ -45,6 +45,13 @@ pub(super) enum Next {
     Refused(StatusResponse),
 }
 
+/// A message that is in memory, and not in the store yet.
+struct ReceivedMessage {
+    options: AppendOptions,
+    message: Bytes,
+    held: Reservation,
+}
+
 impl ImapConnection {
     pub(super) async fn append(
         &mut self,
@@ -56,7 +63,9 @@ impl ImapConnection {
         let mut options = head.options.clone();
         // `held` has one reservation per message, for the memory that the message still uses after `stage`
         // has stored its body.
-        let (mut messages, mut held, mut octets) = (Vec::new(), Vec::new(), 0);
+        let mut messages = Vec::new();
+        let mut held = Vec::new();
+        let mut octets = 0;
         let mut queued = VecDeque::new();
         loop {
             queued.extend(std::mem::take(&mut options.following));
@@ -65,7 +74,10 @@ impl ImapConnection {
             let own_literal = literal.filter(|_| queued.is_empty());
             let admitted = match self.session.state() {
                 State::NotAuthenticated => Err(StatusResponse::bad("Log in first").into()),
-                _ => cmd::admit_append(&mut self.call(tag), &head, (&options, own_literal), octets).await,
+                _ => {
+                    cmd::admit_append(&mut self.command_context(tag), &head, &options, own_literal, octets)
+                        .await
+                }
             };
             let target = match admitted {
                 Ok(target) => target,
@@ -92,7 +104,9 @@ impl ImapConnection {
                 Ok((message, _)) if message.is_empty() => {
                     Err(StatusResponse::no("CANNOT", "A message cannot be empty").into())
                 }
-                Ok((message, reservation)) => self.stage(tag, (target, options), message, reservation).await,
+                Ok((message, held)) => {
+                    self.stage(tag, target, ReceivedMessage { options, message, held }).await
+                }
                 Err(status) => Err(status.into()),
             };
             let (message, reservation) = match received {
@@ -116,7 +130,7 @@ impl ImapConnection {
             match next {
                 Next::End => {
                     let started = Instant::now();
-                    let outcome = cmd::append(&mut self.call(tag), &head, target, messages)
+                    let outcome = cmd::append(&mut self.command_context(tag), &head, target, messages)
                         .instrument(span("imap", "append"))
                         .await;
                     metrics::command_ended("imap", "append", started.elapsed());
@@ -148,11 +162,11 @@ impl ImapConnection {
     async fn stage(
         &mut self,
         tag: &str,
-        (target, options): (AppendTarget, AppendOptions),
-        message: Bytes,
-        mut held: Reservation,
+        target: AppendTarget,
+        received: ReceivedMessage,
     ) -> Result<(NewMessage, Reservation), CommandError> {
-        let staged = cmd::stage_append(&mut self.call(tag), target, options, message).await?;
+        let ReceivedMessage { options, message, mut held } = received;
+        let staged = cmd::stage_append(&mut self.command_context(tag), target, options, message).await?;
         held.shrink_to(staged.held_octets());
         Ok((staged, held))
     }
@@ -206,7 +220,7 @@ impl ImapConnection {
     ) -> Result<Result<(Vec<u8>, Reservation), StatusResponse>, CloseReason> {
         let total = usize::try_from(literal.octets).map_err(|_| bye("[TOOBIG] Literal too large"))?;
         let deadline = literal_deadline(literal.octets);
-        let mut held = self.context.budget.empty_reservation();
+        let mut held = self.imap.budget.empty_reservation();
         let mut message: Vec<u8> = Vec::new();
         while message.len() < total {
             if message.len() == message.capacity() {

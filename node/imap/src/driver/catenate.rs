@@ -32,16 +32,18 @@ impl ImapConnection {
         mut literal: Option<LiteralHead>,
         mut next: Next,
     ) -> Result<Result<Composed, Refusal>, CloseReason> {
-        let mut held = self.context.budget.empty_reservation();
-        let (mut urls, mut form) = (options.urls.take().unwrap_or_default(), options.literal_form);
-        let (mut message, mut is_damaged) = (Vec::new(), false);
-        let limit = self.context.config.append_limit_octets;
+        let mut held = self.imap.budget.empty_reservation();
+        let mut urls = options.urls.take().unwrap_or_default();
+        let mut form = options.literal_form;
+        let mut message = Vec::new();
+        let mut is_damaged = false;
+        let limit = self.imap.config.append_limit_octets;
         loop {
             for url in std::mem::take(&mut urls) {
                 // A part that is in memory is added without a wait.
                 tokio::task::yield_now().await;
                 self.check_account().await?;
-                let added = self.add_part(tag, &url, (&mut message, &mut held)).await;
+                let added = self.add_part(tag, &url, &mut message, &mut held).await;
                 if let Err(error) = added {
                     let rest = if let Next::Message(_, after) = &next { *after } else { literal };
                     self.skip_parts(rest).await?;
@@ -68,7 +70,7 @@ impl ImapConnection {
             let added = match self.receive(text).await? {
                 Ok((received, _held)) => {
                     is_damaged |= !text.binary && needs_repair(&received);
-                    let room = make_room((&mut message, &mut held), octets, limit).await;
+                    let room = make_room(&mut message, &mut held, octets, limit).await;
                     room.map(|()| message.extend_from_slice(&received))
                 }
                 Err(status) => Err(status),
@@ -103,12 +105,13 @@ impl ImapConnection {
         &mut self,
         tag: &str,
         url: &str,
-        (message, held): (&mut Vec<u8>, &mut Reservation),
+        message: &mut Vec<u8>,
+        held: &mut Reservation,
     ) -> Result<(), CommandError> {
-        let part = cmd::find_part(&mut self.call(tag), url).await?;
+        let part = cmd::find_part(&mut self.command_context(tag), url).await?;
         let octets = message.len() as u64 + part.octets();
-        make_room((&mut *message, held), octets, self.context.config.append_limit_octets).await?;
-        part.read(message, &self.context.budget).await
+        make_room(message, held, octets, self.imap.config.append_limit_octets).await?;
+        part.read(message, &self.imap.budget).await
     }
 
     /// Reads and drops the rest of the command, starting at a literal that was not accepted. If the literal
@@ -128,7 +131,8 @@ impl ImapConnection {
 
 /// Reserves and allocates memory for a message of `octets`. The capacity doubles, up to `limit`.
 async fn make_room(
-    (message, held): (&mut Vec<u8>, &mut Reservation),
+    message: &mut Vec<u8>,
+    held: &mut Reservation,
     octets: u64,
     limit: u64,
 ) -> Result<(), StatusResponse> {

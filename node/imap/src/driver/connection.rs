@@ -76,7 +76,7 @@ pub(super) fn bye(text: &'static str) -> CloseReason {
 /// A connection with its session. It is small while idle, because the buffers are freed.
 pub(super) struct ImapConnection {
     pub(super) connection: Connection,
-    pub(super) context: Arc<ImapContext>,
+    pub(super) imap: Arc<ImapContext>,
     pub(super) session: Session,
     /// Octets received and not parsed yet.
     pub(super) input: BytesMut,
@@ -100,11 +100,11 @@ pub(super) struct ImapConnection {
 }
 
 /// Serves one client until it disconnects, the server closes the connection, or the node shuts down.
-pub async fn serve(connection: Connection, context: Arc<ImapContext>) {
+pub async fn serve(connection: Connection, imap: Arc<ImapContext>) {
     let now = Instant::now();
     let mut link = ImapConnection {
         connection,
-        context,
+        imap,
         session: Session::default(),
         input: BytesMut::new(),
         output: Vec::new(),
@@ -142,7 +142,8 @@ impl ImapConnection {
             match self.framer.next(&self.input, self.command_bound()) {
                 Frame::NeedMore => {
                     self.flush().await?;
-                    let (deadline, between) = (self.command_deadline(), self.input.is_empty());
+                    let deadline = self.command_deadline();
+                    let between = self.input.is_empty();
                     if between && self.session.notify.is_some() {
                         Box::pin(self.wait_and_notify(deadline, Waiting::Command)).await?;
                     } else {
@@ -197,7 +198,7 @@ impl ImapConnection {
         if parsed_octets <= memory::UNRESERVED_OCTETS || self.session.account.is_none() {
             return Ok(None);
         }
-        Ok(Some(Box::new(Box::pin(memory::hold(&self.context.budget, parsed_octets)).await?)))
+        Ok(Some(Box::new(Box::pin(memory::hold(&self.imap.budget, parsed_octets)).await?)))
     }
 
     /// Removes a frame from the input. The next command starts after it.
@@ -216,9 +217,9 @@ impl ImapConnection {
 
     pub(super) fn command_deadline(&self) -> Instant {
         if self.session.state() == State::NotAuthenticated {
-            return self.opened + Duration::from_secs(self.context.config.login_timeout_s);
+            return self.opened + Duration::from_secs(self.imap.config.login_timeout_s);
         }
-        let idle = Duration::from_secs(self.context.config.idle_timeout_s);
+        let idle = Duration::from_secs(self.imap.config.idle_timeout_s);
         self.active + if self.input.is_empty() { idle } else { IMAP_COMMAND_TIMEOUT }
     }
 
@@ -235,7 +236,7 @@ impl ImapConnection {
         let was_empty = self.input.is_empty();
         let read = tokio::select! {
             read = self.connection.read(&mut self.input) => read?,
-            () = self.context.drain.wait_for_slot(self.turn), if between => {
+            () = self.imap.drain.wait_for_slot(self.turn), if between => {
                 return Err(bye("The server is going down; connect again"));
             }
             () = tokio::time::sleep_until(deadline) => {
@@ -256,7 +257,7 @@ impl ImapConnection {
         if self.output.is_empty() {
             return Ok(());
         }
-        let timeout = Duration::from_secs(self.context.config.write_timeout_s);
+        let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
         Output::new(&mut self.connection, &mut self.output, timeout).flush().await
     }
 
@@ -339,9 +340,11 @@ impl ImapConnection {
             // which idle connections wait, is small enough without a box.
             Command::Idle => self.idle(tag).await,
             command => {
-                let (class, started) = (command.class(), Instant::now());
-                let outcome =
-                    dispatch::run(&mut self.call(tag), command).instrument(span("imap", class)).await;
+                let class = command.class();
+                let started = Instant::now();
+                let outcome = dispatch::run(&mut self.command_context(tag), command)
+                    .instrument(span("imap", class))
+                    .await;
                 metrics::command_ended("imap", class, started.elapsed());
                 self.finish_command(tag, outcome)
             }
@@ -349,10 +352,10 @@ impl ImapConnection {
     }
 
     /// Returns the context for running a command.
-    pub(super) fn call<'c>(&'c mut self, tag: &'c str) -> CommandContext<'c> {
-        let timeout = Duration::from_secs(self.context.config.write_timeout_s);
+    pub(super) fn command_context<'c>(&'c mut self, tag: &'c str) -> CommandContext<'c> {
+        let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
         let out = Output::new(&mut self.connection, &mut self.output, timeout);
-        CommandContext { session: &mut self.session, context: &self.context, out, tag }
+        CommandContext { session: &mut self.session, imap: &self.imap, out, tag }
     }
 
     /// Writes the tagged response of a command and counts errors.
@@ -386,7 +389,7 @@ impl ImapConnection {
 
     /// Whether passwords may be sent now: with TLS, or from a trusted network.
     pub(super) fn may_log_in(&self) -> bool {
-        self.connection.stream.is_tls() || self.context.trusts(self.connection.peer.ip())
+        self.connection.stream.is_tls() || self.imap.trusts(self.connection.peer.ip())
     }
 
     pub(super) fn capabilities(&self) -> String {
@@ -395,18 +398,18 @@ impl ImapConnection {
             may_log_in: self.may_log_in(),
             mechanisms: self.mechanisms(),
             is_compressed: self.connection.is_compressed(),
-            may_start_tls: !self.connection.stream.is_tls() && self.context.tls.is_some(),
-            append_limit_octets: self.context.config.append_limit_octets,
+            may_start_tls: !self.connection.stream.is_tls() && self.imap.tls.is_some(),
+            append_limit_octets: self.imap.config.append_limit_octets,
         })
     }
 
     /// Returns the SASL mechanisms to offer now.
     pub(super) fn mechanisms(&self) -> Mechanisms {
-        self.context.authenticator.mechanisms(self.connection.stream.tls_exporter())
+        self.imap.authenticator.mechanisms(self.connection.stream.tls_exporter())
     }
 
     async fn start_tls(&mut self, tag: &str) -> Result<(), CloseReason> {
-        let tls = match &self.context.tls {
+        let tls = match &self.imap.tls {
             Some(tls) if !self.connection.stream.is_tls() => tls.clone(),
             _ => return self.finish_command(tag, Ok(StatusResponse::bad("STARTTLS is not possible"))),
         };

@@ -35,7 +35,8 @@ impl ImapConnection {
     /// Reads and drops the rest of a line. Returns the literal that is announced at the end of the line, if
     /// any.
     async fn drop_line(&mut self) -> Result<Option<LiteralHead>, CloseReason> {
-        let (deadline, mut dropped) = (self.command_deadline(), 0);
+        let deadline = self.command_deadline();
+        let mut dropped = 0;
         loop {
             if let Some(end) = self.input.iter().position(|octet| *octet == b'\n') {
                 let line = self.take_frame(end + 1);

@@ -20,15 +20,15 @@ pub(super) const RETRY: Duration = Duration::from_secs(1);
 impl ImapConnection {
     pub(super) async fn idle(&mut self, tag: &str) -> Result<(), CloseReason> {
         self.output.extend_from_slice(b"+ idling\r\n");
-        let deadline = Instant::now() + Duration::from_secs(self.context.config.idle_timeout_s);
+        let deadline = Instant::now() + Duration::from_secs(self.imap.config.idle_timeout_s);
         if self.session.notify.is_some() {
             return Box::pin(self.idle_with_notifications(tag, deadline)).await;
         }
-        let interval = Duration::from_secs(self.context.config.idle_notice_s);
+        let interval = Duration::from_secs(self.imap.config.idle_notice_s);
         let mut notice = Instant::now() + interval;
         let mut mailbox = self.open_mailbox();
         let mut changes = self.changes();
-        let mut account = self.context.directory.subscribe_to(self.session.account().id);
+        let mut account = self.imap.directory.subscribe_to(self.session.account().id);
         let mut rights = None;
         loop {
             self.check_account().await?;
@@ -102,15 +102,15 @@ impl ImapConnection {
     /// `None` if the watch cannot be set.
     async fn watch_rights(&self) -> Option<Watch> {
         let selected = self.session.selected.as_deref()?;
-        self.context.store.watch_acls(selected.path.account).await.ok()
+        self.imap.store.watch_acls(selected.path.account).await.ok()
     }
 
     /// Sends the changes of the open mailbox to the client. Returns `false` if the mailbox could not be read.
     async fn tell_changes(&mut self, tag: &str) -> Result<bool, CloseReason> {
         let sent = Box::pin(async {
-            let mut call = self.call(tag);
-            call.update_rights().await?;
-            call.refresh_and_send(Expunges::Send).await
+            let mut context = self.command_context(tag);
+            context.update_rights().await?;
+            context.refresh_and_send(Expunges::Send).await
         })
         .await;
         match sent {

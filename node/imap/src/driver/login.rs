@@ -20,12 +20,9 @@ impl ImapConnection {
         if !self.may_log_in() {
             return self.finish_command(tag, Ok(privacy_required()));
         }
-        self.directory_version = self.context.directory.version();
-        let verified = self
-            .context
-            .authenticator
-            .verify(login, password, self.connection.peer.ip(), Protocol::Imap)
-            .await;
+        self.directory_version = self.imap.directory.version();
+        let verified =
+            self.imap.authenticator.verify(login, password, self.connection.peer.ip(), Protocol::Imap).await;
         self.verified(
             tag,
             login,
@@ -50,7 +47,7 @@ impl ImapConnection {
             Err(error) => return self.finish_command(tag, Ok(StatusResponse::bad(error.to_string()))),
         };
         let (mut exchange, mut step) = Exchange::start(mechanism, initial.as_deref());
-        self.directory_version = self.context.directory.version();
+        self.directory_version = self.imap.directory.version();
         let (login, verified) = loop {
             let credentials = match step {
                 Step::Challenge(challenge) => {
@@ -63,7 +60,7 @@ impl ImapConnection {
                 Step::Credentials(credentials) => credentials,
             };
             let peer = self.connection.peer.ip();
-            match self.context.authenticator.authenticate(&credentials, peer, Protocol::Imap).await {
+            match self.imap.authenticator.authenticate(&credentials, peer, Protocol::Imap).await {
                 Ok(Accepted::Continue(next)) => {
                     exchange = next.exchange;
                     step = self.response(&mut exchange, &next.text).await?;
@@ -92,7 +89,7 @@ impl ImapConnection {
         login: &str,
         verified: Result<Accepted, LoginError>,
     ) -> Result<(), CloseReason> {
-        self.context.authenticator.login_ended(Protocol::Imap, self.connection.peer.ip(), &verified);
+        self.imap.authenticator.login_ended(Protocol::Imap, self.connection.peer.ip(), &verified);
         let error = match verified {
             Ok(Accepted::Continue(_)) => return Ok(()),
             Ok(Accepted::Account(account, _)) => {

@@ -38,10 +38,11 @@ impl ImapConnection {
         waiting: Waiting,
     ) -> Result<(), CloseReason> {
         let mut open = self.changes();
-        let mut account = self.context.directory.subscribe_to(self.session.account().id);
-        let interval = Duration::from_secs(self.context.config.idle_notice_s);
+        let mut account = self.imap.directory.subscribe_to(self.session.account().id);
+        let interval = Duration::from_secs(self.imap.config.idle_notice_s);
         let mut notice = (waiting == Waiting::Idle).then(|| Instant::now() + interval);
-        let (mut recheck, mut due) = (Instant::now() + IMAP_NOTIFY_RECHECK, Vec::new());
+        let mut recheck = Instant::now() + IMAP_NOTIFY_RECHECK;
+        let mut due = Vec::new();
         loop {
             self.check_account().await?;
             let is_complete = self.send_notifications(watches, &mut due, waiting).await?;
@@ -76,18 +77,18 @@ impl ImapConnection {
         waiting: Waiting,
     ) -> Result<bool, CloseReason> {
         let sent: CommandResult<()> = Box::pin(async {
-            let mut call = self.call("*");
-            let is_delayed = call.session.notify.as_ref().is_some_and(|notify| notify.delays_expunges());
+            let mut context = self.command_context("*");
+            let is_delayed = context.session.notify.as_ref().is_some_and(|notify| notify.delays_expunges());
             let defers = is_delayed && waiting == Waiting::Command;
-            notify::report_open(&mut call, if defers { Expunges::Defer } else { Expunges::Send }).await?;
+            notify::report_open(&mut context, if defers { Expunges::Defer } else { Expunges::Send }).await?;
             loop {
                 // The watches are added before the mailboxes are read, so that no change is missed.
-                due.extend(watches.add(&call).await?);
+                due.extend(watches.add(&context).await?);
                 if due.iter().any(|target| !matches!(target, Target::Mailbox(_))) {
-                    notify::report_others(&mut call).await?;
+                    notify::report_others(&mut context).await?;
                     due.clear();
                 } else if let Some(Target::Mailbox(mailbox)) = due.last().copied() {
-                    notify::report_one(&mut call, mailbox).await?;
+                    notify::report_one(&mut context, mailbox).await?;
                     due.pop();
                 } else {
                     return Ok(());

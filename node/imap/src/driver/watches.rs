@@ -52,14 +52,14 @@ impl Watches {
 
     /// Adds the missing watches and returns their targets. The caller must read these targets, because they
     /// may have changed before the watches began.
-    pub(super) async fn add(&mut self, call: &CommandContext<'_>) -> CommandResult<Vec<Target>> {
-        let wanted = wanted(call);
+    pub(super) async fn add(&mut self, context: &CommandContext<'_>) -> CommandResult<Vec<Target>> {
+        let wanted = wanted(context);
         if self.targets.len() > wanted.len() + IMAP_NOTIFY_MAILBOXES {
             // Drops the watches that earlier NOTIFY commands have left behind.
             *self = Self::default();
         }
         let missing: Vec<Target> = wanted.difference(&self.targets).copied().collect();
-        let store = &call.context.store;
+        let store = &context.imap.store;
         for target in &missing {
             let target = *target;
             let watch = match target {
@@ -80,10 +80,10 @@ impl Watches {
     }
 }
 
-fn wanted(call: &CommandContext<'_>) -> HashSet<Target> {
+fn wanted(context: &CommandContext<'_>) -> HashSet<Target> {
     let mut wanted = HashSet::new();
-    let Some(notify) = &call.session.notify else { return wanted };
-    let user = call.user();
+    let Some(notify) = &context.session.notify else { return wanted };
+    let user = context.user();
     if !notify.groups.is_empty() {
         wanted.insert(Target::Names(user));
     }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_types::{AccountId, MailboxId, Result};
+use sterna_storage_types::{MailboxKey, Result};
 
 /// Maximum number of mailboxes for which the `\Recent` state is cached. Each entry takes about 30 octets.
 const IMAP_RECENT_MARKS: usize = 100_000;
@@ -13,7 +13,7 @@ const IMAP_RECENT_MARKS: usize = 100_000;
 /// Caches a mark for each mailbox. The mark is a UID: all messages with lower UIDs were already reported to a
 /// session as recent.
 #[derive(Debug, Default)]
-pub struct RecentMarks(Mutex<HashMap<(AccountId, MailboxId), u32>>);
+pub struct RecentMarks(Mutex<HashMap<MailboxKey, u32>>);
 
 impl RecentMarks {
     /// Returns the first UID that has not been reported as recent yet. The result is at most `uid_next`, the
@@ -21,7 +21,7 @@ impl RecentMarks {
     pub async fn first(
         &self,
         store: &MailStore,
-        mailbox: (AccountId, MailboxId),
+        mailbox: MailboxKey,
         uid_next: u32,
         claims: bool,
     ) -> Result<u32> {
@@ -29,8 +29,8 @@ impl RecentMarks {
             return Ok(uid_next);
         }
         let first = match claims {
-            true => store.claim_recent(mailbox.0, mailbox.1, uid_next).await?,
-            false => store.first_recent(mailbox.0, mailbox.1).await?,
+            true => store.claim_recent(mailbox.account, mailbox.mailbox, uid_next).await?,
+            false => store.first_recent(mailbox.account, mailbox.mailbox).await?,
         };
         // A mark never moves back, so a stale mark in this cache only costs another read from the store.
         self.remember(mailbox, if claims { first.max(uid_next) } else { first });
@@ -38,12 +38,12 @@ impl RecentMarks {
     }
 
     /// Returns whether this node knows that all messages below `uid_next` were already reported as recent.
-    pub fn covers(&self, mailbox: (AccountId, MailboxId), uid_next: u32) -> bool {
+    pub fn covers(&self, mailbox: MailboxKey, uid_next: u32) -> bool {
         self.0.lock().get(&mailbox).is_some_and(|mark| *mark >= uid_next)
     }
 
     /// Stores a mark. A full cache is emptied first, which costs one more read for each mailbox.
-    fn remember(&self, mailbox: (AccountId, MailboxId), mark: u32) {
+    fn remember(&self, mailbox: MailboxKey, mark: u32) {
         let mut marks = self.0.lock();
         if marks.len() >= IMAP_RECENT_MARKS {
             marks.clear();
@@ -54,13 +54,15 @@ impl RecentMarks {
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_types::{AccountId, MailboxId};
+
     use super::*;
 
     #[test]
     fn full_cache_is_emptied() {
         let marks = RecentMarks::default();
         for number in 0..IMAP_RECENT_MARKS as u64 + 2 {
-            marks.remember((AccountId(1), MailboxId(number)), 1);
+            marks.remember(MailboxKey { account: AccountId(1), mailbox: MailboxId(number) }, 1);
         }
         assert_eq!(marks.0.lock().len(), 2);
     }

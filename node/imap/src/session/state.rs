@@ -79,14 +79,14 @@ impl Session {
 
     /// Returns an error unless the session is in the required state.
     pub(crate) fn check_state(&self, required: RequiredState) -> Result<(), StatusResponse> {
-        let stage = self.state();
+        let state = self.state();
         match required {
             RequiredState::Any => Ok(()),
-            RequiredState::NoLogin if stage == State::NotAuthenticated => Ok(()),
+            RequiredState::NoLogin if state == State::NotAuthenticated => Ok(()),
             RequiredState::NoLogin => Err(StatusResponse::bad("Already logged in")),
-            RequiredState::Login if stage >= State::Authenticated => Ok(()),
+            RequiredState::Login if state >= State::Authenticated => Ok(()),
             RequiredState::Login => Err(StatusResponse::bad("Log in first")),
-            RequiredState::Selected if stage == State::Selected => Ok(()),
+            RequiredState::Selected if state == State::Selected => Ok(()),
             RequiredState::Selected => Err(StatusResponse::bad("No mailbox selected")),
         }
     }

@@ -12,14 +12,14 @@ use sterna_storage_stores::directory::Account;
 use sterna_storage_types::Credential;
 
 use super::capabilities::{self, JMAP_CALLS};
-use super::dispatch::{Method, Responses};
+use super::dispatch::Method;
 use super::references::{Response, resolve};
 use crate::context::JmapContext;
 use crate::protocol::error::{MethodError, MethodResult, shortened};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::json_size::{memory_octets, parsed_octets, quoted_octets, text_octets};
 use crate::protocol::request_budget::{Held, Output, RequestBudget};
-use crate::request::Request;
+use crate::request::{Request, Responses};
 
 /// Time limit for running the method calls of a request, after the request has been read. A search in the
 /// text of a large account can take a good part of that time.
@@ -156,7 +156,8 @@ pub(crate) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(V
 /// Runs the calls one after the other. Adds their responses to the object `response`, and returns its text, which
 /// stays charged until it is dropped.
 pub(crate) async fn answer(
-    (context, budget): (&JmapContext, &RequestBudget),
+    context: &JmapContext,
+    budget: &RequestBudget,
     Caller { account, credential, peer }: Caller<'_>,
     given: RequestObject,
     mut response: Value,
@@ -180,7 +181,7 @@ pub(crate) async fn answer(
     };
     let calls = async {
         for (name, arguments, id) in given.method_calls {
-            if let Err(error) = responses.call(&mut request, (&name, arguments, &id)).await {
+            if let Err(error) = responses.call(&mut request, &name, arguments, &id).await {
                 responses.add_error(error, id);
             }
             budget.trim().await;
@@ -211,11 +212,14 @@ impl ResponseList {
     async fn call(
         &mut self,
         request: &mut Request<'_>,
-        (name, arguments, id): (&str, Map<String, Value>, &str),
+        name: &str,
+        arguments: Map<String, Value>,
+        id: &str,
     ) -> MethodResult<()> {
         let budget = request.budget.clone();
         budget.check_output(0)?;
-        let (method, copies) = (Method::named(name)?, budget.output());
+        let method = Method::named(name)?;
+        let copies = budget.output();
         let arguments = Value::Object(resolve(arguments, &self.list, &copies).await?);
         let converted = budget.hold(copies.octets()).await?;
         let Responses { own, email_set } = method.call(request, arguments).await?;

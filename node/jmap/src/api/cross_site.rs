@@ -44,7 +44,8 @@ impl OtherSites {
             // Older browsers send no `Sec-Fetch-Mode`. Their forms are recognized by `Accept: text/html`.
             None => text("accept").is_some_and(|types| types.starts_with("text/html")),
         };
-        let (is_basic, media_type) = (first("authorization", ' ') == "basic", first("content-type", ';'));
+        let is_basic = first("authorization", ' ') == "basic";
+        let media_type = first("content-type", ';');
         let has_form_type = media_type.is_empty() || FORM_TYPES.iter().any(|one| media_type.starts_with(one));
         match self {
             Self::Nothing => Some("pages of other sites cannot open a WebSocket"),

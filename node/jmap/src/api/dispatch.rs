@@ -7,27 +7,8 @@ use super::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SUBMISSION, VACATION};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::rights::Right;
-use crate::request::Request;
+use crate::request::{Request, Responses};
 use crate::{email, methods, push};
-
-/// What a method returns.
-pub(crate) struct Responses {
-    pub(crate) own: Value,
-    /// The response of an `Email/set` that the method has called implicitly.
-    pub(crate) email_set: Option<Value>,
-}
-
-impl From<Value> for Responses {
-    fn from(own: Value) -> Self {
-        Self { own, email_set: None }
-    }
-}
-
-impl From<(Value, Option<Value>)> for Responses {
-    fn from((own, email_set): (Value, Option<Value>)) -> Self {
-        Self { own, email_set }
-    }
-}
 
 /// A row of the table.
 pub(crate) struct Method {

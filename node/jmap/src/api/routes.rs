@@ -19,6 +19,7 @@ use axum::{Json, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanism, Proof};
@@ -270,7 +271,8 @@ async fn call(
         session(&account, &base(&context, is_public, &parts.headers), context.message_octets())["state"]
             .take();
     let peer = Peer { address: client.peer, tls: None };
-    let (context, caller) = (&*context, Caller { account, credential, peer: &peer });
+    let context = &*context;
+    let caller = Caller { account, credential, peer: &peer };
     let work = |budget: RequestBudget| async move {
         let body = match read(&budget, &mut pieces).await {
             Ok(body) => body,
@@ -279,8 +281,9 @@ async fn call(
         let answer = async {
             let (request, _held) = calls::parse_json(&budget, &body).await?;
             drop(body);
-            let (request, response) = (RequestObject::from_value(request)?, json!({"sessionState": state}));
-            Ok(calls::answer((context, &budget), caller, request, response).await?)
+            let request = RequestObject::from_value(request)?;
+            let response = json!({"sessionState": state});
+            Ok(calls::answer(context, &budget, caller, request, response).await?)
         };
         let answer = answer.await;
         budget.trim().await;
@@ -450,11 +453,8 @@ async fn download(
 
 /// Encodes a file name (RFC 5987 §3.2).
 fn encoded(name: &str) -> String {
-    let encode = |octet: u8| match octet {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'_' => char::from(octet).to_string(),
-        _ => format!("%{octet:02X}"),
-    };
-    name.bytes().map(encode).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
+    utf8_percent_encode(name, ESCAPED).to_string()
 }
 
 #[derive(Deserialize)]

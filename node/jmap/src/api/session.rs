@@ -10,7 +10,8 @@ use crate::store::state;
 /// Returns the session object. All URLs in it are absolute and begin with `base`, because some clients do not
 /// accept relative URLs.
 pub(crate) fn session(account: &Account, base: &str, message_octets: u64) -> Value {
-    let (id, address) = (ids::account(account.id), account.address.to_string());
+    let id = ids::account(account.id);
+    let address = account.address.to_string();
     let mut session = json!({
         "capabilities": capabilities::server(message_octets, base),
         "accounts": {

@@ -94,7 +94,8 @@ impl Session {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         const LOGGED_OUT: Option<(CloseCode, &str)> = Some((CloseCode::Policy, "log in again"));
-        let (drain, period) = (self.context.services.drain.clone(), JMAP_PUSH_CHECK_INTERVAL);
+        let drain = self.context.services.drain.clone();
+        let period = JMAP_PUSH_CHECK_INTERVAL;
         let (mut events, mut is_silent): (Events, _) = (stream::pending().boxed(), false);
         let mut pings = interval_at(Instant::now() + period, period);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -200,7 +201,7 @@ impl Session {
                 let request = RequestObject::from_value(message)?;
                 let caller =
                     Caller { account: self.account.clone(), credential: self.credential, peer: &self.peer };
-                return Ok(Some(calls::answer((&self.context, budget), caller, request, response).await?));
+                return Ok(Some(calls::answer(&self.context, budget, caller, request, response).await?));
             }
             Some("WebSocketPushEnable") => {
                 let PushEnable { data_types: types, push_state: last_id } =

@@ -123,7 +123,10 @@ impl<'c> EmailBuilder<'c> {
     async fn body(&mut self, properties: Vec<Option<Value>>) -> Result<MimePart<'static>, SetError> {
         let mut properties = properties.into_iter().map(|value| value.filter(|value| !value.is_null()));
         let mut next = || properties.next().flatten();
-        let (structure, text, html, attachments) = (next(), next(), next(), next());
+        let structure = next();
+        let text = next();
+        let html = next();
+        let attachments = next();
         if let Some(structure) = structure {
             if text.is_some() || html.is_some() || attachments.is_some() {
                 return Err(SetError::invalid(["bodyStructure"], "cannot be combined with lists of parts"));
@@ -181,9 +184,14 @@ impl<'c> EmailBuilder<'c> {
             Some(Value::String(text)) => Some(clean(&text)),
             _ => None,
         };
-        let (id, blob, kind) = (take("partId"), take("blobId"), take("type"));
-        let (name, disposition, cid) = (take("name"), take("disposition"), take("cid"));
-        let (location, charset) = (take("location"), take("charset"));
+        let id = take("partId");
+        let blob = take("blobId");
+        let kind = take("type");
+        let name = take("name");
+        let disposition = take("disposition");
+        let cid = take("cid");
+        let location = take("location");
+        let charset = take("charset");
         let inner = part.remove("subParts").filter(|value| !value.is_null());
         let language = part.remove("language").filter(|value| !value.is_null());
         part.remove("size");

@@ -78,7 +78,7 @@ impl EmailChanges {
             return Err(cannot());
         }
         let mut changes = Self::default();
-        let messages = changes.collect(request, (&since, &folders), most).await?;
+        let messages = changes.collect(request, &since, &folders, most).await?;
         let mut known: BTreeMap<EmailId, (bool, MailboxId, Uid)> = BTreeMap::new();
         let store = request.store();
         let ids: Vec<_> =
@@ -116,7 +116,8 @@ impl EmailChanges {
     async fn collect(
         &mut self,
         request: &Request<'_>,
-        (since, folders): (&EmailState, &Folders),
+        since: &EmailState,
+        folders: &Folders,
         most: usize,
     ) -> MethodResult<Vec<ChangedMessage>> {
         let current = EmailState::of(folders);

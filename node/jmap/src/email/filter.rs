@@ -214,7 +214,8 @@ impl Filter {
         let sets = 2 + 4 * usize::from(self.needs_threads()) + self.texts.len();
         let _held = request.budget.hold(rows.list.len() * sets * 2 * size_of::<usize>()).await?;
         let mut data = KnownData { rows, threads: self.threads(rows), texts: None };
-        let (mut found, mut undecided) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut undecided = Vec::new();
         for (position, row) in rows.list.iter().enumerate() {
             request.budget.pause().await;
             match self.expression.evaluate(&|condition| condition.matches(position, row, &data)) {
@@ -339,7 +340,8 @@ impl Quantity {
 
 /// Splits a text into words and quoted phrases, each of which must be found.
 fn words(text: &str) -> Vec<String> {
-    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut words = Vec::new();
+    let mut word = String::new();
     let mut quote = None;
     let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {

@@ -46,7 +46,9 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     if wanted.len() > JMAP_OBJECTS_IN_GET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let (mut known, mut not_found, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    let mut known = Vec::new();
+    let mut not_found = Vec::new();
+    let mut seen = HashSet::new();
     for id in wanted.iter().filter(|id| seen.insert(*id)) {
         match request.resolve(id).and_then(|id| id.parse::<EmailId>().ok()) {
             Some(id) => known.push(id),
@@ -57,7 +59,8 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     let missing =
         known.iter().zip(&emails).filter(|(_, email)| email.is_none()).map(|(id, _)| id.to_string());
     not_found.extend(missing);
-    let (emails, output) = (emails.into_iter().flatten().collect::<Vec<_>>(), request.budget.output());
+    let emails = emails.into_iter().flatten().collect::<Vec<_>>();
+    let output = request.budget.output();
     let mut list = Vec::with_capacity(emails.len());
     for step in emails.chunks(JMAP_PARALLEL_READS) {
         let step = step.iter().map(|email| object(request, &properties, &folders, email, &output));
@@ -130,7 +133,8 @@ pub(crate) async fn thread_of(request: &Request<'_>, email: &Email) -> MethodRes
 }
 
 async fn load_summary(request: &Request<'_>, email: &Email) -> MethodResult<LoadedSummary> {
-    let (mailbox, uid) = (email.record.mailbox, email.record.uid);
+    let mailbox = email.record.mailbox;
+    let uid = email.record.uid;
     let loader = MessageLoader { context: request.context.mailboxes(), account: request.id(), mailbox };
     let message = MessageRecords { uid, record: Some(email.record.clone()), summary: None };
     loader.summary(&message).await?.ok_or_else(|| MethodError::new(ErrorType::ServerUnavailable))
@@ -156,8 +160,10 @@ pub(crate) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResu
     if blob_ids.len() > JMAP_OBJECTS_IN_GET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let (blobs, output) = (request.blobs(), request.budget.output());
-    let (mut parsed, mut not_found) = (Map::new(), Vec::new());
+    let blobs = request.blobs();
+    let output = request.budget.output();
+    let mut parsed = Map::new();
+    let mut not_found = Vec::new();
     for text in blob_ids {
         if parsed.contains_key(&text) {
             continue;

@@ -46,7 +46,8 @@ pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodRes
     let expected = if_in_state.filter(|state| !old.is_known_by(state));
     let old = old.encode();
     check_state(expected.as_deref(), &old)?;
-    let (mut created, mut not_created) = (Map::new(), Map::new());
+    let mut created = Map::new();
+    let mut not_created = Map::new();
     for (key, email) in emails {
         match Box::pin(import_one(request, &folders, email)).await {
             Ok(email) => {

@@ -42,7 +42,8 @@ pub(crate) struct NewEmail {
 
 /// Stores an Email, and returns the properties that are reported to the client.
 pub(crate) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value, SetError> {
-    let (store, account) = (request.store(), request.id());
+    let store = request.store();
+    let account = request.id();
     let mut mailboxes = new.mailboxes.into_iter();
     let Some(first) = mailboxes.next() else {
         return Err(SetError::invalid(["mailboxIds"], "no mailbox is given"));

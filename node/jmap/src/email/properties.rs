@@ -93,7 +93,9 @@ impl EmailProperties {
             // The last two properties of `CONTENT` are returned only on request.
             metadata.chain(&CONTENT[..17]).map(|name| (*name).to_owned()).collect()
         };
-        let (mut metadata, mut content, mut headers) = (Vec::new(), Vec::new(), Vec::new());
+        let mut metadata = Vec::new();
+        let mut content = Vec::new();
+        let mut headers = Vec::new();
         for property in arguments.properties.unwrap_or_else(usual) {
             if METADATA.contains(&&*property) {
                 metadata.push(property);
@@ -200,7 +202,8 @@ impl MessageView<'_> {
         properties: &EmailProperties,
         out: &mut Map<String, Value>,
     ) -> MethodResult<()> {
-        let (structure, output) = (&self.summary.structure, self.output);
+        let structure = &self.summary.structure;
+        let output = self.output;
         let header_octets =
             |part: &Part<'_>| READ_HEADER_OCTETS.min(part.header.end - part.header.start) as usize;
         let mut held = output.budget().hold(0).await?;
@@ -256,7 +259,8 @@ impl MessageView<'_> {
     /// Returns a property that comes from the envelope, the references or the preview.
     async fn of_summary(&self, name: &str) -> MethodResult {
         type Parser = fn(Option<&[u8]>) -> Value;
-        let (summary, envelope) = (self.summary, &self.summary.envelope);
+        let summary = self.summary;
+        let envelope = &self.summary.envelope;
         let (field, parse): (_, Parser) = match name {
             "sender" => return self.addresses(&envelope.sender).await,
             "from" => return self.addresses(&envelope.from).await,
@@ -339,7 +343,8 @@ impl MessageView<'_> {
 /// Returns the `EmailBodyValue` of a text part, from the beginning of its encoded body.
 fn body_value(part: &Part<'_>, encoded: &[u8], max_octets: u64) -> Value {
     let is_cut = part.octets() > JMAP_BODY_VALUE_OCTETS;
-    let (mut decoded, decoder) = (Vec::with_capacity(encoded.len()), Decoder::new(&part.encoding));
+    let mut decoded = Vec::with_capacity(encoded.len());
+    let decoder = Decoder::new(&part.encoding);
     let is_unknown = decoder.is_none();
     let mut decoder = decoder.unwrap_or_else(Decoder::identity);
     decoder.push(encoded, &mut decoded);

@@ -49,7 +49,9 @@ const ROW_OCTETS: usize = size_of::<Row>() + 48;
 impl EmailRows {
     /// Reads the Emails of all mailboxes, or of a single one.
     pub(crate) async fn read(request: &Request<'_>, only: Option<MailboxId>) -> MethodResult<Self> {
-        let (context, account, mut finder) = (request.context, request.id(), request.finder());
+        let context = request.context;
+        let account = request.id();
+        let mut finder = request.finder();
         let mut mailboxes = Vec::new();
         let wanted = match only {
             Some(mailbox) => vec![mailbox],
@@ -60,7 +62,8 @@ impl EmailRows {
         }
         let messages: usize = mailboxes.iter().map(|(_, snapshot)| snapshot.len() as usize).sum();
         let held = request.budget.hold(messages * ROW_OCTETS).await?;
-        let (mut list, mut known) = (Vec::<Row>::with_capacity(messages), HashMap::with_capacity(messages));
+        let mut list = Vec::<Row>::with_capacity(messages);
+        let mut known = HashMap::with_capacity(messages);
         for (position, (mailbox, snapshot)) in mailboxes.iter().enumerate() {
             let key = MailboxKey { account, mailbox: *mailbox };
             let messages = context.lists.read(context.mailboxes(), key, snapshot, &request.budget).await?;

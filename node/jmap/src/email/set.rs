@@ -50,7 +50,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         Box::pin(destroy_all(request, destroy, &mut results)).await?;
     }
     let new = state::EmailState::of(&request.folders().await?).encode();
-    Ok(results.into_value(&ids::account(request.id()), (&old, &new)))
+    Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 
 async fn create(request: &Request<'_>, folders: &Folders, email: Value) -> Result<Value, SetError> {
@@ -211,7 +211,8 @@ impl Changes {
 
     /// Applies the changes. Returns the Emails for which a change failed.
     async fn apply(self, request: &Request<'_>) -> MethodResult<HashMap<EmailId, SetError>> {
-        let (store, account) = (request.store(), request.id());
+        let store = request.store();
+        let account = request.id();
         let mut failed = HashMap::new();
         let mut note = |group: &Group, result: sterna_storage_types::Result<()>| {
             if let Err(error) = result {
@@ -269,7 +270,8 @@ async fn update_all(
     update: Map<String, Value>,
     results: &mut SetResults,
 ) -> MethodResult<()> {
-    let (mut known, mut patches) = (Vec::new(), Vec::new());
+    let mut known = Vec::new();
+    let mut patches = Vec::new();
     for (key, patch) in update {
         match request.resolve(&key).and_then(|id| id.parse::<EmailId>().ok()) {
             Some(id) => {
@@ -280,7 +282,8 @@ async fn update_all(
         }
     }
     let emails = request.finder().find(&known).await?;
-    let (mut changes, mut accepted) = (Changes::default(), Vec::new());
+    let mut changes = Changes::default();
+    let mut accepted = Vec::new();
     let mut held = request.budget.hold(0).await?;
     for ((key, patch), email) in patches.into_iter().zip(emails) {
         let Some(email) = email else {
@@ -312,7 +315,8 @@ async fn destroy_all(
     destroy: Vec<String>,
     results: &mut SetResults,
 ) -> MethodResult<()> {
-    let (mut known, mut keys) = (Vec::new(), Vec::new());
+    let mut known = Vec::new();
+    let mut keys = Vec::new();
     for key in destroy {
         match request.resolve(&key).and_then(|id| id.parse::<EmailId>().ok()) {
             Some(id) => {
@@ -323,7 +327,8 @@ async fn destroy_all(
         }
     }
     let emails = request.finder().find(&known).await?;
-    let (mut changes, mut accepted) = (Changes::default(), Vec::new());
+    let mut changes = Changes::default();
+    let mut accepted = Vec::new();
     for (key, email) in keys.into_iter().zip(emails) {
         let Some(email) = email else {
             results.destroy(key, Err(SetError::not_found()));

@@ -49,8 +49,9 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         };
         filter.texts().iter().filter(|(scope, _)| is_wanted(scope)).map(|(_, text)| folded(text)).collect()
     };
-    let (of_subject, of_body): (Vec<String>, Vec<String>) = (words(true), words(false));
-    let (mut known, mut not_found) = (Vec::new(), Vec::new());
+    let words = SearchWords { of_subject: words(true), of_body: words(false) };
+    let mut known = Vec::new();
+    let mut not_found = Vec::new();
     for id in email_ids {
         match id.parse::<EmailId>() {
             Ok(id) => known.push(id),
@@ -67,13 +68,12 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         "maxBodyValueBytes": SEARCHED_OCTETS,
     });
     let properties = EmailProperties::new(arguments(wanted)?, false)?;
+    let source = TextSource { folders, properties };
     let (mut list, mut emails) = (Vec::new(), emails.into_iter().flatten());
     let output = request.budget.output();
     loop {
         let step = emails.by_ref().take(JMAP_PARALLEL_READS);
-        let words = (&of_subject[..], &of_body[..]);
-        let step: Vec<_> =
-            step.map(|email| snippet(request, (&folders, &properties), email, words, &output)).collect();
+        let step: Vec<_> = step.map(|email| snippet(request, &source, email, &words, &output)).collect();
         if step.is_empty() {
             break;
         }
@@ -86,23 +86,37 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     ]))
 }
 
+/// The folded words that are highlighted.
+struct SearchWords {
+    of_subject: Vec<String>,
+    of_body: Vec<String>,
+}
+
+/// What is needed to read the subject and the text of an Email.
+struct TextSource {
+    folders: Folders,
+    properties: EmailProperties,
+}
+
 async fn snippet(
     request: &Request<'_>,
-    (folders, properties): (&Folders, &EmailProperties),
+    source: &TextSource,
     email: Email,
-    (of_subject, of_body): (&[String], &[String]),
+    words: &SearchWords,
     output: &Output,
 ) -> MethodResult {
+    let SearchWords { of_subject, of_body } = words;
     let id = email.id.to_string();
     if of_subject.is_empty() && of_body.is_empty() {
         return Ok(json!({"emailId": id, "subject": null, "preview": null}));
     }
     let read = request.budget.output();
-    let object = get::object(request, properties, folders, &email, &read).await?;
+    let object = get::object(request, &source.properties, &source.folders, &email, &read).await?;
     let subject = object["subject"].as_str().unwrap_or_default();
     // Each octet may become an entity between two tags, in a string that has twice the capacity it needs.
     let subject = output.build(40 * subject.len(), || marked(subject, of_subject, usize::MAX).into()).await?;
-    let (none, mut found) = (Map::new(), None);
+    let none = Map::new();
+    let mut found = None;
     for value in object["bodyValues"].as_object().unwrap_or(&none).values() {
         let text = value["value"].as_str().unwrap_or_default();
         let _copies = request.budget.hold(4 * text.len()).await?;
@@ -129,7 +143,9 @@ fn preview(text: &str, words: &[String]) -> Option<String> {
 /// Returns HTML in which the words are marked, or `None` if the text contains none of the words. The HTML is
 /// at most `max` octets long. The words must be [`folded`].
 fn marked(text: &str, words: &[String], max: usize) -> Option<String> {
-    let (mut out, mut at, mut is_found) = (String::new(), 0, false);
+    let mut out = String::new();
+    let mut at = 0;
+    let mut is_found = false;
     let folded = folded(text);
     let mut matches = matches(&folded, words).peekable();
     while let Some(character) = text[at..].chars().next() {

@@ -81,14 +81,15 @@ pub(crate) async fn sorted(
     let mut columns: Vec<(bool, HashMap<usize, Key>)> = Vec::new();
     for criterion in sort {
         held.add(found.len() * KEY_OCTETS).await?;
-        columns.push((criterion.is_ascending, column(request, (rows, &found), criterion, &mut held).await?));
+        columns.push((criterion.is_ascending, column(request, rows, &found, criterion, &mut held).await?));
     }
     let compare = |one: &usize, other: &usize| {
         let mut by_columns = columns.iter().map(|(is_ascending, keys)| {
             let order = keys.get(one).cmp(&keys.get(other));
             if *is_ascending { order } else { order.reverse() }
         });
-        let (one, other) = (&rows.list[*one], &rows.list[*other]);
+        let one = &rows.list[*one];
+        let other = &rows.list[*other];
         // Ties are broken by date and id, so that the order is the same each time and on every node.
         let newest = other.received_ms.cmp(&one.received_ms).then_with(|| other.id.cmp(&one.id));
         by_columns.find(|order| *order != Ordering::Equal).unwrap_or(newest)
@@ -99,7 +100,8 @@ pub(crate) async fn sorted(
 
 async fn column(
     request: &Request<'_>,
-    (rows, found): (&EmailRows, &[usize]),
+    rows: &EmailRows,
+    found: &[usize],
     criterion: &Comparator,
     held: &mut Held,
 ) -> MethodResult<HashMap<usize, Key>> {
@@ -123,7 +125,8 @@ async fn column(
         }
         "allInThreadHaveKeyword" | "someInThreadHaveKeyword" => {
             let _threads = request.budget.hold(rows.list.len() * 2 * KEY_OCTETS).await?;
-            let (flag, mut threads) = (flag()?, HashMap::new());
+            let flag = flag()?;
+            let mut threads = HashMap::new();
             for row in &rows.list {
                 threads.entry(row.thread).or_insert_with(Vec::new).push(&row.flags);
             }
@@ -135,18 +138,24 @@ async fn column(
             numbers(&|at| holds[&rows.list[at].thread].into())
         }
         "from" | "to" | "subject" => {
-            texts(request, (rows, found), &criterion.property, collation, held).await?
+            texts(request, rows, found, TextOrder { property: &criterion.property, collation }, held).await?
         }
         other => return Err(unsupported(other)),
     })
 }
 
+/// A criterion that compares texts.
+struct TextOrder<'c> {
+    property: &'c str,
+    collation: Collation,
+}
+
 /// Reads the sort keys for `from`, `to` or `subject` from the summaries, one mailbox at a time.
 async fn texts(
     request: &Request<'_>,
-    (rows, found): (&EmailRows, &[usize]),
-    property: &str,
-    collation: Collation,
+    rows: &EmailRows,
+    found: &[usize],
+    order: TextOrder<'_>,
     held: &mut Held,
 ) -> MethodResult<HashMap<usize, Key>> {
     let mut by_mailbox: HashMap<usize, HashMap<Uid, usize>> = HashMap::new();
@@ -165,10 +174,10 @@ async fn texts(
             // If the summary was too large to be stored, the message is sorted by an empty text.
             let text = match summary.is_empty() {
                 true => String::new(),
-                false => text(&Summary::decode(&summary)?, property),
+                false => text(&Summary::decode(&summary)?, order.property),
             };
             let text: String = text.chars().take(COMPARED_CHARACTERS).collect();
-            let key = collation.key(&text);
+            let key = order.collation.key(&text);
             held.add(key.capacity()).await?;
             keys.insert(*position, Key::Text(key));
         }

@@ -75,7 +75,7 @@ pub(crate) async fn upload(request: &mut Request<'_>, given: Value) -> MethodRes
             Err(error) => drop(results.not_created.insert(name, error.into_value())),
         }
     }
-    let mut response = results.into_value(&ids::account(request.id()), ("", ""));
+    let mut response = results.into_value(&ids::account(request.id()), "", "");
     response.as_object_mut().expect("an object").retain(|name, _| !name.ends_with("State"));
     Ok(response)
 }
@@ -122,7 +122,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
                     SetError::new(ErrorType::BlobNotFound, "there is no such file")
                         .with("notFound", vec![id.clone()])
                 };
-                let part = load(request, &id, (offset, length), true).await?.ok_or_else(missing)?;
+                let part = load(request, &id, offset, length, true).await?.ok_or_else(missing)?;
                 if part.is_truncated {
                     return Err(invalid("the range extends beyond the end of the file"));
                 }
@@ -158,7 +158,8 @@ struct Selected {
 async fn load(
     request: &Request<'_>,
     id: &str,
-    (offset, length): (Option<u64>, Option<u64>),
+    offset: Option<u64>,
+    length: Option<u64>,
     needs_octets: bool,
 ) -> MethodResult<Option<Selected>> {
     let blobs = request.blobs();
@@ -212,10 +213,12 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     get.properties.get_or_insert_with(|| vec!["data".to_owned(), "size".to_owned()]);
     let wanted = get.ids.as_ref().ok_or_else(|| MethodError::invalid("ids is missing"))?;
     let needs_octets = get.properties.iter().flatten().any(|name| name != "id" && name != "size");
-    let (mut list, mut not_found, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    let mut list = Vec::new();
+    let mut not_found = Vec::new();
+    let mut seen = HashSet::new();
     let output = request.budget.output();
     for text in wanted.iter().filter(|text| seen.insert(*text)) {
-        let found = load(request, text, (offset, length), needs_octets).await?;
+        let found = load(request, text, offset, length, needs_octets).await?;
         let Some(Selected { id, size, octets, is_truncated }) = found else {
             not_found.push(text.clone());
             continue;
@@ -241,7 +244,8 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
 
 /// Returns the requested properties of the selected octets: text, base64 and digests.
 fn describe(octets: &[u8], get: &GetArguments) -> Value {
-    let (mut object, text) = (json!({}), std::str::from_utf8(octets).ok());
+    let mut object = json!({});
+    let text = std::str::from_utf8(octets).ok();
     if get.wants("data") || get.wants("data:asText") {
         object["data:asText"] = text.into();
         if text.is_none() {
@@ -278,7 +282,9 @@ pub(crate) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult 
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let names: HashSet<&str> = type_names.iter().map(String::as_str).collect();
-    let (folders, mut finder, mut list) = (request.folders().await?, request.finder(), Vec::new());
+    let folders = request.folders().await?;
+    let mut finder = request.finder();
+    let mut list = Vec::new();
     let output = request.budget.output();
     for text in ids {
         let email = match request.blobs().id(&text).map(|id| id.source) {

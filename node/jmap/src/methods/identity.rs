@@ -25,7 +25,8 @@ pub(crate) struct Identity {
 
 /// Returns the account's address, then the aliases that deliver to the account.
 pub(crate) async fn identities(request: &Request<'_>) -> MethodResult<Vec<Identity>> {
-    let (directory, own) = (&request.context.services.directory, &request.account.address);
+    let directory = &request.context.services.directory;
+    let own = &request.account.address;
     let mut addresses = vec![own.clone()];
     let mut after = None;
     for _ in 0..ADMIN_SEARCHED_RECORDS / DIRECTORY_PAGE_ITEMS {
@@ -95,7 +96,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     }
     given.update.unwrap_or_default().into_iter().for_each(|(id, _)| results.update(id, Err(forbidden())));
     given.destroy.unwrap_or_default().into_iter().for_each(|id| results.destroy(id, Err(forbidden())));
-    Ok(results.into_value(&ids::account(request.id()), (&state, &state)))
+    Ok(results.into_value(&ids::account(request.id()), &state, &state))
 }
 
 /// Returns the identity that a client names.

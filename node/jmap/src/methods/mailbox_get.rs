@@ -104,14 +104,16 @@ async fn counts(
     folders: &Folders,
     with_threads: bool,
 ) -> MethodResult<HashMap<MailboxId, Counts>> {
-    let (context, mut finder) = (&request.context, request.finder());
+    let context = &request.context;
+    let mut finder = request.finder();
     let mut counts: HashMap<MailboxId, Counts> = HashMap::new();
     let mut threads: Vec<(MailboxId, bool, HashSet<ThreadId>)> = Vec::new();
     // Threads with unread Emails: outside the trash at index 0, and in the trash at index 1.
     let mut unread: [HashSet<ThreadId>; 2] = Default::default();
     let mut held = request.budget.hold(0).await?;
     for folder in &folders.list {
-        let (id, is_trash) = (folder.mailbox.id, folder.role == Some("trash"));
+        let id = folder.mailbox.id;
+        let is_trash = folder.role == Some("trash");
         let Some(snapshot) = finder.snapshot(id).await? else { continue };
         let mailbox = MailboxKey { account: request.id(), mailbox: id };
         let list = match with_threads {
@@ -119,7 +121,8 @@ async fn counts(
             false => None,
         };
         held.add(if with_threads { snapshot.len() as usize * 4 * size_of::<ThreadId>() } else { 0 }).await?;
-        let (mut of_mailbox, mut counted) = (HashSet::new(), Counts::default());
+        let mut of_mailbox = HashSet::new();
+        let mut counted = Counts::default();
         for message in snapshot.messages() {
             request.budget.pause().await;
             if message.flags.contains(SystemFlag::Deleted) {
@@ -154,7 +157,9 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let folders = request.folders().await?;
     let current = MailboxState::of(&folders);
     let new = old.towards(&current, most);
-    let (mut created, mut updated, mut only_counts) = (Vec::new(), Vec::new(), true);
+    let mut created = Vec::new();
+    let mut updated = Vec::new();
+    let mut only_counts = true;
     for folder in &folders.list {
         let uid_validity = folder.mailbox.uid_validity;
         match (old.mailbox(uid_validity), new.mailbox(uid_validity)) {
@@ -232,7 +237,8 @@ pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
     let old = old.ok_or_else(|| MethodError::new(ErrorType::CannotCalculateChanges))?;
     let folders = request.folders().await?;
     let new = MailboxState::of(&folders);
-    let (mut removed, mut added) = (Vec::new(), Vec::new());
+    let mut removed = Vec::new();
+    let mut added = Vec::new();
     let results = results(request, &given.query, &folders).await?;
     if old != new {
         let id = |uid_validity| sterna_gateway_message::mailbox_id(request.id(), uid_validity);
@@ -290,7 +296,8 @@ async fn results(
         path.reverse();
         path
     };
-    let (mut keyed, mut held) = (Vec::with_capacity(found.len()), request.budget.hold(0).await?);
+    let mut keyed = Vec::with_capacity(found.len());
+    let mut held = request.budget.hold(0).await?;
     for folder in found {
         let keys: Vec<Key> = path(folder);
         held.add(keys.iter().map(Key::octets).sum()).await?;

@@ -66,14 +66,15 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         results.destroy(id, result);
     }
     let new = MailboxState::of(&folders).encode();
-    Ok(results.into_value(&ids::account(request.id()), (&old, &new)))
+    Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 
 /// Returns the full name of a mailbox, given its parent and the last level of its name.
 fn full_name(
     request: &Request<'_>,
     folders: &Folders,
-    (parent, name): (Option<&str>, &str),
+    parent: Option<&str>,
+    name: &str,
 ) -> Result<MailboxName, SetError> {
     let invalid = |why: &str| SetError::invalid(["name"], why);
     if name.is_empty() || name.contains('/') {
@@ -101,7 +102,7 @@ async fn create(request: &Request<'_>, folders: &Folders, properties: &Value) ->
         return Err(SetError::invalid(unknown, "these properties cannot be set"));
     }
     let text = |name: &str| properties.get(name).and_then(Value::as_str);
-    let name = full_name(request, folders, (text("parentId"), text("name").unwrap_or_default()))?;
+    let name = full_name(request, folders, text("parentId"), text("name").unwrap_or_default())?;
     let use_for = match text("role") {
         None => None,
         Some(role) if folders.list.iter().any(|folder| folder.role == Some(role)) => {
@@ -136,7 +137,9 @@ async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value
     let Value::Object(patch) = patch else {
         return Err(SetError::new(ErrorType::InvalidPatch, "not an object"));
     };
-    let (mut name, mut parent, mut subscribed) = (folder.name.clone(), folder.parent.clone(), None);
+    let mut name = folder.name.clone();
+    let mut parent = folder.parent.clone();
+    let mut subscribed = None;
     let mut changed = Map::new();
     for (property, value) in patch {
         let invalid = || SetError::invalid([property.as_str()], "this value cannot be set");
@@ -161,7 +164,7 @@ async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value
         if folder.mailbox.name.is_inbox() {
             return Err(SetError::new(ErrorType::Forbidden, "the inbox cannot be renamed or moved"));
         }
-        let new = full_name(request, folders, (parent.as_deref(), &name))?;
+        let new = full_name(request, folders, parent.as_deref(), &name)?;
         store.rename_mailbox(request.id(), &folder.mailbox.name, &new).await?;
         if let Some(subscribed) = subscribed {
             store.set_subscribed(request.id(), &new, subscribed).await?;

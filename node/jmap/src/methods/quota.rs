@@ -164,7 +164,8 @@ mod tests {
             assert_eq!(response["newState"], new);
             Some(json!(["created", "updated", "destroyed", "updatedProperties"].map(|name| &response[name])))
         };
-        let (old, none) = (state(1, 9, "ann"), state_of(&[]));
+        let old = state(1, 9, "ann");
+        let none = state_of(&[]);
         assert_eq!(changes(&old, &old), Some(json!([[], [], [], null])));
         assert_eq!(changes(&old, &state(2, 9, "ann")), Some(json!([[], ["Q0"], [], ["used"]])));
         for new in [state(1, 8, "ann"), state(2, 8, "ann"), state(1, 9, "anna")] {

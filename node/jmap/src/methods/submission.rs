@@ -29,7 +29,7 @@ use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{self, EmailId};
 use crate::protocol::query_changes::QueryChanges;
 use crate::protocol::request_budget::JMAP_WAIT;
-use crate::request::{Request, arguments};
+use crate::request::{Request, Responses, arguments};
 use crate::store::emails::Email;
 use crate::store::state;
 
@@ -67,7 +67,7 @@ struct EnvelopeAddress {
 }
 
 /// Runs `EmailSubmission/set`. Returns its response, and the response of the implicit `Email/set`, if any.
-pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult<(Value, Option<Value>)> {
+pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult<Responses> {
     let given: Arguments = arguments(given)?;
     given.set.check(STATE)?;
     if given.on_success_destroy_email.as_ref().is_some_and(|keys| keys.len() > JMAP_OBJECTS_IN_SET) {
@@ -108,7 +108,8 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
             .await?,
         ),
     };
-    Ok((results.into_value(&ids::account(request.id()), (STATE, STATE)), implicit))
+    let own = results.into_value(&ids::account(request.id()), STATE, STATE);
+    Ok(Responses { own, email_set: implicit })
 }
 
 async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailId), SetError> {
@@ -209,7 +210,8 @@ fn rcpt_to(given: &[EnvelopeAddress]) -> Result<Vec<RcptCommand>, SetError> {
     if given.is_empty() {
         return Err(SetError::new(ErrorType::NoRecipients, "the message has no recipients"));
     }
-    let (mut recipients, mut invalid) = (Vec::with_capacity(given.len()), Vec::new());
+    let mut recipients = Vec::with_capacity(given.len());
+    let mut invalid = Vec::new();
     for recipient in given {
         let parameters: Result<RcptParameters, _> = parameter::rcpt_parameters(&smtp_parameters(recipient)?);
         let parameters = parameters.map_err(|error| SetError::invalid(["envelope"], error.to_string()))?;

@@ -90,7 +90,8 @@ impl Stored {
             lines.push("}".to_owned());
         }
         for Rule { field, contains, folder } in &self.rules {
-            let (field, contains) = (field.as_str(), quote(contains));
+            let field = field.as_str();
+            let contains = quote(contains);
             lines.push(match field {
                 "subject" => format!("if header :contains \"subject\" {contains} {{"),
                 _ => format!("if address :contains {} {contains} {{", quote(field)),
@@ -213,7 +214,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     given.destroy.unwrap_or_default().into_iter().for_each(|id| results.destroy(id, Err(singleton())));
     let (stored, is_active) = load(request).await?;
     let new = state::of_content(&stored.note.object(is_active));
-    Ok(results.into_value(&ids::account(request.id()), (&old, &new)))
+    Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 
 async fn update(request: &Request<'_>, patch: Map<String, Value>) -> Result<Value, SetError> {
@@ -279,7 +280,8 @@ mod tests {
     #[test]
     fn times_of_day_last_until_console_changes_days() {
         let mut note = Note::default();
-        let (from, to) = (Timestamp::from_secs(1_782_900_000), Timestamp::from_secs(1_784_000_000));
+        let from = Timestamp::from_secs(1_782_900_000);
+        let to = Timestamp::from_secs(1_784_000_000);
         note.set_from(Some(from));
         note.set_to(Some(to));
         assert_eq!((note.begins(), note.ends()), (Some(from), Some(to)));

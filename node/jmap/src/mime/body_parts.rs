@@ -58,7 +58,8 @@ impl BodyLists {
                 self.add(structure, structure.children(index).collect::<Vec<_>>().into_iter(), around);
                 continue;
             }
-            let (is_plain, is_html) = (part.is_type("text", "plain"), part.is_type("text", "html"));
+            let is_plain = part.is_type("text", "plain");
+            let is_html = part.is_type("text", "html");
             let is_media = is_media(part);
             let is_first = position == 0;
             let is_inline = !part.is_attachment()
@@ -88,7 +89,8 @@ impl BodyLists {
         }
         if subtype == "alternative" && to_text && to_html {
             // If the alternatives include only plain text or only HTML, those parts go into both lists.
-            let (text, html) = (self.text[before.0..].to_vec(), self.html[before.1..].to_vec());
+            let text = self.text[before.0..].to_vec();
+            let html = self.html[before.1..].to_vec();
             match (text.is_empty(), html.is_empty()) {
                 (true, false) => self.text.extend(html),
                 (false, true) => self.html.extend(text),
@@ -153,7 +155,8 @@ impl PartProperties {
         let Some(requested) = requested else {
             return Ok(Self { names: USUAL.map(str::to_owned).to_vec(), headers: Vec::new() });
         };
-        let (mut names, mut headers) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut headers = Vec::new();
         for property in requested {
             match HeaderProperty::parse(&property)? {
                 Some(header) => headers.push(header),
@@ -195,7 +198,8 @@ impl PartWriter<'_> {
 
     /// Returns a part as a JSON object, including its subparts if `is_tree` is set.
     pub(crate) async fn part(&self, index: usize, is_tree: bool) -> MethodResult {
-        let (part, output) = (&self.structure.parts()[index], self.output);
+        let part = &self.structure.parts()[index];
+        let output = self.output;
         let header_octets = HEADER_OCTETS.min((part.header.end - part.header.start) as usize);
         let max_octets = 2 * SMALL_OBJECT_OCTETS + header_forms::max_parsed_octets(header_octets);
         let mut out = output.build(max_octets, || self.of_structure(index)).await?;

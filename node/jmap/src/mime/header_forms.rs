@@ -148,7 +148,8 @@ pub fn email(entry: &HeaderAddress<'_>) -> String {
     let octets = |part: &Option<std::borrow::Cow<'_, [u8]>>| {
         String::from_utf8_lossy(part.as_deref().unwrap_or_default()).into_owned()
     };
-    let (local, host) = (octets(&entry.mailbox), octets(&entry.host));
+    let local = octets(&entry.mailbox);
+    let host = octets(&entry.host);
     if host.is_empty() {
         return text(local.as_bytes());
     }
@@ -232,11 +233,9 @@ mod tests {
 
     #[test]
     fn addresses_are_parsed_as_in_rfc() {
-        let (james, jane, john) = (
-            json!({"name": "James Smythe", "email": "james@example.com"}),
-            json!({"name": null, "email": "jane@example.com"}),
-            json!({"name": "John Smîth", "email": "john@example.com"}),
-        );
+        let james = json!({"name": "James Smythe", "email": "james@example.com"});
+        let jane = json!({"name": null, "email": "jane@example.com"});
+        let john = json!({"name": "John Smîth", "email": "john@example.com"});
         assert_eq!(get("header:To:asAddresses", TO), json!([james, jane, john]));
         let groups =
             json!([{"name": null, "addresses": [james]}, {"name": "Friends", "addresses": [jane, john]}]);

@@ -30,7 +30,9 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
         text.bytes().all(|digit| digit.is_ascii_digit()).then(|| text.parse::<i64>().ok()).flatten()
     };
     let mut day = day.splitn(3, '-').map(number);
-    let (year, month, day) = (day.next()??, day.next()??, day.next()??);
+    let year = day.next()??;
+    let month = day.next()??;
+    let day = day.next()??;
     if !(0..=9999).contains(&year) {
         return None;
     }
@@ -39,7 +41,9 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     let (time, zone) = time.split_at(zone);
     let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
     let mut time = time.splitn(3, ':').map(number);
-    let (hour, minute, second) = (time.next()??, time.next()??, time.next()??);
+    let hour = time.next()??;
+    let minute = time.next()??;
+    let second = time.next()??;
     if hour > 23 || minute > 59 || second > 60 {
         return None;
     }

@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::str::FromStr;
 
+use data_encoding::HEXLOWER;
 use sterna_gateway_message::{Summary, references};
 use sterna_node_mailbox::object_id;
 use sterna_storage_stores::mailstore::MessageMetadata;
@@ -52,21 +53,16 @@ impl EmailId {
 
     /// Parses the output of [`Self::digits`].
     pub(crate) fn from_digits(digits: &str) -> Option<Self> {
-        let mut octets = [0; 24];
-        if digits.len() != 48 || !digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
+        if digits.len() != 48 {
             return None;
         }
-        for (octet, at) in octets.iter_mut().zip((0..).step_by(2)) {
-            *octet = u8::from_str_radix(&digits[at..at + 2], 16).ok()?;
-        }
-        Some(Self(octets))
+        HEXLOWER.decode(digits.as_bytes()).ok()?.try_into().ok().map(Self)
     }
 }
 
 impl fmt::Display for EmailId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("M")?;
-        self.0.iter().try_for_each(|octet| write!(f, "{octet:02x}"))
+        write!(f, "M{}", HEXLOWER.encode_display(&self.0))
     }
 }
 

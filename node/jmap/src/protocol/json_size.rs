@@ -149,7 +149,8 @@ impl<'de> Visitor<'de> for Counter<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let (mut count, mut capacity) = (0, 0);
+        let mut count = 0;
+        let mut capacity = 0;
         while items.next_element_seed(self)?.is_some() {
             count += 1;
             if count > capacity {

@@ -56,7 +56,8 @@ impl Notifier {
     pub(crate) async fn run(mut self) {
         loop {
             // The watch is set before the states are read, so that no change is missed.
-            let (began, watch) = (Instant::now(), self.watch().await);
+            let began = Instant::now();
+            let watch = self.watch().await;
             let mut pause = JMAP_PUSH_CHECK_INTERVAL;
             let result = match self.notify().await {
                 Err(Error::NotFound(_)) => self.forget_deleted().await,
@@ -111,7 +112,8 @@ impl Notifier {
     /// Destroys the subscriptions that have expired or were revoked. Sends each verified subscription the
     /// changes that it has not received yet.
     async fn notify(&mut self) -> Result<()> {
-        let (context, id) = (self.context.clone(), self.account);
+        let context = self.context.clone();
+        let id = self.account;
         let permit = context.reads.acquire().await;
         let all = context.store.push_subscriptions(id).await?.list;
         self.retries.retain(|id, _| all.iter().any(|one| one.id == *id));
@@ -120,7 +122,8 @@ impl Notifier {
         if !is_current {
             return Err(Error::Unavailable("the directory returned a possibly stale account".into()));
         }
-        let (now, mut live) = (Timestamp::now(), Vec::new());
+        let now = Timestamp::now();
+        let mut live = Vec::new();
         for one in all {
             if one.expires <= now {
                 // The expiry is checked again in the transaction, because the client may have extended the
@@ -230,7 +233,8 @@ mod tests {
             message(states.since(&[], AccountId(1), None).expect("all have changed"))
         };
         assert!(text("short").contains(r#""Email":"short""#));
-        let (one, other) = (text(&"a".repeat(2000)), text(&"b".repeat(2000)));
+        let one = text(&"a".repeat(2000));
+        let other = text(&"b".repeat(2000));
         assert!(one.len() < 200 && one != other, "{one}");
     }
 }

@@ -53,7 +53,8 @@ impl States {
     /// Returns a `StateChange` for the changed types among `types`, or `None` if none has changed. A type has
     /// changed if its current hash differs from its hash in `known`.
     pub(crate) fn since(&self, known: &[u64], account: AccountId, types: Option<&[String]>) -> Option<Value> {
-        let (hashes, mut changed) = (self.hashes(), Map::new());
+        let hashes = self.hashes();
+        let mut changed = Map::new();
         for (at, (name, state)) in self.by_type().into_iter().enumerate() {
             if known.get(at) != hashes.get(at)
                 && types.is_none_or(|types| types.iter().any(|one| one == name))

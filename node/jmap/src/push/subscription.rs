@@ -135,7 +135,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         let result = destroy(request, &id).await;
         results.destroy(id, result);
     }
-    Ok(without_account(results.into_value("", ("", ""))))
+    Ok(without_account(results.into_value("", "", "")))
 }
 
 /// Reads a property. A missing property counts as `null`.
@@ -175,7 +175,8 @@ fn types(object: &Value) -> Result<Option<Vec<String>>, SetError> {
 /// Parses a client's description of a new subscription. The caller must still check the URL.
 fn parse(
     object: &Value,
-    (credential, credential_mark): (Credential, [u8; 16]),
+    credential: Credential,
+    credential_mark: [u8; 16],
     now: Timestamp,
 ) -> Result<PushSubscription, SetError> {
     check_properties(object, &["deviceClientId", "url", "keys", "verificationCode", "expires", "types"])?;
@@ -242,13 +243,12 @@ async fn create(request: &Request<'_>, object: &Value) -> Result<PushSubscriptio
         return Err(forbidden("a temporary password cannot subscribe"));
     }
     let now = Timestamp::now();
-    let new =
-        parse(object, (request.credential, credential_mark(&request.account, request.credential)), now)?;
+    let new = parse(object, request.credential, credential_mark(&request.account, request.credential), now)?;
     client.check(&new.url).await.map_err(|reason| SetError::invalid(["url"], reason))?;
     request.store().change_push_subscriptions(request.id(), |all| add(all, &new, now)).await??;
     tracing::info!(account = %request.account.address, "push subscription created");
-    let (services, send) =
-        (&request.context.services, send_verification(client.clone(), request.account.clone(), new.clone()));
+    let services = &request.context.services;
+    let send = send_verification(client.clone(), request.account.clone(), new.clone());
     services.drain.spawn(services.budget.metered(Payer::Account(request.id()), send));
     Ok(new)
 }
@@ -276,7 +276,8 @@ fn apply(
     now: Timestamp,
 ) -> Result<Value, SetError> {
     check_properties(patch, &["verificationCode", "expires", "types"])?;
-    let (mut new, mut chosen) = (one.clone(), Value::Null);
+    let mut new = one.clone();
+    let mut chosen = Value::Null;
     if patch.get("verificationCode").is_some() {
         let code: String = property(patch, "verificationCode")?;
         verify_slices_are_equal(code.as_bytes(), new.verification_code.as_bytes())
@@ -300,7 +301,8 @@ fn apply(
 
 async fn update(request: &Request<'_>, id: &str, patch: &Value) -> Result<Value, SetError> {
     let id = find(request, id).await?;
-    let (states, now) = (States::read(request.store(), request.id()).await?, Timestamp::now());
+    let states = States::read(request.store(), request.id()).await?;
+    let now = Timestamp::now();
     let change = |all: &mut PushSubscriptions| {
         apply(
             all.list.iter_mut().find(|one| one.id == id).ok_or_else(SetError::not_found)?,
@@ -334,7 +336,7 @@ mod tests {
     fn parsed(more: &Value) -> Result<PushSubscription, SetError> {
         let mut object = json!({"deviceClientId": "phone", "url": "https://push.example/1"});
         object.as_object_mut().expect("an object").extend(more.as_object().expect("an object").clone());
-        parse(&object, (Credential::Password, [0; 16]), NOW)
+        parse(&object, Credential::Password, [0; 16], NOW)
     }
 
     fn subscription() -> PushSubscription {
@@ -363,9 +365,11 @@ mod tests {
 
     #[test]
     fn patches_apply_whole_and_limit_expiry() {
-        let (mut one, states) = (subscription(), States::from_id("a.b").expect("valid"));
+        let mut one = subscription();
+        let states = States::from_id("a.b").expect("valid");
         assert_eq!(one.expires, NOW.plus(PUSH_LIFETIME));
-        let (code, soon) = (one.verification_code.clone(), dates::utc(NOW.plus(HOUR)));
+        let code = one.verification_code.clone();
+        let soon = dates::utc(NOW.plus(HOUR));
         for wrong in [
             json!({"verificationCode": "guess"}),
             json!({"verificationCode": code, "types": 1}),

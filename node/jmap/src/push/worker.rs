@@ -117,7 +117,8 @@ impl PushWorker {
 }
 
 async fn all_accounts(store: &MailStore) -> Result<HashSet<AccountId>> {
-    let (mut accounts, mut after) = (HashSet::new(), None);
+    let mut accounts = HashSet::new();
+    let mut after = None;
     loop {
         let page = store.push_accounts(after, PUSH_PAGE_ACCOUNTS).await?;
         after = page.last().copied().filter(|_| page.len() == PUSH_PAGE_ACCOUNTS);

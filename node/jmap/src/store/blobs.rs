@@ -155,7 +155,8 @@ impl BlobReader<'_> {
             let range = 0..reader.len();
             return Ok(Some(Blob::Stored { reader, range, decoder: Decoder::identity() }));
         };
-        let (account, mailbox) = (record.account, record.mailbox);
+        let account = record.account;
+        let mailbox = record.mailbox;
         let added = u64::from(record.local_header_octets);
         let message = MessageRecords { uid: record.uid, record: Some(record), summary: None };
         let loader = MessageLoader { context: self.context, account, mailbox };
@@ -212,7 +213,8 @@ impl BlobReader<'_> {
         };
         let octets = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
         let mut held = self.budget.hold(octets).await?;
-        let (mut content, mut stream) = (Vec::with_capacity(octets), reader.read(range));
+        let mut content = Vec::with_capacity(octets);
+        let mut stream = reader.read(range);
         while let Some(piece) = stream.try_next().await? {
             decoder.push(&piece, &mut content);
             self.budget.pause().await;

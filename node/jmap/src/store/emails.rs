@@ -78,7 +78,8 @@ impl<'s> EmailFinder<'s> {
 
     /// Returns the Emails in the same order as `ids`, with `None` for each Email that does not exist.
     pub(crate) async fn find(&mut self, ids: &[EmailId]) -> MethodResult<Vec<Option<Email>>> {
-        let (store, account) = (self.store, self.account);
+        let store = self.store;
+        let account = self.account;
         let mut found = Vec::with_capacity(ids.len());
         for step in ids.chunks(JMAP_PARALLEL_READS) {
             let places = try_join_all(step.iter().map(|id| store.copies(account, id.body()))).await?;
@@ -111,7 +112,8 @@ async fn read(
     copies: Vec<MessageCopy>,
     held: Held,
 ) -> Result<Option<Email>> {
-    let (mut first, mut kept) = (None, Vec::with_capacity(copies.len()));
+    let mut first = None;
+    let mut kept = Vec::with_capacity(copies.len());
     for copy in copies {
         held.budget().pause().await;
         let read = async {

@@ -121,7 +121,8 @@ mod tests {
         let mailbox = |(at, (name, special_use)): (u32, &(&str, Option<SpecialUse>))| {
             let name = name.parse().expect("valid");
             let id = MailboxId(at.into());
-            let (special_use, uid_validity) = (*special_use, at + 1);
+            let special_use = *special_use;
+            let uid_validity = at + 1;
             (Mailbox { id, name, special_use, uid_validity, subscribed: true }, Counters::new(uid_validity))
         };
         Folders::new(AccountId(7), (0..).zip(names).map(mailbox).collect())

@@ -97,10 +97,13 @@ impl EmailState {
     pub(crate) fn decode(text: &str) -> Option<Self> {
         let octets = decode_text(text)?;
         let mut from = Reader(octets.strip_prefix(&[EMAIL])?);
-        let (count, mut mailboxes, mut uid_validity) = (from.number()?, Vec::new(), 0u32);
+        let count = from.number()?;
+        let mut mailboxes = Vec::new();
+        let mut uid_validity = 0u32;
         for _ in 0..count {
             uid_validity = uid_validity.checked_add(from.small()?)?;
-            let (uid_next, modseq) = (from.small()?, from.number()?);
+            let uid_next = from.small()?;
+            let modseq = from.number()?;
             mailboxes.push(KnownMailbox { uid_validity, uid_next, modseq });
         }
         let partial = match from.0.is_empty() {
@@ -174,7 +177,8 @@ impl MailboxState {
     pub(crate) fn towards(&self, target: &Self, mut most: usize) -> Self {
         let all: BTreeSet<u32> = self.iter().chain(target.iter()).map(|known| known.uid_validity).collect();
         let next = |uid_validity: u32| {
-            let (old, new) = (self.mailbox(uid_validity), target.mailbox(uid_validity));
+            let old = self.mailbox(uid_validity);
+            let new = target.mailbox(uid_validity);
             if old == new || most == 0 {
                 return old;
             }
@@ -210,10 +214,12 @@ impl MailboxState {
     pub(crate) fn decode(text: &str) -> Option<Self> {
         let octets = decode_text(text)?;
         let mut from = Reader(octets.strip_prefix(&[MAILBOX])?);
-        let (mut mailboxes, mut uid_validity) = (Vec::new(), 0u32);
+        let mut mailboxes = Vec::new();
+        let mut uid_validity = 0u32;
         while !from.0.is_empty() {
             uid_validity = uid_validity.checked_add(from.small()?)?;
-            let (properties, counts) = (from.hash()?, from.hash()?);
+            let properties = from.hash()?;
+            let counts = from.hash()?;
             mailboxes.push(HashedMailbox { uid_validity, properties, counts });
         }
         Some(Self(mailboxes))

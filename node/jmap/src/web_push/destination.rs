@@ -96,8 +96,8 @@ mod tests {
 
     #[test]
     fn only_public_and_listed_addresses_are_allowed() {
-        let (usual, wider) =
-            (Destinations::new(Vec::new()), Destinations::new(vec!["10.1.0.0/16".parse().expect("valid")]));
+        let usual = Destinations::new(Vec::new());
+        let wider = Destinations::new(vec!["10.1.0.0/16".parse().expect("valid")]);
         let allows =
             |destinations: &Destinations, text: &str| destinations.allows(text.parse().expect("an address"));
         let private = "0.0.0.0 10.1.2.3 100.127.0.1 127.9.0.1 169.254.1.1 172.31.0.1 192.168.0.1 198.19.0.1 239.0.0.1 \

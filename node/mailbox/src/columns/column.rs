@@ -135,7 +135,8 @@ mod tests {
         fn merged_columns_agree_with_a_map(
             steps in prop::collection::vec((prop::collection::btree_map(1u32..40, "[ab]{0,3}", 0..12), 2u32..9), 1..6),
         ) {
-            let (mut column, mut model) = (Column::default(), BTreeMap::new());
+            let mut column = Column::default();
+            let mut model = BTreeMap::new();
             for (messages, divisor) in steps {
                 let keep = |uid: Uid| !uid.get().is_multiple_of(divisor);
                 model.retain(|uid, _| keep(*uid));

@@ -193,7 +193,8 @@ impl ThreadMessage {
         let mut hashes =
             value[Self::HEAD_OCTETS..].as_chunks().0.iter().map(|hash| u64::from_le_bytes(*hash));
         let mut optional = || hashes.next().filter(|hash| *hash != 0);
-        let (subject, id) = (optional(), optional());
+        let subject = optional();
+        let id = optional();
         Self {
             uid,
             sent: number_of(value),

@@ -138,7 +138,8 @@ impl CompiledQuery {
             Criterion::Sent(days) => self.sent(days),
             Criterion::EmailId(id) => {
                 // The EMAILID depends on the local header, so the message's header must be read.
-                (self.headers, self.summaries) = (true, true);
+                self.headers = true;
+                self.summaries = true;
                 Key::EmailId(id)
             }
             Criterion::Larger(octets) => Key::Larger(octets),
@@ -190,7 +191,8 @@ impl CompiledQuery {
     }
 
     fn sent(&mut self, days: Days) -> Key {
-        (self.summaries, self.has_sent) = (true, true);
+        self.summaries = true;
+        self.has_sent = true;
         Key::Sent(days)
     }
 
@@ -212,7 +214,8 @@ impl CompiledQuery {
     }
 
     fn field(&mut self, name: &str, needle: Needle) -> Key {
-        (self.summaries, self.headers) = (true, true);
+        self.summaries = true;
+        self.headers = true;
         self.fields.push(FieldKey { name: name.to_owned(), needle });
         Key::Field(self.fields.len() - 1)
     }

@@ -114,7 +114,8 @@ impl MailboxSearch<'_> {
         let column_loader = ColumnLoader { loader, known, coverage: Coverage::BestEffort };
         let (columns, _held) = column_loader.load(progress, kinds, open).await?;
         let mut cursors: Vec<_> = columns.iter().map(|column| column.entries(open).peekable()).collect();
-        let (mut values, mut undecided) = (Vec::new(), UidSet::new());
+        let mut values = Vec::new();
+        let mut undecided = UidSet::new();
         let mut pacer = Pacer::new();
         for message in known.messages_in(open) {
             values.clear();
@@ -175,7 +176,8 @@ async fn matches(
     let record = candidate.record;
     let Some(loaded) = loader.summary(candidate.records).await? else { return Ok(false) };
     let summary = &loaded.get()?;
-    let (mut envelopes, mut pacer) = (Vec::with_capacity(query.envelopes.len()), Pacer::new());
+    let mut envelopes = Vec::with_capacity(query.envelopes.len());
+    let mut pacer = Pacer::new();
     for (field, needle) in &query.envelopes {
         envelopes.push(is_in_envelope(needle, *field, summary));
         pacer.spend(loaded.stored_octets()).await;

@@ -135,7 +135,8 @@ impl Indexer {
         gap: RangeInclusive<Uid>,
         slice: &TimeSlice,
     ) -> Sliced<()> {
-        let (mut first, last) = (*gap.start(), *gap.end());
+        let mut first = *gap.start();
+        let last = *gap.end();
         let mut writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
         let records = self.store.records(mailbox.account, mailbox.mailbox, gap);
         let mut batches = std::pin::pin!(records.try_chunks(INDEXER_BATCH_MESSAGES));
@@ -216,7 +217,8 @@ impl Indexer {
             }
         };
         let summary = Summary::decode(&computed)?;
-        let (mut header, mut body) = (String::new(), String::new());
+        let mut header = String::new();
+        let mut body = String::new();
         let collect = |section: TextSection, text: &str| {
             match section {
                 TextSection::Header => header.push_str(text),

@@ -16,7 +16,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages that
 /// this node has stored so far.
 pub(super) async fn paced<T>(stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
-    let (mut since, mut before) = (Instant::now(), stored());
+    let mut since = Instant::now();
+    let mut before = stored();
     let result = work.await;
     sleep(since.elapsed()).await;
     let deadline = Instant::now() + INDEXER_BURST_PAUSE;

@@ -84,7 +84,8 @@ mod tests {
     async fn documents_of_one_account_have_daily_budget() {
         let times = DocumentTimes::default();
         let slice = |id, day| TimeSlice { account: AccountId(id), day, ends: None, documents: times.clone() };
-        let (ann, half) = (slice(1, 7), DAILY_DOCUMENTS_TIME / 2);
+        let ann = slice(1, 7);
+        let half = DAILY_DOCUMENTS_TIME / 2;
         assert_eq!(ann.read_documents(sleep(half)).await, Some(()));
         assert!(timeout(half, ann.read_documents(sleep(2 * half))).await.is_err());
         assert_eq!(ann.read_documents(async {}).await, None);

@@ -68,7 +68,8 @@ impl ThreadTree {
 
     /// REFS: sorts the threads by the arrival time of their newest message.
     fn sort_by_newest(&mut self, messages: &[ThreadMessage]) {
-        let (mut threads, mut to_visit) = (Vec::new(), Vec::new());
+        let mut threads = Vec::new();
+        let mut to_visit = Vec::new();
         while self.root != NONE {
             let thread = self.root;
             self.root = std::mem::replace(&mut self.next_sibling[thread as usize], NONE);

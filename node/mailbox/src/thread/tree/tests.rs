@@ -128,8 +128,8 @@ impl Model<'_> {
         if node == root || !self.is_dummy(node) {
             return;
         }
-        let (parent, children) =
-            (self.nodes[node].parent.expect("below the root"), self.nodes[node].children.clone());
+        let parent = self.nodes[node].parent.expect("below the root");
+        let children = self.nodes[node].children.clone();
         if parent != root || children.len() < 2 {
             children.into_iter().for_each(|child| self.move_to(parent, child));
             self.unlink(node);
