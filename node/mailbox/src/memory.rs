@@ -7,7 +7,7 @@ use sterna_gateway_net::budget::{Budget, Reservation};
 use crate::error::MailboxResult;
 
 /// How long a command waits for memory from the node's budget.
-pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
+pub const MAILBOX_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A buffer of up to this many octets needs no reservation. Ordinary commands therefore never wait for memory,
 /// and a command holds only a few such buffers.
@@ -23,7 +23,7 @@ pub async fn hold(budget: &Budget, octets: usize) -> MailboxResult<Reservation> 
 /// Enlarges a reservation.
 pub async fn grow(held: &mut Reservation, octets: usize) -> MailboxResult<()> {
     if octets > UNRESERVED_OCTETS {
-        held.grow_to(octets, MEMORY_TIMEOUT).await?;
+        held.grow_to(octets, MAILBOX_MEMORY_TIMEOUT).await?;
     }
     Ok(())
 }

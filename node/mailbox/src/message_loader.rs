@@ -15,7 +15,7 @@ use sterna_storage_types::{AccountId, Error, MailboxId, Result, Uid, UidSet};
 
 use crate::context::MailboxContext;
 use crate::error::MailboxResult;
-use crate::memory::{self, MEMORY_TIMEOUT, UNRESERVED_OCTETS};
+use crate::memory::{self, MAILBOX_MEMORY_TIMEOUT, UNRESERVED_OCTETS};
 use crate::pacer::compute_if;
 
 /// Maximum number of messages that one FETCH or SEARCH holds at a time, with their records and summaries.
@@ -180,7 +180,7 @@ impl MessageLoader<'_> {
         let prefix = u64::from(record.local_header_octets);
         let octets = usize::try_from(reader.len() - prefix).unwrap_or(usize::MAX);
         let budget = self.context.budget;
-        let mut held = budget.reserve(octets, MEMORY_TIMEOUT).await?;
+        let mut held = budget.reserve(octets, MAILBOX_MEMORY_TIMEOUT).await?;
         let message = reader.read_all(prefix..reader.len()).await?;
         let summarize = move || Summary::from_message(&message).encode_whole();
         let summary = compute_if(octets >= OFFLOAD_FROM_OCTETS, summarize).await;

@@ -10,7 +10,7 @@ use sterna_gateway_message::raw_files;
 use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_net::metrics;
 use sterna_node_mailbox::line_ends::{bare_line_feeds, needs_repair, repaired};
-use sterna_node_mailbox::memory::MEMORY_TIMEOUT;
+use sterna_node_mailbox::memory::MAILBOX_MEMORY_TIMEOUT;
 use sterna_node_mailbox::pacer::compute_if;
 use sterna_storage_stores::mailstore::NewMessage;
 use sterna_storage_types::spans::span;
@@ -225,7 +225,7 @@ impl ImapConnection {
         while message.len() < total {
             if message.len() == message.capacity() {
                 let capacity = (message.capacity() * 2).max(IMAP_APPEND_STEP_OCTETS).min(total);
-                if held.grow_to(capacity, MEMORY_TIMEOUT).await.is_err() {
+                if held.grow_to(capacity, MAILBOX_MEMORY_TIMEOUT).await.is_err() {
                     self.discard((total - message.len()) as u64, deadline).await?;
                     return Ok(Err(StatusResponse::short_of_memory()));
                 }
@@ -264,7 +264,7 @@ pub(super) async fn repair(
     let Some(octets) = compute_if(is_long, || needs_repair(&message).then(peak_octets)).await else {
         return Ok((message.into(), held));
     };
-    held.grow_to(octets, MEMORY_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())?;
+    held.grow_to(octets, MAILBOX_MEMORY_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())?;
     let message = compute_if(is_long, move || repaired(&message)).await;
     held.shrink_to(message.len());
     Ok((message.into(), held))

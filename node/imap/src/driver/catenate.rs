@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::line_ends::needs_repair;
-use sterna_node_mailbox::memory::MEMORY_TIMEOUT;
+use sterna_node_mailbox::memory::MAILBOX_MEMORY_TIMEOUT;
 
 use super::append::{Next, repair};
 use super::connection::{CloseReason, ImapConnection};
@@ -141,7 +141,9 @@ async fn make_room(
     }
     if octets > message.capacity() as u64 {
         let capacity = (message.capacity() as u64 * 2).clamp(octets, limit) as usize;
-        held.grow_to(capacity, MEMORY_TIMEOUT).await.map_err(|_| StatusResponse::short_of_memory())?;
+        held.grow_to(capacity, MAILBOX_MEMORY_TIMEOUT)
+            .await
+            .map_err(|_| StatusResponse::short_of_memory())?;
         message.reserve_exact(capacity - message.len());
     }
     Ok(())
