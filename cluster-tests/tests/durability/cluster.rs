@@ -63,7 +63,7 @@ fn cluster_faults_lose_no_acknowledged_mail() {
     let (struck, editors) = CROWD
         .around(&world, || strike_again_and_again(&mut injector, &world, seconds.map(Duration::from_secs)));
     let nodes = &injector.trio.nodes;
-    wait_for("an empty queue", || mail::queue(&nodes[0]).is_empty().then_some(()));
+    mail::wait_for_empty_queue(&nodes[0]);
     let found = audit::mailboxes(&world, 0);
     for at in 1..nodes.len() {
         assert_eq!(audit::mailboxes(&world, at), found, "nodes 0 and {at} do not agree");

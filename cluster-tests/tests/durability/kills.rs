@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::TestServer;
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use sterna_cluster_tests::{needs, require};
@@ -49,7 +48,7 @@ fn repeated_kills_lose_no_acknowledged_mail() {
     let world = SharedState::new([&server], seed);
     let (deaths, editors) = CROWD.around(&world, || kill_again_and_again(&mut server, &world, kills));
     let loaded = begin.elapsed();
-    wait_for("an empty queue", || mail::queue(&server).is_empty().then_some(()));
+    mail::wait_for_empty_queue(&server);
     let found = audit::mailboxes(&world, 0);
     let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), &editors);
     server.cli(&["bodies", "verify", "--read"]);

@@ -40,7 +40,7 @@ pub(super) fn keeps_all_mail(binary: &Path, meanwhile: impl FnOnce(&mut TestClus
         world.after_steps(STEPS);
     });
     let nodes = &trio.nodes;
-    wait_for("an empty queue", || mail::queue(&nodes[0]).is_empty().then_some(()));
+    mail::wait_for_empty_queue(&nodes[0]);
     let found = audit::mailboxes(&world, 0);
     for at in 1..nodes.len() {
         assert_eq!(audit::mailboxes(&world, at), found, "nodes 0 and {at} do not agree");

@@ -1,6 +1,8 @@
 //! Steps shared by several tests: submit, deliver, read, list the queue.
 
-use sterna_cluster_tests::host::wait_for;
+use std::time::{Duration, Instant};
+
+use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{PASSWORD, Service, TestServer, address};
 
@@ -166,6 +168,20 @@ pub(crate) fn queue(server: &TestServer) -> Vec<String> {
     let entries: serde_json::Value = serde_json::from_str(&listed.stdout).expect("JSON");
     let entries = entries.as_array().or_else(|| entries["entries"].as_array()).expect("a list").clone();
     entries.iter().map(|entry| entry["id"].as_str().expect("an id").to_owned()).collect()
+}
+
+/// Waits until the queue is empty. After [`TIMEOUT`], panics with the entries that are left.
+pub(crate) fn wait_for_empty_queue(server: &TestServer) {
+    let begun = Instant::now();
+    wait_within(Duration::MAX, "an empty queue", || {
+        let is_empty = queue(server).is_empty();
+        assert!(
+            is_empty || begun.elapsed() < TIMEOUT,
+            "timed out waiting for an empty queue: {}",
+            server.cli(&["queue", "list", "--json"]).stdout
+        );
+        is_empty.then_some(())
+    });
 }
 
 /// Returns UIDVALIDITY, UIDNEXT and HIGHESTMODSEQ of INBOX.
