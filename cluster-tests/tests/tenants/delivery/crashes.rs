@@ -91,3 +91,28 @@ fn two_crashes_hold_at_most_one_entry() {
     assert!(left <= 1, "{left} entries are held");
     assert_eq!(sink.wait_for(MESSAGES - left).len(), MESSAGES - left);
 }
+
+#[test]
+fn two_kills_hold_none_of_several_messages() {
+    const MESSAGES: usize = 2;
+    let (mut server, silent) = server_with_silent_peer(MESSAGES);
+    let _connections = [(); MESSAGES].map(|()| wait_for("a delivery", || silent.accept().ok()));
+    server.kill();
+    server.run();
+    wait_for("a long run of the last suspect", || {
+        let log = server.log();
+        let last_run = log.split("running it alone").nth(MESSAGES)?;
+        last_run.contains("suspect still runs").then_some(())
+    });
+    server.kill();
+    let port = silent.local_addr().expect("an address").port();
+    drop(silent);
+    let sink = Sink::accepting(Ipv4Addr::LOCALHOST, port);
+    server.run();
+    let left = wait_for("an idle queue", || {
+        let left = entries(&server);
+        left.iter().all(|entry| entry["state"] == "held").then_some(left)
+    });
+    assert!(left.is_empty(), "held: {left:?}");
+    assert_eq!(sink.wait_for(MESSAGES).len(), MESSAGES);
+}
