@@ -51,7 +51,7 @@ fn entry_active_in_repeated_crashes_is_held() {
     assert!(shown.contains("a node has crashed repeatedly"), "{shown}");
 
     // A released entry runs again, and one crash well into that run is enough.
-    let blamed = |server: &TestServer| server.log().matches("gets the full blame").count();
+    let blamed = |server: &TestServer| server.log().matches("gets more blame").count();
     let before = blamed(&server);
     server.cli(&["queue", "release", &id]);
     let _connection = wait_for("a delivery", || silent.accept().ok());

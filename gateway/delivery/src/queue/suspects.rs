@@ -2,6 +2,19 @@
 //!
 //! Most entries that a crash interrupts have not caused it. So these suspects run one at a time, and only the
 //! one that is running is blamed for a further crash. The blame is stored before the suspect runs.
+//!
+//! A node cannot tell a crash that an entry has caused from a power loss or from an operator's `kill -9`: the
+//! kernel ends a process that lacks memory with the same signal. So the blame grows with the evidence, and an
+//! entry is held at [`FULL_BLAME`]:
+//!
+//! | a crash while the suspect runs | blame |
+//! | --- | --- |
+//! | with scripts or groups | full |
+//! | otherwise | + 1 |
+//! | after more than [`LONG_RUN`] | + 1 more |
+//! | for the first time, and no other suspect waits for the same turn | + 1 more |
+//!
+//! While a node works through many suspects, any crash finds one of them running, which says little about it.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -20,14 +33,14 @@ use crate::trace::steps;
 /// Time after the start of the worker before it runs suspects. If something else ends the node again and again,
 /// no entry is blamed for it.
 const SUSPECTS_DELAY: Duration = Duration::from_secs(5);
-/// Time after which a suspect without scripts and groups gets the full blame for a crash. Before that it gets
-/// half of it, because such a crash is more likely a coincidence.
-const FULL_BLAME_AFTER: Duration = Duration::from_secs(1);
+/// Time after which a running suspect gets more blame for a crash. A crash in a shorter run is more likely a
+/// coincidence.
+const LONG_RUN: Duration = Duration::from_secs(1);
 /// Time for which a suspect keeps its turn while it delivers to other servers and the next suspect waits. It is
 /// four times as long for a suspect that was running in a crash.
 const SUSPECT_REMOTE_TIME: Duration = Duration::from_millis(50);
 /// The blame at which an entry is put on hold.
-const FULL_BLAME: u8 = 2;
+const FULL_BLAME: u8 = 3;
 
 const CRASHED: &str = "a node has crashed repeatedly while it delivered this message";
 
@@ -41,11 +54,14 @@ impl Worker {
         let wait = async {
             let _waiting = Waiting::new(&inner.waiting_suspects);
             tokio::time::sleep_until(inner.created + SUSPECTS_DELAY).await;
-            let turn = inner.suspects_turn.lock().await;
-            Some((turn, inner.slots.take_watched(is_remote.clone().drop_guard()).await?))
+            let (turn, is_only_suspect) = match inner.suspects_turn.try_lock() {
+                Ok(turn) => (turn, inner.waiting_suspects.load(Ordering::Relaxed) == 1),
+                Err(_) => (inner.suspects_turn.lock().await, false),
+            };
+            Some((turn, is_only_suspect, inner.slots.take_watched(is_remote.clone().drop_guard()).await?))
         };
         // At shutdown the claim is released with all others.
-        let (_turn, slot) = tokio::select! {
+        let (_turn, is_only_suspect, slot) = tokio::select! {
             () = drain.started() => return,
             taken = wait => match taken {
                 Some(taken) => taken,
@@ -54,7 +70,10 @@ impl Worker {
         };
         let (id, queue) = (claim.entry.id, &inner.parts.queue);
         tracing::info!(%id, crashes = claim.crashes, "queue entry was active in a crash, running it alone");
-        let blame = if self.runs_user_rules(&envelope).await { FULL_BLAME } else { claim.blame + 1 };
+        let blame = match self.runs_user_rules(&envelope).await {
+            true => FULL_BLAME,
+            false => claim.blame + 1 + u8::from(is_only_suspect && claim.blame == 0),
+        };
         if retry(&claim, || queue.set_blame(&claim, blame)).await {
             let is_done = CancellationToken::new();
             let (worker, own_claim, done) = (self.clone(), claim.clone(), is_done.clone().drop_guard());
@@ -69,9 +88,12 @@ impl Worker {
     }
 
     /// Raises the blame of a suspect that runs for long. Returns when the suspect must give up its turn.
-    async fn watch(&self, claim: &Claim, mut blame: u8, is_remote: &CancellationToken) {
-        let remote_time = SUSPECT_REMOTE_TIME * 4_u32.pow(u32::from(claim.blame));
-        let (begun, mut remote_since) = (Instant::now(), None);
+    async fn watch(&self, claim: &Claim, blame: u8, is_remote: &CancellationToken) {
+        let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
+        let remote_time = if claim.blame == 0 { SUSPECT_REMOTE_TIME } else { 4 * SUSPECT_REMOTE_TIME };
+        let begun = Instant::now();
+        let mut remote_since = None;
+        let mut raised = Some(blame + 1).filter(|raised| *raised <= FULL_BLAME);
         loop {
             if is_remote.is_cancelled()
                 && remote_since.get_or_insert_with(Instant::now).elapsed() >= remote_time
@@ -79,18 +101,12 @@ impl Worker {
             {
                 return;
             }
-            if blame < FULL_BLAME
-                && begun.elapsed() >= FULL_BLAME_AFTER
-                && !self
-                    .inner
-                    .parts
-                    .queue
-                    .set_blame(claim, FULL_BLAME)
-                    .await
-                    .is_err_and(|error| error.is_temporary())
+            if let Some(blame) = raised
+                && begun.elapsed() >= LONG_RUN
+                && !queue.set_blame(claim, blame).await.is_err_and(|error| error.is_temporary())
             {
-                tracing::debug!(id = %claim.entry.id, "suspect still runs, and gets the full blame for a crash");
-                blame = FULL_BLAME;
+                tracing::debug!(%id, blame, "suspect still runs, and gets more blame for a crash");
+                raised = None;
             }
             tokio::time::sleep(SUSPECT_REMOTE_TIME / 2).await;
         }
