@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::directory::NewGroup;
+use sterna_storage_stores::directory::{Alias, NewGroup};
 use sterna_storage_types::Address;
 
 use crate::queue_run::{TestQueue, until};
@@ -92,5 +92,26 @@ async fn groups_that_contain_each_other_end() {
         recipients.collect::<Vec<Vec<String>>>() == [["bob@away.test"]]
     })
     .await;
+    assert!(house.drain.shut_down(Duration::from_secs(60)).await);
+}
+
+#[tokio::test]
+async fn report_to_list_owners_hides_forwarding_targets() {
+    let house = TestQueue::new(1, &["null MX 0 .", "private MX 0 ."]).await;
+    let address = |text: &str| text.parse::<Address>().expect("an address");
+    let list = address("dev@us.test");
+    let new = NewGroup { address: list.clone(), is_list: true, owners: vec![address("ann@us.test")] };
+    house.directory.create_group(new).await.expect("made");
+    let alias = Alias { address: address("carl@us.test"), targets: vec![address("home@private.test")] };
+    house.directory.create_alias(&alias).await.expect("made");
+    let members = [alias.address, address("dora@null.test")];
+    house.directory.add_group_members(&list, &members).await.expect("added");
+    house.send("dev@us.test", "to all").await;
+    until(async || house.in_inbox().await == 1).await;
+    let report = house.first_in_inbox().await;
+    for member in members {
+        assert!(report.contains(&format!("Final-Recipient: rfc822; {member}")), "{report}");
+    }
+    assert!(!report.contains("private.test"), "{report}");
     assert!(house.drain.shut_down(Duration::from_secs(60)).await);
 }

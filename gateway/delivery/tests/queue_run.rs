@@ -207,6 +207,14 @@ impl TestQueue {
         let inbox = self.mail.mailbox(self.ann.id, &name).await.expect("exists");
         self.mail.status(self.ann.id, inbox.id).await.expect("read").messages.into()
     }
+
+    /// Returns the text of the first message in Ann's INBOX.
+    pub(crate) async fn first_in_inbox(&self) -> String {
+        let inbox = self.mail.mailbox(self.ann.id, &MailboxName::inbox()).await.expect("exists");
+        let record = self.mail.record(self.ann.id, inbox.id, sterna_storage_types::Uid::MIN).await;
+        let reader = self.mail.read(&record.expect("filed")).await.expect("read");
+        String::from_utf8(reader.read_all(0..u64::MAX).await.expect("read").to_vec()).expect("text")
+    }
 }
 
 /// Waits until the condition holds, for at most a minute.
@@ -348,11 +356,7 @@ async fn assert_report_names_only_forwarding_address(is_from_account: bool) {
     let staged = house.bodies.write(house.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
     house.put(envelope, &staged).await;
     until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    let inbox = house.mail.mailbox(house.ann.id, &MailboxName::inbox()).await.expect("exists");
-    let record =
-        house.mail.record(house.ann.id, inbox.id, sterna_storage_types::Uid::MIN).await.expect("filed");
-    let reader = house.mail.read(&record).await.expect("read");
-    let text = String::from_utf8(reader.read_all(0..u64::MAX).await.expect("read").to_vec()).expect("text");
+    let text = house.first_in_inbox().await;
     assert_eq!(text.matches("Final-Recipient: rfc822; team@us.test").count(), 1, "{text}");
     assert!(!text.contains("null.test"), "{text}");
     assert!(house.drain.shut_down(TIMEOUT).await);
