@@ -378,15 +378,28 @@ fn member_envelope(
     let notify = Some(Notify { success: false, failure: true, delay: false });
     recipients.iter_mut().for_each(|recipient| recipient.notify = notify);
     let copies = members.iter().map(|member| list.copy(group, member, unsubscribe_url)).collect();
+    let forwards = member_forwards(&recipients, &members);
     Envelope {
         sender: Some(SmtpAddress::from(&list.owners)),
         added_header: format!("{}{}", list.header, original.added_header),
         recipients,
+        forwards,
         was_held: false,
         fails_dmarc_elsewhere: false,
         groups: Some(GroupDelivery { copies, ..groups }),
         ..envelope
     }
+}
+
+/// Returns the local members that forward their mail, so that a report to the list's owners names such a member
+/// and not its target. `members` has the member that resolved to each recipient.
+fn member_forwards(recipients: &[Recipient], members: &[Address]) -> Vec<Forward> {
+    let forward = |((recipient, member), position): ((&Recipient, &Address), u32)| {
+        let address = SmtpAddress::from(member);
+        let is_forwarded = recipient.target == DeliveryTarget::Remote && recipient.address != address;
+        is_forwarded.then(|| Forward { address, recipients: vec![position] })
+    };
+    recipients.iter().zip(members).zip(0..).filter_map(forward).collect()
 }
 
 impl ListSender {
