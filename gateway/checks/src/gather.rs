@@ -32,7 +32,7 @@ const CLIENT_NAMES: usize = 3;
 
 /// A message that has been received but not yet accepted.
 #[derive(Debug, Clone, Copy)]
-pub struct Arrival<'a> {
+pub struct MessageToCheck<'a> {
     /// The queue id.
     pub id: &'a str,
     /// The client's address.
@@ -50,7 +50,7 @@ pub struct Arrival<'a> {
     /// This server's Received field.
     pub received_field: &'a str,
     /// The message.
-    pub message: &'a Bytes,
+    pub octets: &'a Bytes,
     /// When the message arrived.
     pub received: Timestamp,
 }
@@ -80,22 +80,22 @@ pub(super) struct Sources {
 /// Gathers the facts. A lookup that is not finished after `CHECKS_TIMEOUT` counts as failed.
 pub(super) async fn gather(
     sources: &Sources,
-    arrival: Arrival<'_>,
+    message: MessageToCheck<'_>,
     authors: &[DomainName],
     is_own_domain: bool,
 ) -> Facts {
     let deadline = Instant::now() + CHECKS_TIMEOUT;
     let Sources { resolver, blocklists, allow_lists, filters } = sources;
-    let Arrival { client, message, received, .. } = arrival;
+    let MessageToCheck { client, octets, received, .. } = message;
     let (scans, reverse_name, listings, allowances, spf, dkim, arc) = tokio::join!(
         // Each filter has a timeout of its own.
-        filters.scan(scan_request(arrival)),
+        filters.scan(scan_request(message)),
         timeout_at(deadline, reverse_name(resolver, client)).instrument(span("check", "reverse name")),
         blocklists.listings_until(resolver, client, deadline).instrument(span("check", "blocklists")),
         allow_lists.listings_until(resolver, client, deadline).instrument(span("check", "allow lists")),
-        spf(resolver, arrival, deadline).instrument(span("check", "spf")),
-        signatures::verify_dkim(resolver, message, received, deadline).instrument(span("check", "dkim")),
-        signatures::verify_arc(resolver, message, received, deadline).instrument(span("check", "arc")),
+        spf(resolver, message, deadline).instrument(span("check", "spf")),
+        signatures::verify_dkim(resolver, octets, received, deadline).instrument(span("check", "dkim")),
+        signatures::verify_arc(resolver, octets, received, deadline).instrument(span("check", "arc")),
     );
     // DMARC gets its own deadline, so that slow lookups for the envelope sender's domain cannot prevent the
     // lookup of the author's policy.
@@ -128,7 +128,7 @@ pub(super) async fn gather(
         dmarc,
         author_domains: authors.len(),
         is_own_domain,
-        addressees: arrival.addressees,
+        addressees: message.addressees,
     }
 }
 
@@ -150,13 +150,13 @@ fn worst(outcomes: Vec<DmarcOutcome>) -> DmarcOutcome {
     outcomes.into_iter().max_by_key(|outcome| (rank(outcome), outcome.policy)).unwrap_or_default()
 }
 
-fn scan_request(arrival: Arrival<'_>) -> ScanRequest<'_> {
-    let Arrival { id, client, helo_name, sender, recipients, received_field, message, .. } = arrival;
-    ScanRequest { id, client, helo_name, login: None, sender, recipients, received_field, message }
+fn scan_request(message: MessageToCheck<'_>) -> ScanRequest<'_> {
+    let MessageToCheck { id, client, helo_name, sender, recipients, received_field, octets, .. } = message;
+    ScanRequest { id, client, helo_name, login: None, sender, recipients, received_field, message: octets }
 }
 
-async fn spf(resolver: &Resolver, arrival: Arrival<'_>, deadline: Instant) -> SpfFact {
-    let Arrival { client, helo_name, sender, .. } = arrival;
+async fn spf(resolver: &Resolver, message: MessageToCheck<'_>, deadline: Instant) -> SpfFact {
+    let MessageToCheck { client, helo_name, sender, .. } = message;
     let (domain, local_part) = match sender {
         Some(sender) => match sender.domain() {
             MailDomain::Name(name) => (name.as_str().to_owned(), sender.local_part()),

@@ -19,7 +19,7 @@ use super::decision::{
 };
 use super::domain_verdicts::combine;
 use super::facts::{Facts, ReverseName};
-use super::gather::{Arrival, Sources, author_domains, gather};
+use super::gather::{MessageToCheck, Sources, author_domains, gather};
 use super::observation::{Observation, observe};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig};
 use super::rules::{MatchedRule, RuleView, Senders};
@@ -151,21 +151,21 @@ impl Judge {
     }
 
     /// Judges a message. Never fails: a check that cannot be completed does not count against the message.
-    pub async fn judge(&self, arrival: Arrival<'_>) -> Judged {
-        let authors = author_domains(arrival.message);
+    pub async fn judge(&self, message: MessageToCheck<'_>) -> Judged {
+        let authors = author_domains(message.octets);
         let mut is_own_domain = false;
         for author in authors.iter().take(AUTHOR_DOMAINS) {
             is_own_domain |= matches!(self.directory.domain(author).await, Ok(Some(_)));
         }
-        let facts = gather(&self.sources, arrival, &authors, is_own_domain).await;
-        let (judgement, domain_verdicts) = self.decide_for(&facts, arrival).await;
+        let facts = gather(&self.sources, message, &authors, is_own_domain).await;
+        let (judgement, domain_verdicts) = self.decide_for(&facts, message).await;
         let header = header_fields::fields(
             self.names.first().map_or("localhost", DomainName::as_str),
             &facts,
             &judgement,
         );
         let Judgement { verdict, .. } = judgement;
-        let observation = observe(&facts, verdict.action, arrival.message);
+        let observation = observe(&facts, verdict.action, message.octets);
         let is_author_confirmed = is_author_confirmed(&facts, &self.policy);
         let fails_dmarc_elsewhere = fails_dmarc_elsewhere(&facts);
         let client_name = match facts.reverse_name {
@@ -184,18 +184,22 @@ impl Judge {
     }
 
     /// Judges the message by the policy and the rules of each recipient domain.
-    async fn decide_for(&self, facts: &Facts, arrival: Arrival<'_>) -> (Judgement, Vec<DomainVerdict>) {
-        let mut domains = Vec::with_capacity(arrival.domains.len());
-        for id in arrival.domains {
+    async fn decide_for(
+        &self,
+        facts: &Facts,
+        message: MessageToCheck<'_>,
+    ) -> (Judgement, Vec<DomainVerdict>) {
+        let mut domains = Vec::with_capacity(message.domains.len());
+        for id in message.domains {
             // If the directory is unavailable, the server-wide settings apply.
             domains.push(self.directory.domain_by_id(*id).await.ok().flatten());
         }
-        let mut rules = matched_rules(&domains, facts, arrival).await.into_iter();
+        let mut rules = matched_rules(&domains, facts, message).await.into_iter();
         let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
             let policy = domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy);
             (*id, decide_with_rule(facts, &self.policy.of_domain(&policy), rules.next().flatten()))
         };
-        let judged = arrival.domains.iter().zip(&domains).map(decide).collect();
+        let judged = message.domains.iter().zip(&domains).map(decide).collect();
         combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))
     }
 
@@ -210,20 +214,20 @@ impl Judge {
 async fn matched_rules(
     domains: &[Option<Arc<Domain>>],
     facts: &Facts,
-    arrival: Arrival<'_>,
+    message: MessageToCheck<'_>,
 ) -> Vec<Option<MatchedRule>> {
     if domains.iter().flatten().all(|domain| domain.rules.is_empty()) {
         return Vec::new();
     }
     let is_author_aligned = facts.dmarc.is_aligned && facts.author_domains == 1;
     let senders = Senders {
-        envelope: arrival.sender.as_ref().and_then(SmtpAddress::address),
+        envelope: message.sender.as_ref().and_then(SmtpAddress::address),
         is_envelope_confirmed: is_sender_confirmed(facts),
         confirmed_author_domain: is_author_aligned.then(|| facts.dmarc.domain.clone()),
     };
     let domains = domains.to_vec();
-    let matched = offload::run(arrival.message.clone(), move |message| {
-        let view = RuleView::new(message, &senders);
+    let matched = offload::run(message.octets.clone(), move |octets| {
+        let view = RuleView::new(octets, &senders);
         domains.iter().map(|domain| view.first_match(&domain.as_ref()?.rules)).collect()
     });
     matched.await.unwrap_or_default()

@@ -28,7 +28,7 @@ pub mod filters;
 
 pub use domain_names::is_same_or_below;
 pub use domain_verdicts::DOMAIN_VERDICTS;
-pub use gather::Arrival;
+pub use gather::MessageToCheck;
 pub use judge::{Judge, Judged};
 pub use observation::{Disposition, Observation, ObservedMessage};
 pub use policy::{FailureAction, ListedAction, PolicyConfig};

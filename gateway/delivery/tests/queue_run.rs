@@ -10,7 +10,7 @@ use bytes::Bytes;
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, Envelope, Forward, Origin, Recipient};
 use sterna_gateway_delivery::deliver::paths::DeliveryPath;
 use sterna_gateway_delivery::deliver::routes::{Route, Routes};
-use sterna_gateway_delivery::deliver::{AcceptRequest, Deliverer, DelivererParts};
+use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts, PreparedMessage};
 use sterna_gateway_delivery::dkim;
 use sterna_gateway_delivery::outbound::{Outbound, OutboundConfig};
 use sterna_gateway_delivery::queue::{Worker, WorkerConfig, WorkerParts};
@@ -135,10 +135,10 @@ impl TestQueue {
             self.envelope(Recipient::new(to.parse().expect("an address"), DeliveryTarget::Remote, now));
         let message = Bytes::from(format!("From: ann@us.test\r\nSubject: {text}\r\n\r\n{text}\r\n"));
         self.deliverer
-            .accept(AcceptRequest {
+            .accept(PreparedMessage {
                 id: QueueId::new(now),
                 envelope,
-                message,
+                octets: message,
                 memory: None,
                 sent: None,
                 journal: Vec::new(),

@@ -135,11 +135,11 @@ impl<P: Policy> ServerConnection<P> {
                 let verdict = verdict.map(|data| (self.policy.recipient_octets(&data), data));
                 self.session.recipient_checked(candidate, verdict);
             }
-            Step::AcceptMessage(incoming) => {
+            Step::AcceptMessage(message) => {
                 let started = Instant::now();
                 let next = self.service.budget.empty_reservation();
                 let memory = std::mem::replace(&mut self.memory, next);
-                let accepted = self.policy.accept_message(&self.peer, *incoming, memory);
+                let accepted = self.policy.accept_message(&self.peer, *message, memory);
                 let replies = Box::pin(accepted).instrument(span("smtp", "message")).await;
                 command_ended("smtp", "message", started.elapsed());
                 if replies.iter().any(Reply::is_positive) {

@@ -67,7 +67,7 @@ pub trait Policy: Send {
     fn accept_message(
         &mut self,
         peer: &Peer,
-        incoming: ReceivedMessage<Self::RecipientData>,
+        message: ReceivedMessage<Self::RecipientData>,
         memory: Reservation,
     ) -> impl Future<Output = Vec<Reply>> + Send;
 

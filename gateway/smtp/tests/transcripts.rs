@@ -93,9 +93,9 @@ impl Player {
                     let verdict = recipient(&candidate);
                     self.session.recipient_checked(candidate, verdict.map(|()| (0, ())));
                 }
-                Step::AcceptMessage(incoming) => {
-                    let count = incoming.transaction.recipients.len();
-                    self.message = Some((envelope(&incoming), incoming.message));
+                Step::AcceptMessage(message) => {
+                    let count = message.transaction.recipients.len();
+                    self.message = Some((envelope(&message), message.octets));
                     let reply = |n| Reply::with_text(250, EnhancedCode(2, 0, 0), format!("Taken {n}"));
                     self.session.message_answered(&(1..=count).map(reply).collect::<Vec<_>>());
                 }
@@ -124,8 +124,8 @@ fn recipient(candidate: &RcptCommand) -> Result<(), Reply> {
     }
 }
 
-fn envelope(incoming: &ReceivedMessage<()>) -> String {
-    let transaction = &incoming.transaction;
+fn envelope(message: &ReceivedMessage<()>) -> String {
+    let transaction = &message.transaction;
     let mut text = match &transaction.sender {
         Some(sender) => format!("<{sender}>"),
         None => "<>".to_owned(),
@@ -142,7 +142,7 @@ fn envelope(incoming: &ReceivedMessage<()>) -> String {
             text.push_str(&format!(" ORCPT={original}"));
         }
     }
-    format!("{text} {} {}", incoming.transaction.client_helo.name, incoming.protocol)
+    format!("{text} {} {}", message.transaction.client_helo.name, message.protocol)
 }
 
 fn unescaped(text: &str) -> Vec<u8> {

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use super::holding_store::HoldingStore;
 use super::in_progress::HandOvers;
 use super::primary::Primary;
-use crate::deliver::AcceptRequest;
+use crate::deliver::PreparedMessage;
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 
 /// Maximum time that a backup region delays its SMTP reply in order to hand the message over to the primary
@@ -76,14 +76,14 @@ impl BackupMx {
     /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`. If
     /// the primary region is available, this call also waits for the hand-over, for at most
     /// `HAND_OVER_REPLY_TIMEOUT`. Until the hand-over succeeds, only this machine has the message.
-    pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
-        let AcceptRequest { id, envelope, message, memory, .. } = arrival;
+    pub async fn accept(&self, message: PreparedMessage) -> Result<()> {
+        let PreparedMessage { id, envelope, octets, memory, .. } = message;
         if envelope.recipients.is_empty() {
             return Err(Error::Invalid("a message without recipients".into()));
         }
         let turn = self.inner.in_progress.begin(id);
         let turn = turn.ok_or_else(|| Error::Exists(format!("queue id {id}").into()))?;
-        let entry = self.inner.store.put(id, &envelope, &message).await?;
+        let entry = self.inner.store.put(id, &envelope, &octets).await?;
         // From here on the caller may reply 250: the message is durable in this region, and stays here until
         // the primary region and the standbys have it.
         if !self.inner.primary.is_available() {
@@ -93,7 +93,7 @@ impl BackupMx {
         }
         let (this, (done, is_done)) = (self.clone(), tokio::sync::oneshot::channel());
         self.inner.drain.spawn(async move {
-            let is_handed_over = this.hand_over(&entry, envelope, &message).await;
+            let is_handed_over = this.hand_over(&entry, envelope, &octets).await;
             drop((turn, memory));
             if !is_handed_over {
                 this.inner.held.notify_one();

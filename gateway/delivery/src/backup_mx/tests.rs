@@ -16,7 +16,7 @@ use sterna_storage_types::{AccountId, DomainId, OperationId, QueueId, Secret, Ti
 use super::primary::HAND_OVER_RETENTION;
 use super::*;
 use crate::deliver::envelope::{DeliveryTarget, Journal, Origin, Recipient};
-use crate::deliver::{AcceptRequest, Envelope};
+use crate::deliver::{Envelope, PreparedMessage};
 use crate::trace::Trace;
 
 const DOMAIN: DomainId = DomainId(3);
@@ -84,15 +84,15 @@ async fn backup_of(region: &Region, drain: &Drain) -> BackupMx {
 }
 
 async fn accept(mx: &BackupMx, id: QueueId, text: &'static str) {
-    let arrival = AcceptRequest {
+    let message = PreparedMessage {
         id,
         envelope: envelope(),
-        message: text.into(),
+        octets: text.into(),
         memory: None,
         sent: None,
         journal: Vec::new(),
     };
-    mx.accept(arrival).await.expect("accepted");
+    mx.accept(message).await.expect("accepted");
 }
 
 async fn until_handed_over(mx: &BackupMx) {

@@ -27,15 +27,15 @@ use super::sending_limits::{self, SendingLimits};
 use super::{expand, queue_id};
 use crate::trace::{Trace, steps};
 
-/// A message to accept.
+/// A message with its envelope, ready to be accepted.
 #[derive(Debug)]
-pub struct AcceptRequest {
+pub struct PreparedMessage {
     /// The queue id, which the SMTP reply quotes.
     pub id: QueueId,
     /// The envelope, with expanded recipients and no delivery attempted yet.
     pub envelope: Envelope,
     /// The message, without the fields in [`Envelope::added_header`].
-    pub message: Bytes,
+    pub octets: Bytes,
     /// The memory reservation for the message. It is kept until the message's last use, which may be after
     /// the SMTP reply.
     pub memory: Option<Reservation>,
@@ -177,29 +177,29 @@ impl Deliverer {
     /// Fails with `Exists` if another message has been queued under this id, and with `OverQuota` if the
     /// sender has reached the recipient limit. If the error is `CommitUnknown`, the message may have been
     /// stored. With any other error, it was not stored.
-    pub async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
-        if arrival.envelope.recipients.is_empty() {
+    pub async fn accept(&self, message: PreparedMessage) -> Result<()> {
+        if message.envelope.recipients.is_empty() {
             return Err(Error::Invalid("a message without recipients".into()));
         }
-        match arrival.journal.is_empty() && expand::can_skip_queue(&arrival.envelope) {
-            true => self.accept_to_inbox(arrival).await,
-            false => self.accept_to_queue(arrival).await,
+        match message.journal.is_empty() && expand::can_skip_queue(&message.envelope) {
+            true => self.accept_to_inbox(message).await,
+            false => self.accept_to_queue(message).await,
         }
     }
 
     /// Stores body, message record and counters in one transaction.
-    async fn accept_to_inbox(&self, arrival: AcceptRequest) -> Result<()> {
-        let AcceptRequest { id, envelope, message, memory, .. } = arrival;
-        let message = LoadedMessage::new(message, None, memory).await?;
+    async fn accept_to_inbox(&self, message: PreparedMessage) -> Result<()> {
+        let PreparedMessage { id, envelope, octets, memory, .. } = message;
+        let message = LoadedMessage::new(octets, None, memory).await?;
         self.inner.local.deliver_unqueued(id, &envelope, &message).await?;
         // From here on the caller may reply 250: the message is durable in its recipient's mailbox.
         Ok(())
     }
 
     /// Stores body and queue entry in one transaction.
-    async fn accept_to_queue(&self, arrival: AcceptRequest) -> Result<()> {
-        let AcceptRequest { id, envelope, message, memory, sent, journal } = arrival;
-        let staged = self.inner.bodies.write(envelope.body_domain, &message).await?;
+    async fn accept_to_queue(&self, message: PreparedMessage) -> Result<()> {
+        let PreparedMessage { id, envelope, octets, memory, sent, journal } = message;
+        let staged = self.inner.bodies.write(envelope.body_domain, &octets).await?;
         let has_local =
             envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
         let handoff = if has_local { None } else { self.inner.handoff.reserve() };
@@ -243,7 +243,7 @@ impl Deliverer {
         } else if has_local {
             let claim = self.inner.queue.initial_claim(entry);
             let (inner, payer) = (self.inner.clone(), envelope.payer());
-            let message = QueuedMessage { claim, envelope, octets: message, memory };
+            let message = QueuedMessage { claim, envelope, octets, memory };
             let attempt = async move { first_attempt::attempt(&inner.local, &inner.queue, message).await };
             self.spawn_for(payer, attempt);
         }
@@ -339,10 +339,10 @@ mod tests {
                 ..Envelope::new(None, recipients, DOMAIN, Origin::here(now))
             };
             self.deliverer
-                .accept(AcceptRequest {
+                .accept(PreparedMessage {
                     id,
                     envelope,
-                    message: text.into(),
+                    octets: text.into(),
                     memory: None,
                     sent: None,
                     journal: Vec::new(),

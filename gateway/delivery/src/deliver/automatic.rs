@@ -6,7 +6,7 @@ use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_stores::directory::{Directory, Resolution};
 use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 
-use super::accept::{AcceptRequest, Deliverer};
+use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
 use super::expand;
 use super::routes::{Route, Routes};
@@ -62,7 +62,14 @@ impl AutomaticMail {
         };
         let id = QueueId::new(written);
         deliverer
-            .accept(AcceptRequest { id, envelope, message, memory: None, sent: None, journal: Vec::new() })
+            .accept(PreparedMessage {
+                id,
+                envelope,
+                octets: message,
+                memory: None,
+                sent: None,
+                journal: Vec::new(),
+            })
             .await?;
         Ok(Some(id))
     }

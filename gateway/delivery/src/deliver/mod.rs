@@ -34,7 +34,7 @@ pub mod sending_limits;
 pub mod signatures;
 pub mod storage_reply;
 
-pub use accept::{AcceptRequest, Deliverer, DelivererParts};
+pub use accept::{Deliverer, DelivererParts, PreparedMessage};
 pub use automatic::AutomaticMail;
 pub use claim_end::EndBackoff;
 pub use envelope::Envelope;

@@ -6,7 +6,7 @@ use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_types::{AccountId, Result, Timestamp};
 
 use crate::backup_mx::BackupMx;
-use crate::deliver::{AcceptRequest, Deliverer};
+use crate::deliver::{Deliverer, PreparedMessage};
 use crate::trace::Trace;
 
 /// Takes responsibility for received messages. Cheap to clone.
@@ -59,10 +59,10 @@ impl Acceptor {
     }
 
     /// Accepts a message, like [`Deliverer::accept`].
-    pub(super) async fn accept(&self, arrival: AcceptRequest) -> Result<()> {
+    pub(super) async fn accept(&self, message: PreparedMessage) -> Result<()> {
         match self {
-            Self::Deliverer(deliverer) => deliverer.accept(arrival).await,
-            Self::Backup(backup) => backup.accept(arrival).await,
+            Self::Deliverer(deliverer) => deliverer.accept(message).await,
+            Self::Backup(backup) => backup.accept(message).await,
         }
     }
 }

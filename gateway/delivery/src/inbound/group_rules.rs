@@ -82,11 +82,11 @@ impl PendingMessage {
             Submitted::By(account) => (Some(account), true),
             Submitted::Outside { is_trusted } => (None, is_trusted),
         };
-        let recipients = &self.incoming.transaction.recipients;
+        let recipients = &self.transaction.recipients;
         if recipients.iter().all(|one| one.admission.wanted.groups.is_empty()) {
             return Ok(());
         }
-        let section = &self.incoming.message[..header::length(&self.incoming.message)];
+        let section = &self.octets[..header::length(&self.octets)];
         let authors = authors::authors(section);
         // For submitted mail with Resent fields, `check_header` has verified only Resent-From and
         // Resent-Sender. So those addresses count as the authors, instead of the unverified From.
@@ -98,8 +98,7 @@ impl PendingMessage {
             self.authors = checked.iter().filter_map(HeaderAddress::to_address).collect();
         }
         let author = Poster { account, authors: &self.authors };
-        let is_automatic =
-            self.incoming.transaction.sender.is_none() || mailing_list::is_automatic_reply(section);
+        let is_automatic = self.transaction.sender.is_none() || mailing_list::is_automatic_reply(section);
         let mut refusals = Vec::new();
         for (position, recipient) in recipients.iter().enumerate() {
             for group in &recipient.admission.wanted.groups {
@@ -121,7 +120,7 @@ impl PendingMessage {
             return Err(first.clone());
         }
         let mut position = 0;
-        self.incoming.transaction.recipients.retain(|_| {
+        self.transaction.recipients.retain(|_| {
             position += 1;
             !refusals.iter().any(|(refused, _)| *refused + 1 == position)
         });
@@ -137,11 +136,11 @@ impl PendingMessage {
         directory: &Directory,
     ) -> Result<Vec<(AddressGroup, Address)>, Reply> {
         let mut bounced = Vec::new();
-        if self.incoming.transaction.sender.is_some() {
+        if self.transaction.sender.is_some() {
             return Ok(bounced);
         }
-        let message = &self.incoming.message;
-        for recipient in &self.incoming.transaction.recipients {
+        let message = &self.octets;
+        for recipient in &self.transaction.recipients {
             let ForwardPath::Mailbox(path) = &recipient.path else { continue };
             let Some((list, token)) = path.address().and_then(|path| MemberToken::of_return_path(&path))
             else {

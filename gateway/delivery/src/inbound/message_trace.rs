@@ -29,9 +29,8 @@ pub(super) struct MessageTrace {
 impl MessageTrace {
     /// Describes a message. `login` is the account that has submitted it.
     pub(super) fn new(message: &PendingMessage, peer: &Peer, login: Option<String>) -> Self {
-        let (incoming, received) = (&message.incoming, message.received);
-        let transaction = &incoming.transaction;
-        let section = &incoming.message[..header::length(&incoming.message)];
+        let transaction = &message.transaction;
+        let section = &message.octets[..header::length(&message.octets)];
         let authors: Vec<SmtpAddress> = authors::authors(section)
             .from
             .iter()
@@ -47,17 +46,17 @@ impl MessageTrace {
         terms.extend(message_id.clone().map(Term::MessageId));
         terms.sort_by_key(|term| matches!(term, Term::Recipient(_)));
         let author = authors.first().filter(|author| Some(*author) != transaction.sender.as_ref());
-        let details = steps::step_at("accepted", received)
+        let details = steps::step_at("accepted", message.received)
             .with("client", peer.address.ip().to_string())
             .with("helo", transaction.client_helo.name.clone())
-            .with("protocol", incoming.protocol)
+            .with("protocol", message.protocol)
             .with_some("tls", peer.tls.as_ref().map(|tls| format!("{} {}", tls.version, tls.cipher)))
             .with_some("login", login)
             .with("sender", logged_sender(&transaction.sender))
             .with_some("author", author.map(ToString::to_string))
             .with("recipients", logged_recipients(transaction))
             .with_some("message_id", message_id)
-            .with("size_octets", incoming.message.len().to_string());
+            .with("size_octets", message.octets.len().to_string());
         Self { id: message.id, client: peer.address.ip(), details, terms, is_discarded: false }
     }
 

@@ -29,12 +29,12 @@ impl PendingMessage {
         resolver: &RecipientResolver,
     ) -> Result<Passage, Reply> {
         let id = self.id.to_string();
-        let filtered = session.message(&id, &mut self.incoming.message, &mut self.memory).await;
+        let filtered = session.message(&id, &mut self.octets, &mut self.memory).await;
         let filtered = filtered.inspect_err(|reply| tracing::info!(id, %reply, "refused by a milter"))?;
         for edit in &filtered.envelope {
             self.change_envelope(edit, resolver).await?;
         }
-        if filtered.is_discarded || self.incoming.transaction.recipients.is_empty() {
+        if filtered.is_discarded || self.transaction.recipients.is_empty() {
             tracing::info!(id, "discarded by a milter");
             return Ok(Passage::Discarded);
         }
@@ -52,7 +52,7 @@ impl PendingMessage {
         edit: &EnvelopeEdit,
         resolver: &RecipientResolver,
     ) -> Result<(), Reply> {
-        let transaction = &mut self.incoming.transaction;
+        let transaction = &mut self.transaction;
         let (EnvelopeEdit::AddRecipient(given)
         | EnvelopeEdit::RemoveRecipient(given)
         | EnvelopeEdit::Sender(given)) = edit;
@@ -79,7 +79,7 @@ impl PendingMessage {
                     path: ForwardPath::Mailbox(address),
                     parameters: RcptParameters::default(),
                 };
-                let size = self.incoming.message.len() as u64;
+                let size = self.octets.len() as u64;
                 let admission = match resolver.resolve(&candidate, size).await {
                     Ok(RecipientLookup::Local(admission)) => admission,
                     Ok(RecipientLookup::Remote { mailbox, .. }) => {

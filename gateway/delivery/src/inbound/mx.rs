@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_gateway_checks::facts::Addressees;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
-use sterna_gateway_checks::{Action, Arrival, Judge, Judged, Observation};
+use sterna_gateway_checks::{Action, Judge, Judged, MessageToCheck, Observation};
 use sterna_gateway_login::sasl::{Credentials, NextChallenge};
 use sterna_gateway_net::Connection;
 use sterna_gateway_net::budget::Reservation;
@@ -124,33 +124,33 @@ impl Policy for MxPolicy {
     async fn accept_message(
         &mut self,
         peer: &Peer,
-        incoming: ReceivedMessage<Admission>,
+        message: ReceivedMessage<Admission>,
         memory: Reservation,
     ) -> Vec<Reply> {
         let paths = match self.role {
-            Role::Lmtp => incoming.transaction.recipients.iter().map(|one| one.path.clone()).collect(),
+            Role::Lmtp => message.transaction.recipients.iter().map(|one| one.path.clone()).collect(),
             Role::Mx | Role::Submission => Vec::new(),
         };
         let path = if self.role == Role::Lmtp { DeliveryPath::Lmtp } else { DeliveryPath::Mx };
-        let mut intake = PendingMessage::new(incoming, memory, path);
-        let mut traced = MessageTrace::new(&intake, peer, None);
-        let passed = self.check(peer, &mut intake).await;
+        let mut message = PendingMessage::new(message, memory, path);
+        let mut traced = MessageTrace::new(&message, peer, None);
+        let passed = self.check(peer, &mut message).await;
         if passed == Ok(Passage::Discarded) {
             traced.note_discarded();
         }
-        let verdict = intake.judged.as_ref().map(|judged| judged.verdict.clone());
+        let verdict = message.judged.as_ref().map(|judged| judged.verdict.clone());
         // A deferred message is not counted now, because it is counted when the client sends it again.
-        if let Some(source) = self.limited_source(peer, &intake.incoming.transaction)
+        if let Some(source) = self.limited_source(peer, &message.transaction)
             && !passed.as_ref().is_err_and(|refusal| refusal.code() < 500)
         {
             self.mx.rates.record(source, verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed));
         }
         let accepted = match passed {
-            Ok(Passage::Discarded) => Ok(intake.id),
-            Ok(_) if report_address::receives(&intake.incoming.transaction) => {
-                report_address::store(&self.mx.acceptor, intake).await
+            Ok(Passage::Discarded) => Ok(message.id),
+            Ok(_) if report_address::receives(&message.transaction) => {
+                report_address::store(&self.mx.acceptor, message).await
             }
-            Ok(_) => self.accept(peer, intake).await,
+            Ok(_) => self.accept(peer, message).await,
             Err(refusal) => Err(refusal),
         };
         let outcome = accepted.as_ref().map(|_| ());
@@ -247,23 +247,23 @@ impl MxPolicy {
     }
 
     /// Checks a message, by this server's rules and then by milters.
-    async fn check(&mut self, peer: &Peer, intake: &mut PendingMessage) -> Result<Passage, Reply> {
-        intake.check_hops()?;
-        self.judge(peer, intake).await?;
-        let passage = intake.pass_milters(&mut self.milters, &self.mx.recipients).await?;
+    async fn check(&mut self, peer: &Peer, message: &mut PendingMessage) -> Result<Passage, Reply> {
+        message.check_hops()?;
+        self.judge(peer, message).await?;
+        let passage = message.pass_milters(&mut self.milters, &self.mx.recipients).await?;
         if passage == Passage::Quarantined {
-            intake.judged = Some(Judged::quarantined(intake.judged.take()));
+            message.judged = Some(Judged::quarantined(message.judged.take()));
         }
         Ok(passage)
     }
 
     /// Accepts a message that has passed the checks, unless groups among its recipients refuse it.
-    async fn accept(&self, peer: &Peer, mut intake: PendingMessage) -> Result<QueueId, Reply> {
+    async fn accept(&self, peer: &Peer, mut message: PendingMessage) -> Result<QueueId, Reply> {
         let directory = self.mx.recipients.directory();
         let is_trusted = self.role != Role::Mx || self.mx.judge.trusts(peer.address.ip());
-        intake.check_groups(directory, Submitted::Outside { is_trusted }).await?;
-        let bounced = intake.bounced_members(directory).await?;
-        let id = intake.accept(&self.mx.recipients, &self.mx.acceptor, peer).await?;
+        message.check_groups(directory, Submitted::Outside { is_trusted }).await?;
+        let bounced = message.bounced_members(directory).await?;
+        let id = message.accept(&self.mx.recipients, &self.mx.acceptor, peer).await?;
         for (list, member) in bounced {
             list_bounces::record(directory, &list, &member).await;
         }
@@ -291,65 +291,67 @@ impl MxPolicy {
 
     /// Judges a message from another server. Mail over LMTP is not judged, because the sending program has
     /// already checked it.
-    async fn judge(&self, peer: &Peer, intake: &mut PendingMessage) -> Result<(), Reply> {
+    async fn judge(&self, peer: &Peer, message: &mut PendingMessage) -> Result<(), Reply> {
         let (judge, client) = (&self.mx.judge, peer.address.ip());
         if self.role != Role::Mx || !judge.applies_to(client) {
             return Ok(());
         }
-        let received_field = intake.received_field(self.mx.recipients.host().as_str(), peer);
-        let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
-        let recipients = intake.incoming.transaction.recipient_mailboxes();
-        let (id, domains) = (intake.id.to_string(), recipient_domains(&intake.incoming.transaction));
-        let judged = judge.judge(Arrival {
+        let received_field = message.received_field(self.mx.recipients.host().as_str(), peer);
+        let octets = Bytes::from(std::mem::take(&mut message.octets));
+        let recipients = message.transaction.recipient_mailboxes();
+        let (id, domains) = (message.id.to_string(), recipient_domains(&message.transaction));
+        let judged = judge.judge(MessageToCheck {
             id: &id,
             domains: &domains,
-            addressees: addressees(&intake.incoming.transaction),
+            addressees: addressees(&message.transaction),
             client,
             recipients: &recipients,
             received_field: &received_field,
-            helo_name: &intake.incoming.transaction.client_helo.name,
-            sender: &intake.incoming.transaction.sender,
-            message: &message,
-            received: intake.received,
+            helo_name: &message.transaction.client_helo.name,
+            sender: &message.transaction.sender,
+            octets: &octets,
+            received: message.received,
         });
         let judged = judged.await;
-        // The checks have dropped their clones of `message`, so this conversion does not copy it.
-        intake.incoming.message = Vec::from(message);
+        // The checks have dropped their clones of `octets`, so this conversion does not copy it.
+        message.octets = Vec::from(octets);
         let verdict = judged.verdict.clone();
-        intake.judged = Some(judged);
+        message.judged = Some(judged);
         let score = f64::from(verdict.score_tenths) / 10.0;
-        tracing::info!(id = %intake.id, action = ?verdict.action, reason = %verdict.reason, score, "judged");
+        tracing::info!(id = %message.id, action = ?verdict.action, reason = %verdict.reason, score, "judged");
         metrics::judged(verdict.action);
         match verdict.action {
             Action::Accept | Action::Junk => {
-                if self.is_greylisted(peer, intake).await {
-                    tracing::info!(id = %intake.id, "greylisted");
+                if self.is_greylisted(peer, message).await {
+                    tracing::info!(id = %message.id, "greylisted");
                     return Err(GREYLISTED);
                 }
-                self.observe(intake);
-                judge.remove_forged_results(&mut intake.incoming.message);
+                self.observe(message);
+                judge.remove_forged_results(&mut message.octets);
                 Ok(())
             }
             Action::Defer => Err(TRY_AGAIN),
             Action::Refuse => {
-                self.observe(intake);
-                let text = format!("Message refused by policy ({}), id {}", verdict.reason, intake.id);
+                self.observe(message);
+                let text = format!("Message refused by policy ({}), id {}", verdict.reason, message.id);
                 Err(Reply::with_text(550, EnhancedCode(5, 7, 1), text))
             }
         }
     }
 
     /// Counts a judged message for the DMARC report to the domain in From.
-    fn observe(&self, intake: &mut PendingMessage) {
-        let observation = intake.judged.as_mut().and_then(|judged| judged.observation.take());
-        if let Some(Observation { domain, message }) = observation {
-            self.mx.observer.message(&domain, message);
+    fn observe(&self, message: &mut PendingMessage) {
+        let observation = message.judged.as_mut().and_then(|judged| judged.observation.take());
+        if let Some(Observation { domain, message: observed }) = observation {
+            self.mx.observer.message(&domain, observed);
         }
     }
 
-    async fn is_greylisted(&self, peer: &Peer, intake: &PendingMessage) -> bool {
-        let (Some(store), Some(judged)) = (self.mx.acceptor.database(), &intake.judged) else { return false };
-        let sender = &intake.incoming.transaction.sender;
+    async fn is_greylisted(&self, peer: &Peer, message: &PendingMessage) -> bool {
+        let (Some(store), Some(judged)) = (self.mx.acceptor.database(), &message.judged) else {
+            return false;
+        };
+        let sender = &message.transaction.sender;
         self.mx.judge.greylists(store, judged, peer.address.ip(), sender).await
     }
 

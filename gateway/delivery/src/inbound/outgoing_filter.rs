@@ -56,7 +56,7 @@ impl OutgoingFilter {
         acceptor: &Acceptor,
         peer: &Peer,
         account: &Account,
-        intake: &mut PendingMessage,
+        message: &mut PendingMessage,
     ) -> Result<(), Reply> {
         let Acceptor::Deliverer(deliverer) = acceptor else { return Ok(()) };
         let counters = SharedCounters::new(deliverer.database().clone());
@@ -65,8 +65,8 @@ impl OutgoingFilter {
             Ok(_) => {}
             Err(error) => tracing::debug!(%error, "cannot read the account's spam counter"),
         }
-        let Some(found) = self.scan(peer, account, intake).await? else { return Ok(()) };
-        let (id, login) = (intake.id, &account.address);
+        let Some(found) = self.scan(peer, account, message).await? else { return Ok(()) };
+        let (id, login) = (message.id, &account.address);
         tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
         metrics::outgoing_spam();
         // The message is refused whether or not the counter can be updated, so an error is ignored. If
@@ -91,11 +91,11 @@ impl OutgoingFilter {
         &self,
         peer: &Peer,
         account: &Account,
-        intake: &mut PendingMessage,
+        message: &mut PendingMessage,
     ) -> Result<Option<String>, Reply> {
-        let (received_field, id) = (intake.received_field(&self.host, peer), intake.id.to_string());
-        let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
-        let transaction = &intake.incoming.transaction;
+        let (received_field, id) = (message.received_field(&self.host, peer), message.id.to_string());
+        let octets = Bytes::from(std::mem::take(&mut message.octets));
+        let transaction = &message.transaction;
         let (recipients, login) = (transaction.recipient_mailboxes(), account.address.to_string());
         let scans = self.filters.scan(ScanRequest {
             id: &id,
@@ -105,11 +105,11 @@ impl OutgoingFilter {
             sender: &transaction.sender,
             recipients: &recipients,
             received_field: &received_field,
-            message: &message,
+            message: &octets,
         });
         let scans = scans.await;
-        // The filters have dropped their clones of `message`, so this does not copy the message.
-        intake.incoming.message = Vec::from(message);
+        // The filters have dropped their clones of `octets`, so this does not copy the message.
+        message.octets = Vec::from(octets);
         let found = scans.iter().find_map(|scan| match &scan.result {
             ScanResult::Infected(name) => Some(format!("malware {}", printable(name))),
             ScanResult::Spam => Some(format!("{} calls it spam", scan.filter)),

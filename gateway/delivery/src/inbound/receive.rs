@@ -1,4 +1,4 @@
-//! Turns a received message into an [`AcceptRequest`]: adds the Received field, builds the envelope, and
+//! Turns a received message into a [`PreparedMessage`]: adds the Received field, builds the envelope, and
 //! replies with the queue id. Shared by all inbound roles.
 
 use std::ops::Range;
@@ -25,8 +25,9 @@ use super::{routing, sent_copy};
 use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction};
 use crate::deliver::paths::{Counted, DeliveryPath};
-use crate::deliver::{AcceptRequest, expand, journal, storage_reply};
+use crate::deliver::{PreparedMessage, expand, journal, storage_reply};
 use crate::metrics;
+use crate::scripts::{FollowUp, MailFilter};
 
 /// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit
 /// of at least 100.
@@ -58,8 +59,12 @@ pub struct PendingMessage {
     pub id: QueueId,
     /// Time of arrival by the wall clock, taken after the last octet was read.
     pub received: Timestamp,
-    /// The message and its transaction, from the SMTP session.
-    pub incoming: ReceivedMessage<Admission>,
+    /// The transaction, from the SMTP session.
+    pub transaction: Transaction<Admission>,
+    /// The message's text; lines end in CRLF.
+    pub octets: Vec<u8>,
+    /// Protocol for the Received field, as in `ESMTPSA`.
+    pub protocol: &'static str,
     /// Memory reserved for the message.
     pub(super) memory: Reservation,
     /// The account that submitted the message; `None` for mail from other systems.
@@ -82,9 +87,10 @@ impl PendingMessage {
     /// A first line that begins with white space would be read as a continuation of the header fields that
     /// this server prepends. To prevent that, an empty line is put in front of such a message. The whole
     /// message then becomes body text.
-    pub fn new(mut incoming: ReceivedMessage<Admission>, memory: Reservation, path: DeliveryPath) -> Self {
-        if matches!(incoming.message.first(), Some(b' ' | b'\t')) {
-            incoming.message.splice(..0, *b"\r\n");
+    pub fn new(message: ReceivedMessage<Admission>, memory: Reservation, path: DeliveryPath) -> Self {
+        let ReceivedMessage { transaction, mut octets, protocol } = message;
+        if matches!(octets.first(), Some(b' ' | b'\t')) {
+            octets.splice(..0, *b"\r\n");
         }
         let received = Timestamp::now();
         let (id, signatures) = (QueueId::new(received), String::new());
@@ -92,7 +98,9 @@ impl PendingMessage {
         Self {
             id,
             received,
-            incoming,
+            transaction,
+            octets,
+            protocol,
             memory,
             submitter: None,
             sent_as: None,
@@ -105,7 +113,7 @@ impl PendingMessage {
 
     /// Rejects the message with `554 5.4.6` if it has more than `HOPS` Received fields.
     pub fn check_hops(&self) -> Result<(), Reply> {
-        let section = &self.incoming.message[..header::length(&self.incoming.message)];
+        let section = &self.octets[..header::length(&self.octets)];
         match received::received_count(section) > HOPS {
             true => Err(TOO_MANY_HOPS),
             false => Ok(()),
@@ -121,48 +129,270 @@ impl PendingMessage {
         acceptor: &Acceptor,
         peer: &Peer,
     ) -> Result<QueueId, Reply> {
-        if self.incoming.transaction.parameters.requires_tls && !acceptor.keeps_required_tls() {
+        let submitter = self.submitter;
+        let sent_as = self.sent_as.take();
+        let filter = resolver.mail_filter(acceptor);
+        let stages = Stages { resolver, acceptor, peer };
+
+        self.check_required_tls(acceptor)?;
+        let journal = self.find_archives(resolver).await?;
+        self.remove_loops()?;
+        let restricted = self.restrict_forwards();
+        let mut message = self.prepare(resolver, acceptor, peer).boxed().await?;
+        stages.hold_junk_forwards(&mut message, restricted);
+        let follow_ups = stages.run_scripts(&mut message, filter.as_ref()).await?;
+        stages.add_sent_copy(&mut message, sent_as).await?;
+        stages.add_journal_copies(&mut message, journal).await?;
+        let id = stages.store(message, submitter).await?;
+        // From here on the caller may reply 250: the message is durable, and no later stage can refuse it.
+        if let Some(filter) = filter {
+            filter.follow_up(follow_ups).boxed().await;
+        }
+        Ok(id)
+    }
+
+    /// Defers a message with REQUIRETLS while some node would deliver it without TLS.
+    fn check_required_tls(&self, acceptor: &Acceptor) -> Result<(), Reply> {
+        if self.transaction.parameters.requires_tls && !acceptor.keeps_required_tls() {
             tracing::info!(
                 id = %self.id,
                 "message deferred: not all nodes support REQUIRETLS yet, finish the upgrade"
             );
             return Err(storage_reply::TRY_AGAIN);
         }
-        let (id, submitter, sent_as) = (self.id, self.submitter, self.sent_as.clone());
-        let archives = self.journal(resolver).await?;
-        if submitter.is_none() {
-            self.remove_loops()?;
+        Ok(())
+    }
+
+    /// Removes recipients that have forwarded this message before (RFC 5321 §6.3). Submitted mail keeps all
+    /// its recipients.
+    fn remove_loops(&mut self) -> Result<(), Reply> {
+        if self.submitter.is_some() {
+            return Ok(());
         }
-        let restricted = self.restrict_forwards();
-        let mut arrival = self.arrival(resolver, acceptor, peer).boxed().await?;
-        restricted.hold(&mut arrival.envelope);
-        restricted.record(acceptor.trace(), id);
-        let filter = resolver.mail_filter(acceptor);
-        let follow_ups = match &filter {
-            Some(filter) => filter.apply(&mut arrival).boxed().await.inspect_err(|refusal| {
-                tracing::info!(%id, reply = %refusal, peer = %peer.address, "message refused by its recipients");
-            })?,
-            None => Vec::new(),
+        let Self { transaction, octets, .. } = self;
+        let section = &octets[..header::length(octets)];
+        transaction.recipients.retain(|recipient| {
+            let wanted = &recipient.admission.wanted;
+            let address = wanted.address.address().filter(|_| wanted.is_forwarded());
+            !address.is_some_and(|address| received::was_delivered_to(section, &address))
+        });
+        if transaction.recipients.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
+    }
+
+    /// Restricts the forwards that go to other systems, if the message is junk or would fail DMARC at those
+    /// systems.
+    fn restrict_forwards(&mut self) -> RestrictedForwards {
+        let mut restricted = RestrictedForwards::default();
+        let Some(judged) = &self.judged else { return restricted };
+        for recipient in &mut self.transaction.recipients {
+            let Admission { wanted, domain } = &mut recipient.admission;
+            let restriction = match domain {
+                _ if wanted.external.addresses.is_empty() => continue,
+                Some(domain) if judged.is_junk(*domain) => Restriction::Junk,
+                _ if judged.fails_dmarc_elsewhere => Restriction::FailsDmarc,
+                _ => continue,
+            };
+            restricted.restrict(&wanted.address.clone(), std::slice::from_mut(wanted), restriction);
+        }
+        restricted.exempt_clean(self.transaction.recipients.iter_mut().map(|recipient| {
+            let Admission { wanted, domain } = &mut recipient.admission;
+            (wanted, domain.is_some_and(|domain| judged.is_junk(domain)))
+        }));
+        restricted
+    }
+
+    /// Returns the archives that get a copy of the message.
+    async fn find_archives(&self, resolver: &RecipientResolver) -> Result<Option<Box<Journal>>, Reply> {
+        let admitted = || self.transaction.recipients.iter().map(|recipient| &recipient.admission);
+        let domains = admitted().filter_map(|admission| admission.domain);
+        let domains = domains.chain(self.submitter.map(|submitter| submitter.domain));
+        let recipients = admitted().map(|admission| &admission.wanted.address);
+        let journal = Journal::find(resolver.directory(), domains, recipients).await;
+        journal.map_err(|error| storage_reply::reply_for(&error))
+    }
+
+    /// Expands the recipients, and builds the envelope with their routes.
+    async fn prepare(
+        mut self,
+        resolver: &RecipientResolver,
+        acceptor: &Acceptor,
+        peer: &Peer,
+    ) -> Result<PreparedMessage, Reply> {
+        let directory = resolver.directory();
+        let due = acceptor.now();
+        let added_header = self.added_header(resolver.host().as_str(), peer);
+        let octets = Bytes::from(std::mem::take(&mut self.octets));
+        let admitted = std::mem::take(&mut self.transaction.recipients);
+        let first_domain = admitted.iter().find_map(|recipient| recipient.admission.domain);
+        let wanted: Vec<_> = admitted.into_iter().map(|recipient| recipient.admission.wanted).collect();
+        let recipients = expand::expand(&wanted, due);
+        let forwards = expand::forwards(&wanted, &recipients);
+        let body_domain = expand::body_key_domain(&recipients)
+            .or(self.submitter.map(|submitter| submitter.domain))
+            .or(first_domain)
+            .ok_or(storage_reply::TRY_AGAIN)?;
+        let envelope = self.envelope(recipients, body_domain, &octets, peer).await?;
+        let mut envelope = Envelope { added_header, forwards, ..envelope };
+
+        let failed = |error| storage_reply::reply_for(&error);
+        let (path, counts_expansion) = match acceptor {
+            Acceptor::Deliverer(deliverer) => (self.path, deliverer.limits().counts_expansion),
+            Acceptor::Backup(_) => (DeliveryPath::HandOver, false),
         };
-        if let (Some(team), Some(mail)) = (sent_as, resolver.mail()) {
-            let added = sent_copy::add(&mut arrival.envelope, mail, &team, acceptor.now()).await;
-            added.map_err(|error| storage_reply::reply_for(&error))?;
+        let mut routes = routing::routes(directory, path, &envelope).await.map_err(failed)?;
+        routes.authors = self.authors;
+        envelope.routes = Some(routes);
+        let mut sent = None;
+        if let (Counted::Sender, Some(Submitter { account, domain, recipients_per_day })) =
+            (path.counted(), self.submitter)
+        {
+            let expanded_domain = counts_expansion.then_some(domain);
+            let counted = routing::counted_recipients(directory, &wanted, &envelope, expanded_domain);
+            let of_sender =
+                |recipients| SentRecipients { account, recipients, max_per_day: recipients_per_day };
+            sent = counted.await.map_err(failed)?.map(of_sender);
         }
-        arrival.envelope.journal = archives;
+        let memory = Some(self.memory);
+        Ok(PreparedMessage { id: self.id, envelope, octets, memory, sent, journal: Vec::new() })
+    }
+
+    /// Returns an envelope with the sender's parameters, the origin and the result of the checks.
+    async fn envelope(
+        &mut self,
+        recipients: Vec<Recipient>,
+        body_domain: DomainId,
+        octets: &Bytes,
+        peer: &Peer,
+    ) -> Result<Envelope, Reply> {
+        let Transaction { client_helo, sender, parameters, .. } = &self.transaction;
+        let (body, smtp_utf8) = required_extensions(parameters, sender, &recipients, octets).await?;
+        let sender_tls = sender_tls(parameters, octets);
+        let fails_dmarc_elsewhere = self.judged.as_ref().is_some_and(|judged| judged.fails_dmarc_elsewhere);
+        let judged = self.judged.take().map(|judged| (Some(judged.verdict), judged.domain_verdicts));
+        let (verdict, domain_verdicts) = judged.unwrap_or_default();
+        let origin = Origin {
+            received: self.received,
+            account: self.submitter.map(|submitter| submitter.account),
+            peer: Some(peer.address.ip()),
+            helo_name: client_helo.name.clone(),
+            protocol: self.protocol.to_owned(),
+            tls: tls_text(peer),
+        };
+        Ok(Envelope {
+            body,
+            smtp_utf8,
+            return_content: match sender_tls {
+                // A DSN may travel without REQUIRETLS, so it returns only the header (RFC 8689 §5).
+                SenderTls::Required => Some(DsnReturn::Headers),
+                _ => parameters.return_content,
+            },
+            envelope_id: parameters.envelope_id.clone(),
+            verdict,
+            domain_verdicts,
+            fails_dmarc_elsewhere,
+            sender_tls,
+            ..Envelope::new(sender.clone(), recipients, body_domain, origin)
+        })
+    }
+
+    /// Returns the fields that precede the message in every copy: the results of the checks, Received, and the
+    /// signatures.
+    fn added_header(&self, host: &str, peer: &Peer) -> String {
+        let results = self.judged.as_ref().map_or("", |judged| &judged.header);
+        [results, &self.received_field(host, peer), &self.signatures].concat()
+    }
+
+    /// Returns this server's Received field (RFC 5321 §4.4). For submitted mail it omits the client's
+    /// address, which is private.
+    pub(super) fn received_field(&self, host: &str, peer: &Peer) -> String {
+        let tls = tls_text(peer);
+        let recipient = match self.transaction.recipients.as_slice() {
+            [only] => only.admission.wanted.address.address(),
+            _ => None,
+        };
+        let client = received::ReceivedFrom {
+            helo_name: &self.transaction.client_helo.name,
+            name: self.judged.as_ref().and_then(|judged| judged.client_name.as_deref()),
+            address: peer.address.ip(),
+        };
+        received::received(&received::Received {
+            from: self.submitter.is_none().then_some(client),
+            by: host,
+            with: self.protocol,
+            tls: tls.as_deref(),
+            id: self.id,
+            recipient: recipient.as_ref(),
+            time: self.received,
+        })
+    }
+}
+
+/// The stages of [`PendingMessage::accept`] that work on the prepared message.
+struct Stages<'a> {
+    resolver: &'a RecipientResolver,
+    acceptor: &'a Acceptor,
+    peer: &'a Peer,
+}
+
+impl Stages<'_> {
+    /// Puts the forwards of junk on hold, and records all restrictions in the trace.
+    fn hold_junk_forwards(&self, message: &mut PreparedMessage, restricted: RestrictedForwards) {
+        restricted.hold(&mut message.envelope);
+        restricted.record(self.acceptor.trace(), message.id);
+    }
+
+    /// Runs the recipients' scripts. Returns what is left to do once the message is stored.
+    async fn run_scripts(
+        &self,
+        message: &mut PreparedMessage,
+        filter: Option<&MailFilter>,
+    ) -> Result<Vec<FollowUp>, Reply> {
+        let Some(filter) = filter else { return Ok(Vec::new()) };
+        let id = message.id;
+        filter.apply(message).boxed().await.inspect_err(|refusal| {
+            tracing::info!(%id, reply = %refusal, peer = %self.peer.address, "message refused by its recipients");
+        })
+    }
+
+    /// Adds a copy for the Sent mailbox of the shared mailbox on behalf of which the message was submitted.
+    async fn add_sent_copy(
+        &self,
+        message: &mut PreparedMessage,
+        sent_as: Option<Arc<Account>>,
+    ) -> Result<(), Reply> {
+        let (Some(team), Some(mail)) = (sent_as, self.resolver.mail()) else { return Ok(()) };
+        let added = sent_copy::add(&mut message.envelope, mail, &team, self.acceptor.now()).await;
+        added.map_err(|error| storage_reply::reply_for(&error))
+    }
+
+    /// Adds the copies for the archives.
+    async fn add_journal_copies(
+        &self,
+        message: &mut PreparedMessage,
+        journal: Option<Box<Journal>>,
+    ) -> Result<(), Reply> {
+        message.envelope.journal = journal;
         // A backup region does not make the journal copies for the archives. It leaves `journal` in the
         // envelope, and the copies are made later, when the message is handed over to the primary region.
-        if let Acceptor::Deliverer(_) = acceptor {
-            let copies = journal::take_copies(resolver.directory(), &mut arrival.envelope, acceptor.now());
-            arrival.journal = copies.await.map_err(|error| storage_reply::reply_for(&error))?;
+        if let Acceptor::Deliverer(deliverer) = self.acceptor {
+            let copies =
+                journal::take_copies(self.resolver.directory(), &mut message.envelope, deliverer.now());
+            message.journal = copies.await.map_err(|error| storage_reply::reply_for(&error))?;
         }
-        let (octets, recipients) = (arrival.message.len(), arrival.envelope.recipients.len());
-        let (from, to) = (arrival.envelope.logged_sender(), arrival.envelope.logged_recipients());
-        match acceptor.accept(arrival).await {
+        Ok(())
+    }
+
+    /// Makes the message durable. After `Ok`, this server is responsible for it.
+    async fn store(&self, message: PreparedMessage, submitter: Option<Submitter>) -> Result<QueueId, Reply> {
+        let Self { acceptor, peer, .. } = self;
+        let id = message.id;
+        let octets = message.octets.len();
+        let recipients = message.envelope.recipients.len();
+        let from = message.envelope.logged_sender();
+        let to = message.envelope.logged_recipients();
+        match acceptor.accept(message).await {
             Ok(()) => {
                 tracing::info!(%id, from, to, octets, recipients, peer = %peer.address, "accepted");
-                if let Some(filter) = filter {
-                    filter.follow_up(follow_ups).boxed().await;
-                }
                 Ok(id)
             }
             Err(Error::OverQuota(_))
@@ -177,165 +407,6 @@ impl PendingMessage {
                 Err(storage_reply::reply_for(&error))
             }
         }
-    }
-
-    /// Removes recipients that have forwarded this message before (RFC 5321 §6.3).
-    fn remove_loops(&mut self) -> Result<(), Reply> {
-        let ReceivedMessage { transaction, message, .. } = &mut self.incoming;
-        let section = &message[..header::length(message)];
-        transaction.recipients.retain(|recipient| {
-            let wanted = &recipient.admission.wanted;
-            let address = wanted.address.address().filter(|_| wanted.is_forwarded());
-            !address.is_some_and(|address| received::was_delivered_to(section, &address))
-        });
-        if transaction.recipients.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
-    }
-
-    /// Restricts the forwards that go to other systems, if the message is junk or would fail DMARC at those
-    /// systems.
-    fn restrict_forwards(&mut self) -> RestrictedForwards {
-        let mut restricted = RestrictedForwards::default();
-        let Some(judged) = &self.judged else { return restricted };
-        for recipient in &mut self.incoming.transaction.recipients {
-            let Admission { wanted, domain } = &mut recipient.admission;
-            let restriction = match domain {
-                _ if wanted.external.addresses.is_empty() => continue,
-                Some(domain) if judged.is_junk(*domain) => Restriction::Junk,
-                _ if judged.fails_dmarc_elsewhere => Restriction::FailsDmarc,
-                _ => continue,
-            };
-            restricted.restrict(&wanted.address.clone(), std::slice::from_mut(wanted), restriction);
-        }
-        restricted.exempt_clean(self.incoming.transaction.recipients.iter_mut().map(|recipient| {
-            let Admission { wanted, domain } = &mut recipient.admission;
-            (wanted, domain.is_some_and(|domain| judged.is_junk(domain)))
-        }));
-        restricted
-    }
-
-    async fn journal(&self, resolver: &RecipientResolver) -> Result<Option<Box<Journal>>, Reply> {
-        let admitted = || self.incoming.transaction.recipients.iter().map(|recipient| &recipient.admission);
-        let domains = admitted().filter_map(|admission| admission.domain);
-        let domains = domains.chain(self.submitter.map(|submitter| submitter.domain));
-        let recipients = admitted().map(|admission| &admission.wanted.address);
-        let journal = Journal::find(resolver.directory(), domains, recipients).await;
-        journal.map_err(|error| storage_reply::reply_for(&error))
-    }
-
-    async fn arrival(
-        self,
-        resolver: &RecipientResolver,
-        acceptor: &Acceptor,
-        peer: &Peer,
-    ) -> Result<AcceptRequest, Reply> {
-        let (host, directory, due) = (resolver.host().as_str(), resolver.directory(), acceptor.now());
-        let mut added_header = self.judged.as_ref().map(|judged| judged.header.clone()).unwrap_or_default();
-        added_header.push_str(&self.received_field(host, peer));
-        added_header.push_str(&self.signatures);
-        let ReceivedMessage { transaction, message, protocol } = self.incoming;
-        let Transaction { client_helo, sender, parameters, recipients, .. } = transaction;
-        let message = Bytes::from(message);
-        let domains = recipients.iter().find_map(|recipient| recipient.admission.domain);
-        let wanted: Vec<_> = recipients.into_iter().map(|recipient| recipient.admission.wanted).collect();
-        let recipients = expand::expand(&wanted, due);
-        let forwards = expand::forwards(&wanted, &recipients);
-        let (body, smtp_utf8) = required_extensions(&parameters, &sender, &recipients, &message).await?;
-        let sender_tls = sender_tls(&parameters, &message);
-        let body_domain = expand::body_key_domain(&recipients)
-            .or(self.submitter.map(|submitter| submitter.domain))
-            .or(domains);
-        let fails_dmarc_elsewhere = self.judged.as_ref().is_some_and(|judged| judged.fails_dmarc_elsewhere);
-        let judged = self.judged.map(|judged| (Some(judged.verdict), judged.domain_verdicts));
-        let (verdict, domain_verdicts) = judged.unwrap_or_default();
-        let mut envelope = Envelope {
-            sender,
-            body,
-            smtp_utf8,
-            return_content: match sender_tls {
-                // A DSN may travel without REQUIRETLS, so it returns only the header (RFC 8689 §5).
-                SenderTls::Required => Some(DsnReturn::Headers),
-                _ => parameters.return_content,
-            },
-            envelope_id: parameters.envelope_id,
-            added_header,
-            body_domain: body_domain.ok_or(storage_reply::TRY_AGAIN)?,
-            origin: Origin {
-                received: self.received,
-                account: self.submitter.map(|submitter| submitter.account),
-                peer: Some(peer.address.ip()),
-                helo_name: client_helo.name,
-                protocol: protocol.to_owned(),
-                tls: tls_text(peer),
-            },
-            recipients,
-            verdict,
-            filings: Vec::new(),
-            return_path: None,
-            was_held: false,
-            domain_verdicts,
-            forwards,
-            sent_copy: None,
-            fails_dmarc_elsewhere,
-            groups: None,
-            sender_tls,
-            journal: None,
-            routes: None,
-            unfiltered: Vec::new(),
-        };
-        let failed = |error| storage_reply::reply_for(&error);
-        let (path, counts_expansion) = match acceptor {
-            Acceptor::Deliverer(deliverer) => (self.path, deliverer.limits().counts_expansion),
-            Acceptor::Backup(_) => (DeliveryPath::HandOver, false),
-        };
-        let mut routes = routing::routes(directory, path, &envelope).await.map_err(failed)?;
-        routes.authors = self.authors;
-        envelope.routes = Some(routes);
-        let mut sent = None;
-        if let (Counted::Sender, Some(Submitter { account, domain, recipients_per_day })) =
-            (path.counted(), self.submitter)
-        {
-            let counted = routing::counted_recipients(
-                directory,
-                &wanted,
-                &envelope,
-                counts_expansion.then_some(domain),
-            );
-            let of_sender =
-                |recipients| SentRecipients { account, recipients, max_per_day: recipients_per_day };
-            sent = counted.await.map_err(failed)?.map(of_sender);
-        }
-        Ok(AcceptRequest {
-            id: self.id,
-            envelope,
-            message,
-            memory: Some(self.memory),
-            sent,
-            journal: Vec::new(),
-        })
-    }
-
-    /// Returns this server's Received field (RFC 5321 §4.4). For submitted mail it omits the client's
-    /// address, which is private.
-    pub(super) fn received_field(&self, host: &str, peer: &Peer) -> String {
-        let tls = tls_text(peer);
-        let recipient = match self.incoming.transaction.recipients.as_slice() {
-            [only] => only.admission.wanted.address.address(),
-            _ => None,
-        };
-        let client = received::ReceivedFrom {
-            helo_name: &self.incoming.transaction.client_helo.name,
-            name: self.judged.as_ref().and_then(|judged| judged.client_name.as_deref()),
-            address: peer.address.ip(),
-        };
-        received::received(&received::Received {
-            from: self.submitter.is_none().then_some(client),
-            by: host,
-            with: self.incoming.protocol,
-            tls: tls.as_deref(),
-            id: self.id,
-            recipient: recipient.as_ref(),
-            time: self.received,
-        })
     }
 }
 

@@ -77,19 +77,19 @@ fn is_report(recipient: &AcceptedRcpt<Admission>) -> bool {
 }
 
 /// Stores the report that a message contains.
-pub(super) async fn store(acceptor: &Acceptor, mut intake: PendingMessage) -> Result<QueueId, Reply> {
-    let domain = intake.incoming.transaction.recipients.first().and_then(|one| one.admission.domain);
+pub(super) async fn store(acceptor: &Acceptor, mut message: PendingMessage) -> Result<QueueId, Reply> {
+    let domain = message.transaction.recipients.first().and_then(|one| one.admission.domain);
     let (Some(database), Some(domain)) = (acceptor.database(), domain) else { return Err(TRY_AGAIN) };
-    if intake.judged.as_ref().is_some_and(|judged| !judged.is_author_confirmed) {
+    if message.judged.as_ref().is_some_and(|judged| !judged.is_author_confirmed) {
         return Err(UNCONFIRMED);
     }
-    let octets = intake.incoming.message.len() + REPORT_MEMORY_OCTETS;
-    intake.memory.grow_to(octets, MEMORY_TIMEOUT).await.map_err(|_| TRY_AGAIN)?;
-    let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
-    match reports::receive(database, domain, message).await {
-        Ok(()) => Ok(intake.id),
+    let needed_octets = message.octets.len() + REPORT_MEMORY_OCTETS;
+    message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.map_err(|_| TRY_AGAIN)?;
+    let octets = Bytes::from(std::mem::take(&mut message.octets));
+    match reports::receive(database, domain, octets).await {
+        Ok(()) => Ok(message.id),
         Err(error) => {
-            tracing::info!(id = %intake.id, %domain, ?error, "report not stored");
+            tracing::info!(id = %message.id, %domain, ?error, "report not stored");
             Err(match error {
                 ReceiveError::NoReport => NO_REPORT,
                 ReceiveError::TooMany => TRY_AGAIN,

@@ -136,9 +136,9 @@ impl Submission {
         if !refused.is_empty() {
             return Err(SendError::Recipients(refused));
         }
-        let incoming = ReceivedMessage { transaction, message: outgoing.message, protocol: "HTTP" };
-        let intake = PendingMessage::new(incoming, outgoing.memory, DeliveryPath::JmapSubmission);
-        policy.take(peer, intake).boxed().await.map_err(SendError::Message)
+        let message = ReceivedMessage { transaction, octets: outgoing.message, protocol: "HTTP" };
+        let message = PendingMessage::new(message, outgoing.memory, DeliveryPath::JmapSubmission);
+        policy.take(peer, message).boxed().await.map_err(SendError::Message)
     }
 }
 
@@ -245,10 +245,10 @@ impl Policy for SubmissionPolicy {
     async fn accept_message(
         &mut self,
         peer: &Peer,
-        incoming: ReceivedMessage<Admission>,
+        message: ReceivedMessage<Admission>,
         memory: Reservation,
     ) -> Vec<Reply> {
-        match Box::pin(self.take(peer, PendingMessage::new(incoming, memory, DeliveryPath::Submission))).await
+        match Box::pin(self.take(peer, PendingMessage::new(message, memory, DeliveryPath::Submission))).await
         {
             Ok(id) => vec![queued_reply(id)],
             Err(reply) => vec![reply],
@@ -273,7 +273,7 @@ impl SubmissionPolicy {
         message_trace::record_refusal(self.shared.acceptor.trace(), peer, transaction, refusal);
     }
 
-    async fn take(&mut self, peer: &Peer, intake: PendingMessage) -> Result<QueueId, Reply> {
+    async fn take(&mut self, peer: &Peer, message: PendingMessage) -> Result<QueueId, Reply> {
         let account = self.account.clone().ok_or(LOGIN_FIRST)?;
         // A client can keep a transaction open for a long time after MAIL.
         if let SessionValidity::Revoked =
@@ -281,8 +281,8 @@ impl SubmissionPolicy {
         {
             return Err(REVOKED);
         }
-        let mut traced = MessageTrace::new(&intake, peer, Some(account.address.to_string()));
-        let taken = self.accept(peer, &account, intake, &mut traced).await;
+        let mut traced = MessageTrace::new(&message, peer, Some(account.address.to_string()));
+        let taken = self.accept(peer, &account, message, &mut traced).await;
         traced.record(self.shared.acceptor.trace(), None, taken.as_ref().map(|_| ()));
         taken
     }
@@ -291,49 +291,49 @@ impl SubmissionPolicy {
         &mut self,
         peer: &Peer,
         account: &Account,
-        mut intake: PendingMessage,
+        mut message: PendingMessage,
         traced: &mut MessageTrace,
     ) -> Result<QueueId, Reply> {
         let (directory, mail) = (self.shared.recipients.directory(), self.shared.recipients.mail());
-        let author = check_header(Sender { directory, mail, account }, &intake.incoming.message).await?;
-        intake.sent_as = author.shared;
-        intake.check_hops()?;
-        intake.check_groups(directory, Submitted::By(account)).await?;
-        intake.submitter = Some(Submitter {
+        let author = check_header(Sender { directory, mail, account }, &message.octets).await?;
+        message.sent_as = author.shared;
+        message.check_hops()?;
+        message.check_groups(directory, Submitted::By(account)).await?;
+        message.submitter = Some(Submitter {
             account: account.id,
             domain: account.domain,
             recipients_per_day: account.recipients_per_day.unwrap_or(self.shared.recipients_per_day),
         });
-        match intake.pass_milters(&mut self.milters, &self.shared.recipients).await? {
+        match message.pass_milters(&mut self.milters, &self.shared.recipients).await? {
             Passage::Delivered => {}
             Passage::Quarantined => return Err(QUARANTINED),
             Passage::Discarded => {
                 traced.note_discarded();
-                return Ok(intake.id);
+                return Ok(message.id);
             }
         }
         if author.names_other_domain && self.shared.policy.enabled {
-            let domains = recipient_domains(&intake.incoming.transaction);
-            intake.judged =
+            let domains = recipient_domains(&message.transaction);
+            message.judged =
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
         }
-        apply_cleanup(&mut intake, &self.host);
-        encode(&mut intake).await?;
+        apply_cleanup(&mut message, &self.host);
+        encode(&mut message).await?;
         if let Some(filter) = &self.shared.outgoing_filter {
-            filter.check(&self.shared.acceptor, peer, account, &mut intake).await?;
+            filter.check(&self.shared.acceptor, peer, account, &mut message).await?;
         }
-        self.sign(&mut intake, &author.domain).await;
-        intake.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
+        self.sign(&mut message, &author.domain).await;
+        message.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
     }
 
     /// Signs the message with the DKIM keys of the author's domain. `name` is the domain or domain alias in
     /// the author's address, and becomes the signing domain.
-    async fn sign(&self, intake: &mut PendingMessage, name: &DomainName) {
+    async fn sign(&self, message: &mut PendingMessage, name: &DomainName) {
         let (directory, signers) = (self.shared.recipients.directory(), &self.shared.signers);
-        let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
-        intake.signatures = signatures::sign(directory, signers, name, message.clone()).await;
-        // The signing task has dropped its clone of `message`, so this does not copy the message.
-        intake.incoming.message = Vec::from(message);
+        let octets = Bytes::from(std::mem::take(&mut message.octets));
+        message.signatures = signatures::sign(directory, signers, name, octets.clone()).await;
+        // The signing task has dropped its clone of `octets`, so this does not copy the message.
+        message.octets = Vec::from(octets);
     }
 }
 
@@ -344,13 +344,13 @@ type Encoder = fn(&[u8]) -> Vec<u8>;
 /// would break the signature. Mail to other servers is converted to US-ASCII (RFC 6376 §5.3). The conversion
 /// is skipped if an envelope address is not ASCII, because the message then needs SMTPUTF8 anyway. It is also
 /// skipped if another server has already signed the message, as with redirected mail.
-fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
-    let Transaction { sender, recipients, .. } = &incoming.transaction;
+fn encoder(message: &PendingMessage) -> Option<Encoder> {
+    let Transaction { sender, recipients, .. } = &message.transaction;
     let is_remote = recipients.iter().any(|recipient| recipient.admission.domain.is_none());
     let mut addresses =
         sender.iter().chain(recipients.iter().map(|recipient| &recipient.admission.wanted.address));
-    if is_remote && !incoming.message.is_ascii() && addresses.all(SmtpAddress::is_ascii) {
-        let section = &incoming.message[..header::length(&incoming.message)];
+    if is_remote && !message.octets.is_ascii() && addresses.all(SmtpAddress::is_ascii) {
+        let section = &message.octets[..header::length(&message.octets)];
         let is_signed = header::fields(section).any(|field| field.is("DKIM-Signature"));
         // If an author's local part is not ASCII, the conversion would remove that address from From
         // (RFC 6857 §3.1.8), and other servers would refuse the message.
@@ -361,36 +361,36 @@ fn encoder(incoming: &ReceivedMessage<Admission>) -> Option<Encoder> {
             return Some(seven_bit::to_seven_bit);
         }
     }
-    line_length::has_long_line(&incoming.message).then_some(line_length::shorten_lines)
+    line_length::has_long_line(&message.octets).then_some(line_length::shorten_lines)
 }
 
 /// Encodes a message if necessary. If there is not enough memory, the message is sent unchanged, because many
 /// servers also accept it without the encoding.
-async fn encode(intake: &mut PendingMessage) -> Result<(), Reply> {
-    let Some(encode) = encoder(&intake.incoming) else { return Ok(()) };
+async fn encode(message: &mut PendingMessage) -> Result<(), Reply> {
+    let Some(encode) = encoder(message) else { return Ok(()) };
     // Reserve memory for the message and for its encoded form, which is at most 50% longer.
-    let octets = intake.incoming.message.len() / 2 * 5;
-    if intake.memory.grow_to(octets, MEMORY_TIMEOUT).await.is_err() {
-        tracing::warn!(id = %intake.id, "not enough memory to encode the message, leaving it unchanged");
+    let needed_octets = message.octets.len() / 2 * 5;
+    if message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.is_err() {
+        tracing::warn!(id = %message.id, "not enough memory to encode the message, leaving it unchanged");
         return Ok(());
     }
-    let message = Bytes::from(std::mem::take(&mut intake.incoming.message));
-    let encoded = offload::run(message, encode).await;
-    intake.incoming.message = encoded.map_err(|_| TRY_AGAIN)?;
-    intake.memory.shrink_to(intake.incoming.message.capacity());
+    let octets = Bytes::from(std::mem::take(&mut message.octets));
+    let encoded = offload::run(octets, encode).await;
+    message.octets = encoded.map_err(|_| TRY_AGAIN)?;
+    message.memory.shrink_to(message.octets.capacity());
     Ok(())
 }
 
 /// Adds Date and Message-ID if they are missing, and removes Bcc (RFC 6409 §8). The message is changed in its
 /// own buffer, so only the header needs a temporary copy.
-fn apply_cleanup(intake: &mut PendingMessage, host: &str) {
-    let message = &intake.incoming.message;
-    let fix = cleanup::clean_up(message, host, intake.received);
+fn apply_cleanup(message: &mut PendingMessage, host: &str) {
+    let octets = &message.octets;
+    let fix = cleanup::clean_up(octets, host, message.received);
     if fix.is_empty() {
         return;
     }
-    let pieces: Vec<&[u8]> = fix.pieces(message).collect();
+    let pieces: Vec<&[u8]> = fix.pieces(octets).collect();
     let Some((rest, front)) = pieces.split_last() else { return };
-    let (front, replaced) = (front.concat(), message.len() - rest.len());
-    intake.incoming.message.splice(..replaced, front);
+    let (front, replaced) = (front.concat(), octets.len() - rest.len());
+    message.octets.splice(..replaced, front);
 }

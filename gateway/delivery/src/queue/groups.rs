@@ -25,7 +25,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, Rec
 use crate::deliver::forwarding::{self, TRACE_RECIPIENTS};
 use crate::deliver::group_delivery::{GroupDelivery, ListCopy};
 use crate::deliver::routes::Routes;
-use crate::deliver::{AcceptRequest, RecipientFailure, list_bounces, reserve_queue_id};
+use crate::deliver::{PreparedMessage, RecipientFailure, list_bounces, reserve_queue_id};
 use crate::scripts::FollowUp;
 use crate::trace::steps;
 
@@ -257,12 +257,12 @@ impl Worker {
         runs_scripts: bool,
     ) -> Result<Option<MemberEntry>> {
         let parts = &self.inner.parts;
-        let (id, message) = (QueueId::new(Timestamp::now()), mailing.message.clone());
-        let mut request =
-            AcceptRequest { id, envelope, message, memory: None, sent: None, journal: Vec::new() };
+        let (id, octets) = (QueueId::new(Timestamp::now()), mailing.message.clone());
+        let mut message =
+            PreparedMessage { id, envelope, octets, memory: None, sent: None, journal: Vec::new() };
         let filtered = match runs_scripts {
-            true => Box::pin(parts.filter.apply(&mut request)).await,
-            false => Ok(Box::pin(parts.filter.postpone(&mut request.envelope)).await.map(|()| Vec::new())?),
+            true => Box::pin(parts.filter.apply(&mut message)).await,
+            false => Ok(Box::pin(parts.filter.postpone(&mut message.envelope)).await.map(|()| Vec::new())?),
         };
         let follow_ups = match filtered {
             Ok(follow_ups) => follow_ups,
@@ -276,8 +276,8 @@ impl Worker {
             Some(staged) => (staged.id, staged.size),
             None => (claim.entry.body, claim.entry.body_size),
         };
-        let entry = Entry::new(id, parts.queue.now(), body, request.envelope.new_payload()?);
-        Ok(Some(MemberEntry { entry, envelope: request.envelope, follow_ups }))
+        let entry = Entry::new(id, parts.queue.now(), body, message.envelope.new_payload()?);
+        Ok(Some(MemberEntry { entry, envelope: message.envelope, follow_ups }))
     }
 
     /// Queues the member entries and saves the progress of the original entry, in one transaction. An

@@ -8,7 +8,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
-use crate::deliver::{AcceptRequest, RecipientFailure};
+use crate::deliver::{PreparedMessage, RecipientFailure};
 use crate::scripts::FollowUp;
 
 impl Worker {
@@ -61,20 +61,20 @@ impl Worker {
     ) -> Result<(Envelope, Vec<FollowUp>)> {
         let memory = Some(self.reserve_memory(claim.entry.body_size).await?);
         let reader = self.open_message(claim.entry.body).await?;
-        let (id, message) = (claim.entry.id, reader.read_all(0..reader.len()).await?);
-        let mut request = AcceptRequest {
+        let (id, octets) = (claim.entry.id, reader.read_all(0..reader.len()).await?);
+        let mut message = PreparedMessage {
             id,
             envelope: envelope.clone(),
-            message,
+            octets,
             memory,
             sent: None,
             journal: Vec::new(),
         };
-        let follow_ups = Box::pin(self.inner.parts.filter.apply_later(&mut request, waiting)).await?;
-        let left: HashSet<usize> = request.envelope.unfiltered.iter().map(|at| *at as usize).collect();
+        let follow_ups = Box::pin(self.inner.parts.filter.apply_later(&mut message, waiting)).await?;
+        let left: HashSet<usize> = message.envelope.unfiltered.iter().map(|at| *at as usize).collect();
         match waiting.iter().all(|at| left.contains(at)) {
             true => Err(Error::Overloaded("no space or memory for the waiting scripts".into())),
-            false => Ok((request.envelope, follow_ups)),
+            false => Ok((message.envelope, follow_ups)),
         }
     }
 }

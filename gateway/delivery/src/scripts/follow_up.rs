@@ -8,7 +8,7 @@ use sterna_storage_stores::directory::{Account, FilterScript};
 use sterna_storage_types::{AccountId, Timestamp};
 
 use super::personal::Original;
-use crate::deliver::AcceptRequest;
+use crate::deliver::PreparedMessage;
 use crate::deliver::envelope::{Envelope, Recipient};
 
 /// The delivery that caused a follow-up.
@@ -52,14 +52,14 @@ impl Received {
 
 impl FollowUp {
     /// Returns the follow-up tasks that result from a script's outcome.
-    pub(super) fn of(received: &Received, arrival: &AcceptRequest, outcome: &Outcome) -> Vec<Self> {
-        let (message, is_junk) = (&arrival.message, arrival.envelope.is_junk(received.account.domain));
+    pub(super) fn of(received: &Received, message: &PreparedMessage, outcome: &Outcome) -> Vec<Self> {
+        let (octets, is_junk) = (&message.octets, message.envelope.is_junk(received.account.domain));
         let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
         // Junk gets no answer. Its sender may be forged, and a real sender would learn that the address is in
         // use.
         let answers = outcome.actions.iter().filter(|_| !is_junk).filter_map(|action| match action {
-            Action::Reply(reply) => Some(Task::Reply(reply.clone(), Original::read(message))),
-            Action::Notify(notification) => Some(Task::Notify(notification.clone(), Original::read(message))),
+            Action::Reply(reply) => Some(Task::Reply(reply.clone(), Original::read(octets))),
+            Action::Notify(notification) => Some(Task::Notify(notification.clone(), Original::read(octets))),
             Action::File(_) | Action::Redirect { .. } | Action::Reject { .. } => None,
         });
         remember.chain(answers).map(|task| Self { received: received.clone(), task }).collect()

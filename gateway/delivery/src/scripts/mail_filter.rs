@@ -20,7 +20,7 @@ use super::return_path::{self, ReturnPaths};
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{AcceptRequest, Deliverer, RecipientFailure};
+use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure};
 use crate::trace::steps;
 
 /// What a round of scripts leaves to do.
@@ -56,28 +56,28 @@ impl MailFilter {
     /// # Errors
     ///
     /// The reply to the client: `550` if every recipient rejects the message, `451` if a store fails.
-    pub async fn apply(&self, arrival: &mut AcceptRequest) -> std::result::Result<Vec<FollowUp>, Reply> {
-        let all = (0..arrival.envelope.recipients.len()).collect();
-        let round = self.run_round(arrival, all).await.map_err(failed)?;
+    pub async fn apply(&self, message: &mut PreparedMessage) -> std::result::Result<Vec<FollowUp>, Reply> {
+        let all = (0..message.envelope.recipients.len()).collect();
+        let round = self.run_round(message, all).await.map_err(failed)?;
         if let Some((_, reason)) = round.rejections.first()
-            && round.rejections.len() == arrival.envelope.recipients.len()
+            && round.rejections.len() == message.envelope.recipients.len()
         {
             return Err(Reply::with_text(550, EnhancedCode(5, 7, 1), reason.clone()));
         }
-        self.end_round(&mut arrival.envelope, round).await.map_err(failed)
+        self.end_round(&mut message.envelope, round).await.map_err(failed)
     }
 
     /// Works like [`Self::apply`], for a queued message and those of its unfiltered recipients that are at these
     /// positions.
     pub async fn apply_later(
         &self,
-        queued: &mut AcceptRequest,
+        message: &mut PreparedMessage,
         positions: &[usize],
     ) -> Result<Vec<FollowUp>> {
         let taken: HashSet<&usize> = positions.iter().collect();
-        queued.envelope.unfiltered.retain(|at| !taken.contains(&(*at as usize)));
-        let round = self.run_round(queued, positions.iter().copied().collect()).await?;
-        self.end_round(&mut queued.envelope, round).await
+        message.envelope.unfiltered.retain(|at| !taken.contains(&(*at as usize)));
+        let round = self.run_round(message, positions.iter().copied().collect()).await?;
+        self.end_round(&mut message.envelope, round).await
     }
 
     /// Leaves the scripts of all local recipients to the queue worker.
@@ -89,10 +89,10 @@ impl MailFilter {
     }
 
     /// Runs the scripts of the recipients at these positions, as long as the envelope has space.
-    async fn run_round(&self, arrival: &mut AcceptRequest, mut waiting: VecDeque<usize>) -> Result<Round> {
+    async fn run_round(&self, message: &mut PreparedMessage, mut waiting: VecDeque<usize>) -> Result<Round> {
         let (mut round, mut space) = (Round::default(), None);
         while let Some(at) = waiting.pop_front() {
-            let DeliveryTarget::Local { account, domain } = arrival.envelope.recipients[at].target else {
+            let DeliveryTarget::Local { account, domain } = message.envelope.recipients[at].target else {
                 continue;
             };
             let scripts = ActiveScripts::read(&self.directory, account, domain).await?;
@@ -100,28 +100,28 @@ impl MailFilter {
             if scripts.is_empty() {
                 continue;
             }
-            let space = space.get_or_insert_with(|| Space::of(&arrival.envelope));
+            let space = space.get_or_insert_with(|| Space::of(&message.envelope));
             if space.is_used_up(round.follow_ups.len()) {
-                arrival.envelope.unfiltered.push(at as u32);
+                message.envelope.unfiltered.push(at as u32);
                 continue;
             }
             round.redirect_octets = space.for_redirects();
-            let decision = match Box::pin(self.decide(arrival, at, scripts, &mut round)).await {
+            let decision = match Box::pin(self.decide(message, at, scripts, &mut round)).await {
                 Ok(Some(decision)) => decision,
                 Ok(None) => continue,
                 // One recipient that has used up its memory does not hold up the others.
-                Err(Error::Overloaded(_)) if arrival.envelope.recipients.len() > 1 => {
-                    arrival.envelope.unfiltered.push(at as u32);
+                Err(Error::Overloaded(_)) if message.envelope.recipients.len() > 1 => {
+                    message.envelope.unfiltered.push(at as u32);
                     continue;
                 }
                 Err(error) => return Err(error),
             };
-            decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(arrival.id)));
+            decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(message.id)));
             round.rejections.extend(decision.rejection.map(|reason| (at, one_line(&reason))));
-            let before = arrival.envelope.recipients.len();
-            space.add_recipients(&mut arrival.envelope, at, decision.forwards, decision.route);
-            space.add_filing(&mut arrival.envelope, decision.filing);
-            waiting.extend(before..arrival.envelope.recipients.len());
+            let before = message.envelope.recipients.len();
+            space.add_recipients(&mut message.envelope, at, decision.forwards, decision.route);
+            space.add_filing(&mut message.envelope, decision.filing);
+            waiting.extend(before..message.envelope.recipients.len());
         }
         Ok(round)
     }
@@ -136,16 +136,16 @@ impl MailFilter {
     /// Runs the scripts for one recipient. Returns `None` if the account has just been deleted.
     async fn decide(
         &self,
-        arrival: &AcceptRequest,
+        message: &PreparedMessage,
         at: usize,
         mut scripts: Vec<ActiveScript<'_>>,
         round: &mut Round,
     ) -> Result<Option<Decision>> {
-        let DeliveryTarget::Local { account: id, .. } = arrival.envelope.recipients[at].target else {
+        let DeliveryTarget::Local { account: id, .. } = message.envelope.recipients[at].target else {
             return Ok(None);
         };
         let Some(account) = self.directory.account(id).await? else { return Ok(None) };
-        let (envelope, recipient) = (&arrival.envelope, &arrival.envelope.recipients[at]);
+        let (envelope, recipient) = (&message.envelope, &message.envelope.recipients[at]);
         let mailboxes = self.mail.mailboxes(id).await?;
         let folders: Vec<Folder> = mailboxes.iter().map(|mailbox| folder(id, mailbox)).collect();
         let (sender, address) =
@@ -154,7 +154,7 @@ impl MailFilter {
         let added_header = envelope.added_header_in(account.domain);
         let facts = Facts {
             added_header: added_header.as_bytes(),
-            message: &arrival.message,
+            message: &message.octets,
             sender: sender.as_deref().unwrap_or_default(),
             recipient: &address,
             now: envelope.origin.received,
@@ -173,7 +173,7 @@ impl MailFilter {
         let plan = Plan {
             directory: &self.directory,
             mail: &self.mail,
-            arrival,
+            message,
             recipient,
             account: &account,
             mailboxes: &mailboxes,
@@ -204,14 +204,14 @@ impl MailFilter {
             (Received::new(envelope, recipient, account.clone()), &mut round.follow_ups);
         let too_large = too_large.iter().map(|(script, failure)| (script, failure));
         for (script, result) in scripts.iter().zip(&ran.results).chain(too_large) {
-            self.record(arrival.id, &account, *script, result);
+            self.record(message.id, &account, *script, result);
             if let ScriptResult::Failed(error) = result
                 && !script.is_of_domain
             {
                 follow_ups.push(FollowUp::failure(received.clone(), script.script, error));
             }
         }
-        follow_ups.extend(FollowUp::of(&received, arrival, &ran.outcome));
+        follow_ups.extend(FollowUp::of(&received, message, &ran.outcome));
         Ok(Some(decision))
     }
 

@@ -16,7 +16,7 @@ use crate::deliver::group_senders::{self, Poster};
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
 use crate::deliver::sending_limits::LIMIT_REACHED;
-use crate::deliver::{AcceptRequest, Deliverer, expand, forwarding};
+use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding};
 use crate::metrics;
 use crate::trace::steps::StepBuilder;
 
@@ -41,7 +41,7 @@ pub(super) struct Decision {
 pub(super) struct Plan<'a> {
     pub(super) directory: &'a Directory,
     pub(super) mail: &'a MailStore,
-    pub(super) arrival: &'a AcceptRequest,
+    pub(super) message: &'a PreparedMessage,
     pub(super) recipient: &'a Recipient,
     pub(super) account: &'a Account,
     pub(super) mailboxes: &'a [Mailbox],
@@ -64,7 +64,7 @@ impl Plan<'_> {
             route: Route::for_account(
                 DeliveryPath::Redirect,
                 self.account.id,
-                self.arrival.envelope.origin.account,
+                self.message.envelope.origin.account,
             ),
             rejection: None,
             steps: Vec::new(),
@@ -89,7 +89,7 @@ impl Plan<'_> {
                 return Ok(Err((action.clone(), reason)));
             }
         }
-        let may_be_refused = decision.forwarded_elsewhere > 0 && self.arrival.envelope.fails_dmarc_elsewhere;
+        let may_be_refused = decision.forwarded_elsewhere > 0 && self.message.envelope.fails_dmarc_elsewhere;
         if may_be_refused && decision.filing.copies.is_empty() {
             add_copy(&mut decision.filing, USUAL_COPY);
             decision.steps.push(forwarding::copy_kept(self.account.address.to_string()));
@@ -137,7 +137,7 @@ impl Plan<'_> {
         let Ok(target) = address.parse::<SmtpAddress>() else {
             return Ok(Err(format!("redirect: {address:?} is not a mail address")));
         };
-        let section = &self.arrival.message[..header::length(&self.arrival.message)];
+        let section = &self.message.octets[..header::length(&self.message.octets)];
         let is_loop = received::was_delivered_to(section, &self.account.address)
             || self
                 .recipient
@@ -148,7 +148,7 @@ impl Plan<'_> {
             None => false,
         };
         // Junk is never forwarded, because other servers would regard this server as the source of the junk.
-        let is_junk = self.arrival.envelope.is_junk(self.account.domain);
+        let is_junk = self.message.envelope.is_junk(self.account.domain);
         if is_junk {
             let targets = std::iter::once(target.to_string());
             decision.steps.push(forwarding::not_forwarded(&self.recipient.address, targets));
@@ -185,7 +185,7 @@ impl Plan<'_> {
             decision.forwards.extend(new);
             return Ok(Ok(()));
         };
-        let (id, account) = (self.arrival.id, &self.account.address);
+        let (id, account) = (self.message.id, &self.account.address);
         tracing::warn!(%id, %account, reason = obstacle, "redirect not carried out, message kept");
         let step =
             forwarding::not_forwarded_because(&self.recipient.address, std::iter::once(shown), &obstacle);
@@ -198,7 +198,7 @@ impl Plan<'_> {
     async fn group_refusal(&self, groups: &[Arc<AddressGroup>]) -> Result<Option<String>> {
         let poster = Poster { account: Some(self.account), authors: &[] };
         for group in groups {
-            let is_bounce = group.is_list && self.arrival.envelope.sender.is_none();
+            let is_bounce = group.is_list && self.message.envelope.sender.is_none();
             if is_bounce || !poster.may_write_to(self.directory, group).await? {
                 return Ok(Some(group_senders::refusal(group)));
             }

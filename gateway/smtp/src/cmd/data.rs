@@ -89,7 +89,11 @@ impl<A> Session<A> {
         self.state = State::AwaitingDriver;
         let protocol = self.protocol(transaction.client_helo.is_ehlo, transaction.parameters.smtp_utf8);
         let message = std::mem::take(&mut transfer.message);
-        Some(Step::AcceptMessage(Box::new(ReceivedMessage { transaction: *transaction, message, protocol })))
+        Some(Step::AcceptMessage(Box::new(ReceivedMessage {
+            transaction: *transaction,
+            octets: message,
+            protocol,
+        })))
     }
 
     /// Returns the number of replies to a message with this many recipients (RFC 2033 §4.2).

@@ -50,10 +50,10 @@ fn feed(session: &mut Session<()>, input: &mut BytesMut, output: &mut Vec<u8>, n
                 let octets = candidate.octets();
                 session.recipient_checked(candidate, Ok((octets, ())));
             }
-            Step::AcceptMessage(incoming) => {
-                assert!(incoming.message.len() <= MESSAGE_OCTETS);
+            Step::AcceptMessage(message) => {
+                assert!(message.octets.len() <= MESSAGE_OCTETS);
                 output.extend(session.take_output());
-                output.extend_from_slice(&incoming.message);
+                output.extend_from_slice(&message.octets);
                 session.message_answered(&[Reply::new(250, EnhancedCode(2, 0, 0), "taken")]);
             }
         }

@@ -75,7 +75,7 @@ pub struct ReceivedMessage<A> {
     /// Transaction with at least one recipient.
     pub transaction: Transaction<A>,
     /// The message: lines end in CRLF; no bare CR or LF, no NUL.
-    pub message: Vec<u8>,
+    pub octets: Vec<u8>,
     /// Protocol for the Received field, as in `ESMTPSA` (RFC 3848, RFC 6531 §4.3).
     pub protocol: &'static str,
 }
