@@ -76,9 +76,9 @@ async fn merge_entry(
     if envelope.is_done() {
         return Ok(false);
     }
-    // `was_held` suppresses failure DSNs. The message may have waited long for this merge, so external
+    // `holds_on_failure` suppresses failure DSNs. The message may have waited long for this merge, so external
     // senders get no DSN (invariant I7 in docs/develop/architecture.md). Local users still get one.
-    envelope.was_held |= envelope.origin.account.is_none();
+    envelope.holds_on_failure |= envelope.origin.account.is_none();
     if !is_dry_run {
         let message = former.queued_message(entry).await?;
         here.commit(entry, envelope, &message).await?;

@@ -106,7 +106,7 @@ impl BackupMx {
         let _memory = self.reserve(entry.body_size).await?;
         let read = async {
             let mut envelope = Envelope::decode(&entry.payload)?;
-            envelope.was_held = true;
+            envelope.holds_on_failure = true;
             Ok((envelope, self.inner.store.load(entry.body).await?))
         };
         let outcome = match read.await {

@@ -118,11 +118,11 @@ async fn held_messages_reach_primary_in_order() {
     until_handed_over(&mx).await;
     let queued = primary.queued().await;
     assert_eq!(queued.iter().map(|(id, ..)| *id).collect::<Vec<_>>(), ids);
-    assert!(queued.iter().all(|(_, one, _)| one.was_held && one.origin == envelope().origin));
+    assert!(queued.iter().all(|(_, one, _)| one.holds_on_failure && one.origin == envelope().origin));
     assert_eq!(queued[1].2, b"two");
     accept(&mx, QueueId::new(Timestamp::from_secs(1_800_000_009)), "direct").await;
     let queued = primary.queued().await;
-    assert!(queued[3].2 == b"direct" && !queued[3].1.was_held, "must be queued before the reply");
+    assert!(queued[3].2 == b"direct" && !queued[3].1.holds_on_failure, "must be queued before the reply");
     assert!(drain.shut_down(TIMEOUT).await);
 }
 

@@ -21,7 +21,7 @@ use super::first_attempt::{self, QueuedMessage};
 use super::forwarding::TRACE_RECIPIENTS;
 use super::handoff::Handoff;
 use super::journal::JournalCopy;
-use super::local::{LoadedMessage, LocalDelivery};
+use super::local::{LocalDelivery, LocalMessage};
 use super::routes::Route;
 use super::sending_limits::{self, SendingLimits};
 use super::{expand, queue_id};
@@ -190,7 +190,7 @@ impl Deliverer {
     /// Stores body, message record and counters in one transaction.
     async fn accept_to_inbox(&self, message: PreparedMessage) -> Result<()> {
         let PreparedMessage { id, envelope, octets, memory, .. } = message;
-        let message = LoadedMessage::new(octets, None, memory).await?;
+        let message = LocalMessage::new(octets, None, memory).await?;
         self.inner.local.deliver_unqueued(id, &envelope, &message).await?;
         // From here on the caller may reply 250: the message is durable in its recipient's mailbox.
         Ok(())

@@ -70,7 +70,7 @@ pub struct Envelope {
     /// - This system accepted the message for a recipient that has its mailbox on another server.
     /// - The message is junk, and is put on hold instead of being forwarded.
     #[serde(default)]
-    pub was_held: bool,
+    pub holds_on_failure: bool,
     /// The per-domain verdicts that differ from `verdict`.
     #[serde(default)]
     pub domain_verdicts: Vec<DomainVerdict>,
@@ -259,7 +259,7 @@ impl Envelope {
             verdict: None,
             filings: Vec::new(),
             return_path: None,
-            was_held: false,
+            holds_on_failure: false,
             domain_verdicts: Vec::new(),
             forwards: Vec::new(),
             sent_copy: None,
@@ -516,7 +516,7 @@ mod tests {
             }),
             filings: Vec::new(),
             return_path: None,
-            was_held: true,
+            holds_on_failure: true,
             domain_verdicts: Vec::new(),
             forwards: Vec::new(),
             sent_copy: None,
@@ -531,7 +531,7 @@ mod tests {
 
     #[test]
     fn envelope_of_older_release_has_no_later_fields() {
-        let written = Envelope { verdict: None, was_held: false, ..envelope(Vec::new()) };
+        let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
         for missing in 1..=13 {

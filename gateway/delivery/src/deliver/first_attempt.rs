@@ -10,7 +10,7 @@ use sterna_storage_types::Timestamp;
 
 use super::claim_end::EndBackoff;
 use super::envelope::Envelope;
-use super::local::{LoadedMessage, LocalDelivery};
+use super::local::{LocalDelivery, LocalMessage};
 use crate::metrics;
 
 /// Delay before the queue retries a local delivery that failed when the message was accepted.
@@ -32,7 +32,7 @@ pub(super) struct QueuedMessage {
 pub(super) async fn attempt(local: &LocalDelivery, queue: &Queue, message: QueuedMessage) {
     let QueuedMessage { claim, mut envelope, octets, memory } = message;
     let (id, all) = (claim.entry.id, 0..envelope.recipients.len());
-    let loaded = LoadedMessage::new(octets, Some(&claim.entry), memory);
+    let loaded = LocalMessage::new(octets, Some(&claim.entry), memory);
     let failures = local.deliver(id, &mut envelope, all, loaded).await;
     let retry_at = queue.now().plus(LOCAL_RETRY_FIRST);
     for (recipient, failure) in failures {

@@ -107,7 +107,7 @@ impl RestrictedForwards {
                 // Mark the recipient as unreported even if no DSN is due, so that the entry is not removed as
                 // done.
                 envelope.recipients[at].reported = false;
-                envelope.was_held = true;
+                envelope.holds_on_failure = true;
             }
         }
     }

@@ -30,7 +30,7 @@ const LOCAL_DELIVERIES_PARALLEL: usize = 16;
 const MAIL_FILTER: &str = "mail filter";
 
 /// A message in memory, ready for delivery.
-pub struct LoadedMessage {
+pub struct LocalMessage {
     /// The message, without the fields in [`Envelope::added_header`] unless `is_edited` is set.
     octets: Bytes,
     /// ENVELOPE, BODYSTRUCTURE and PREVIEW, stored with each copy.
@@ -53,7 +53,7 @@ struct Place {
     reason: &'static str,
 }
 
-impl LoadedMessage {
+impl LocalMessage {
     /// Wraps the message and computes its summary. `entry` is its queue entry, if it has one.
     pub async fn new(octets: Bytes, entry: Option<&Entry>, memory: Option<Reservation>) -> Result<Self> {
         let summary = offload::summarize(octets.clone()).await;
@@ -101,7 +101,7 @@ impl LocalDelivery {
         id: QueueId,
         envelope: &mut Envelope,
         positions: impl IntoIterator<Item = usize>,
-        message: impl Future<Output = Result<LoadedMessage>>,
+        message: impl Future<Output = Result<LocalMessage>>,
     ) -> Vec<(usize, RecipientFailure)> {
         let copies = local_copies(id, envelope, positions);
         if copies.is_empty() {
@@ -145,7 +145,7 @@ impl LocalDelivery {
         &self,
         id: QueueId,
         envelope: &Envelope,
-        message: &LoadedMessage,
+        message: &LocalMessage,
     ) -> Result<()> {
         for copy in local_copies(id, envelope, 0..envelope.recipients.len()) {
             let recipient = copy.recipient;
@@ -163,7 +163,7 @@ impl LocalDelivery {
         &self,
         operation: OperationId,
         envelope: &Envelope,
-        message: &LoadedMessage,
+        message: &LocalMessage,
         copy: LocalCopy,
     ) -> Result<()> {
         let Some(filing) = envelope.filing(copy.account) else {
@@ -210,7 +210,7 @@ impl LocalDelivery {
     async fn store(
         &self,
         envelope: &Envelope,
-        message: &LoadedMessage,
+        message: &LocalMessage,
         copy: &LocalCopy,
         place: Place,
     ) -> Result<()> {
@@ -259,19 +259,15 @@ fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'sta
 }
 
 /// Returns the message with a changed header, for one copy.
-async fn edited(
-    added_header: &str,
-    message: &LoadedMessage,
-    edits: Vec<HeaderEdit>,
-) -> Result<LoadedMessage> {
+async fn edited(added_header: &str, message: &LocalMessage, edits: Vec<HeaderEdit>) -> Result<LocalMessage> {
     let added_header = added_header.to_owned();
     let changed = offload::run(message.octets.clone(), move |octets| {
         sieve::apply_edits(added_header.as_bytes(), octets, &edits)
     });
     let changed =
         changed.await.map_err(|_| Error::Unavailable("cannot change the message's header".into()))?;
-    let changed = LoadedMessage::new(changed.into(), None, None).await?;
-    Ok(LoadedMessage { is_edited: true, ..changed })
+    let changed = LocalMessage::new(changed.into(), None, None).await?;
+    Ok(LocalMessage { is_edited: true, ..changed })
 }
 
 /// Returns a copy for each local recipient at these positions, unless its scripts have yet to run. The copies

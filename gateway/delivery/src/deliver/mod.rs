@@ -39,5 +39,5 @@ pub use automatic::AutomaticMail;
 pub use claim_end::EndBackoff;
 pub use envelope::Envelope;
 pub use failure::{RecipientFailure, reply_excerpt};
-pub use local::{LoadedMessage, LocalDelivery};
+pub use local::{LocalDelivery, LocalMessage};
 pub use queue_id::reserve as reserve_queue_id;

@@ -11,7 +11,7 @@ use crate::deliver::expand::ResolvedRecipient;
 
 /// What becomes of a message after all milters have seen it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Passage {
+pub(super) enum MilterOutcome {
     /// The message is delivered.
     Delivered,
     /// The message is quarantined.
@@ -27,7 +27,7 @@ impl PendingMessage {
         &mut self,
         session: &mut MilterSession,
         resolver: &RecipientResolver,
-    ) -> Result<Passage, Reply> {
+    ) -> Result<MilterOutcome, Reply> {
         let id = self.id.to_string();
         let filtered = session.message(&id, &mut self.octets, &mut self.memory).await;
         let filtered = filtered.inspect_err(|reply| tracing::info!(id, %reply, "refused by a milter"))?;
@@ -36,14 +36,14 @@ impl PendingMessage {
         }
         if filtered.is_discarded || self.transaction.recipients.is_empty() {
             tracing::info!(id, "discarded by a milter");
-            return Ok(Passage::Discarded);
+            return Ok(MilterOutcome::Discarded);
         }
         Ok(match filtered.quarantine {
             Some(reason) => {
                 tracing::info!(id, reason, "quarantined by a milter");
-                Passage::Quarantined
+                MilterOutcome::Quarantined
             }
-            None => Passage::Delivered,
+            None => MilterOutcome::Delivered,
         })
     }
 

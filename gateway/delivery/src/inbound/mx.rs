@@ -20,7 +20,7 @@ use sterna_storage_types::QueueId;
 use super::acceptor::Acceptor;
 use super::group_rules::{self, Submitted};
 use super::message_trace::{self, MessageTrace, Refusal};
-use super::milter_changes::Passage;
+use super::milter_changes::MilterOutcome;
 use super::probing_limit::ProbingLimit;
 use super::rate_limits::{RateLimits, Source};
 use super::receive::{PendingMessage, queued_reply};
@@ -135,7 +135,7 @@ impl Policy for MxPolicy {
         let mut message = PendingMessage::new(message, memory, path);
         let mut traced = MessageTrace::new(&message, peer, None);
         let passed = self.check(peer, &mut message).await;
-        if passed == Ok(Passage::Discarded) {
+        if passed == Ok(MilterOutcome::Discarded) {
             traced.note_discarded();
         }
         let verdict = message.judged.as_ref().map(|judged| judged.verdict.clone());
@@ -146,7 +146,7 @@ impl Policy for MxPolicy {
             self.mx.rates.record(source, verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed));
         }
         let accepted = match passed {
-            Ok(Passage::Discarded) => Ok(message.id),
+            Ok(MilterOutcome::Discarded) => Ok(message.id),
             Ok(_) if report_address::receives(&message.transaction) => {
                 report_address::store(&self.mx.acceptor, message).await
             }
@@ -247,14 +247,14 @@ impl MxPolicy {
     }
 
     /// Checks a message, by this server's rules and then by milters.
-    async fn check(&mut self, peer: &Peer, message: &mut PendingMessage) -> Result<Passage, Reply> {
+    async fn check(&mut self, peer: &Peer, message: &mut PendingMessage) -> Result<MilterOutcome, Reply> {
         message.check_hops()?;
         self.judge(peer, message).await?;
-        let passage = message.pass_milters(&mut self.milters, &self.mx.recipients).await?;
-        if passage == Passage::Quarantined {
+        let outcome = message.pass_milters(&mut self.milters, &self.mx.recipients).await?;
+        if outcome == MilterOutcome::Quarantined {
             message.judged = Some(Judged::quarantined(message.judged.take()));
         }
-        Ok(passage)
+        Ok(outcome)
     }
 
     /// Accepts a message that has passed the checks, unless groups among its recipients refuse it.

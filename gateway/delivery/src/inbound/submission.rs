@@ -26,7 +26,7 @@ use sterna_storage_types::{DomainName, QueueId};
 use super::acceptor::Acceptor;
 use super::group_rules::Submitted;
 use super::message_trace::{self, MessageTrace, Refusal};
-use super::milter_changes::Passage;
+use super::milter_changes::MilterOutcome;
 use super::outgoing_filter::OutgoingFilter;
 use super::receive::{PendingMessage, Submitter, queued_reply};
 use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
@@ -305,9 +305,9 @@ impl SubmissionPolicy {
             recipients_per_day: account.recipients_per_day.unwrap_or(self.shared.recipients_per_day),
         });
         match message.pass_milters(&mut self.milters, &self.shared.recipients).await? {
-            Passage::Delivered => {}
-            Passage::Quarantined => return Err(QUARANTINED),
-            Passage::Discarded => {
+            MilterOutcome::Delivered => {}
+            MilterOutcome::Quarantined => return Err(QUARANTINED),
+            MilterOutcome::Discarded => {
                 traced.note_discarded();
                 return Ok(message.id);
             }

@@ -25,7 +25,7 @@ use super::remote::DueRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
-use crate::deliver::{EndBackoff, LoadedMessage, RecipientFailure, reserve_queue_id};
+use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
 use crate::metrics;
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
@@ -79,9 +79,9 @@ impl Worker {
             }
         }
         let servers = self.mailbox_servers(id, &envelope).await;
-        // Set `was_held` for mail from an external sender to a relay domain. If the delivery to the domain's
+        // Set `holds_on_failure` for mail from an external sender to a relay domain. If the delivery to the domain's
         // mailbox server then fails, the mail is put on hold and the sender gets no DSN.
-        envelope.was_held |= servers.has_any() && envelope.origin.account.is_none();
+        envelope.holds_on_failure |= servers.has_any() && envelope.origin.account.is_none();
         let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
         let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;
         let Some(positions) = expanded else { return lost() };
@@ -94,7 +94,7 @@ impl Worker {
         }
         let servers = due.servers;
         self.give_up_expired(&claim, &mut envelope, &servers);
-        if envelope.was_held
+        if envelope.holds_on_failure
             && envelope.recipients.iter().all(Recipient::is_final)
             && envelope.reopen_unreported()
         {
@@ -173,11 +173,11 @@ impl Worker {
         self.record_failures(id, envelope, servers, failures);
     }
 
-    async fn load(&self, entry: &Entry) -> Result<LoadedMessage> {
+    async fn load(&self, entry: &Entry) -> Result<LocalMessage> {
         let memory = self.reserve_memory(entry.body_size).await?;
         let reader = self.open_message(entry.body).await?;
         let octets = reader.read_all(0..reader.len()).await?;
-        LoadedMessage::new(octets, Some(entry), Some(memory)).await
+        LocalMessage::new(octets, Some(entry), Some(memory)).await
     }
 
     /// Opens the message of an entry. A missing body is reported as `Corrupt`, because callers would take

@@ -27,7 +27,7 @@ use crate::trace::steps;
 const FORWARD_FAILED: &str = "the address forwards its mail, and forwarding failed";
 
 /// Returns the positions of the recipients that need a DSN, each with the action to report. `age` is the age
-/// of the message. The result is empty for the null sender. No failure is reported if [`Envelope::was_held`]
+/// of the message. The result is empty for the null sender. No failure is reported if [`Envelope::holds_on_failure`]
 /// is set, for example because a backup region has held the message.
 pub(super) fn due_reports(
     envelope: &Envelope,
@@ -45,7 +45,7 @@ pub(super) fn due_reports(
                 .then_some(Action::Delayed)
         }
         _ if recipient.reported => None,
-        RecipientState::Failed if envelope.was_held => None,
+        RecipientState::Failed if envelope.holds_on_failure => None,
         RecipientState::Delivered => Some(Action::Delivered),
         RecipientState::Relayed { .. } => Some(Action::Relayed),
         RecipientState::Failed => Some(Action::Failed),

@@ -384,7 +384,7 @@ fn member_envelope(
         added_header: format!("{}{}", list.header, original.added_header),
         recipients,
         forwards,
-        was_held: false,
+        holds_on_failure: false,
         fails_dmarc_elsewhere: false,
         groups: Some(GroupDelivery { copies, ..groups }),
         ..envelope
