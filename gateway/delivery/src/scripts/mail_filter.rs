@@ -4,7 +4,7 @@ use std::collections::{HashSet, VecDeque};
 
 use sterna_gateway_checks::VirusScan;
 use sterna_gateway_message::mailbox_id;
-use sterna_gateway_sieve::{Action, Facts, Folder, ScriptError, ScriptResult, summary};
+use sterna_gateway_sieve::{Action, Facts, Folder, Outcome, ScriptError, ScriptResult, summary};
 use sterna_gateway_smtp::codec::{EnhancedCode, MailDomain, Reply, SmtpAddress};
 use sterna_storage_kv::idempotency;
 use sterna_storage_stores::directory::{Account, Directory};
@@ -138,7 +138,7 @@ impl MailFilter {
         &self,
         message: &PreparedMessage,
         at: usize,
-        mut scripts: Vec<ActiveScript<'_>>,
+        scripts: Vec<ActiveScript<'_>>,
         round: &mut Round,
     ) -> Result<Option<Decision>> {
         let DeliveryTarget::Local { account: id, .. } = message.envelope.recipients[at].target else {
@@ -180,38 +180,17 @@ impl MailFilter {
             deliverer: &self.deliverer,
             redirect_octets: round.redirect_octets,
         };
-        let mut too_large = Vec::new();
-        let (decision, ran) = loop {
-            let mut chain = ScriptChain::new(&scripts);
-            let (decision, ran) = loop {
-                let ran = lookups.run(&mut chain, &facts).await?;
-                match plan.decide(&ran.outcome).await? {
-                    Ok(decision) => break (decision, ran),
-                    Err((action, reason)) => chain.fail(&ran, &action, reason),
-                }
-            };
-            drop(chain);
-            if decision.filing.octets() <= RECIPIENT_FILING_OCTETS {
-                break (decision, ran);
-            }
-            // The account's script fails first, so that it cannot switch off those of its domain.
-            let own = scripts.iter().position(|script| !script.is_of_domain);
-            let reason = format!("flags and header changes take more than {RECIPIENT_FILING_OCTETS} octets");
-            let failure = ScriptResult::Failed(ScriptError::new(1, reason));
-            too_large.push((scripts.remove(own.unwrap_or(scripts.len() - 1)), failure));
-        };
-        let (received, follow_ups) =
-            (Received::new(envelope, recipient, account.clone()), &mut round.follow_ups);
-        let too_large = too_large.iter().map(|(script, failure)| (script, failure));
-        for (script, result) in scripts.iter().zip(&ran.results).chain(too_large) {
+        let ChainResult { decision, outcome, results } = run_chain(scripts, &lookups, &plan, &facts).await?;
+        let received = Received::new(envelope, recipient, account.clone());
+        for (script, result) in &results {
             self.record(message.id, &account, *script, result);
             if let ScriptResult::Failed(error) = result
                 && !script.is_of_domain
             {
-                follow_ups.push(FollowUp::failure(received.clone(), script.script, error));
+                round.follow_ups.push(FollowUp::failure(received.clone(), script.script, error));
             }
         }
-        follow_ups.extend(FollowUp::of(&received, message, &ran.outcome));
+        round.follow_ups.extend(FollowUp::of(&received, message, &outcome));
         Ok(Some(decision))
     }
 
@@ -284,6 +263,45 @@ impl MailFilter {
             }
         };
         Ok(sender.map(|sender| (sender, domain.id)))
+    }
+}
+
+/// What the scripts of one recipient have decided.
+struct ChainResult<'s> {
+    decision: Decision,
+    outcome: Outcome,
+    /// Each script with its result.
+    results: Vec<(ActiveScript<'s>, ScriptResult)>,
+}
+
+/// Runs the scripts until their actions can be carried out and fit into the envelope. A script that prevents
+/// this fails, and the others run again.
+async fn run_chain<'s>(
+    mut scripts: Vec<ActiveScript<'s>>,
+    lookups: &Lookups<'_>,
+    plan: &Plan<'_>,
+    facts: &Facts<'_>,
+) -> Result<ChainResult<'s>> {
+    let mut too_large = Vec::new();
+    loop {
+        let mut chain = ScriptChain::new(&scripts);
+        let (decision, ran) = loop {
+            let ran = lookups.run(&mut chain, facts).await?;
+            match plan.decide(&ran.outcome).await? {
+                Ok(decision) => break (decision, ran),
+                Err((action, reason)) => chain.fail(&ran, &action, reason),
+            }
+        };
+        drop(chain);
+        if decision.filing.octets() <= RECIPIENT_FILING_OCTETS {
+            let results = scripts.into_iter().zip(ran.results).chain(too_large).collect();
+            return Ok(ChainResult { decision, outcome: ran.outcome, results });
+        }
+        // The account's script fails first, so that it cannot switch off those of its domain.
+        let own = scripts.iter().position(|script| !script.is_of_domain);
+        let reason = format!("flags and header changes take more than {RECIPIENT_FILING_OCTETS} octets");
+        let failure = ScriptResult::Failed(ScriptError::new(1, reason));
+        too_large.push((scripts.remove(own.unwrap_or(scripts.len() - 1)), failure));
     }
 }
 
