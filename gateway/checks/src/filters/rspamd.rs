@@ -1,4 +1,7 @@
 //! Client for `POST /checkv2` of rspamd's `normal` worker. It uses HTTP/1.0, which avoids chunked replies.
+//!
+//! It does not use reqwest, whose connection task can keep the message after a timeout. The caller would then
+//! have to copy the message, outside its memory reservation.
 
 use std::fmt::Write;
 use std::io;

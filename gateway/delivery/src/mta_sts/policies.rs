@@ -96,7 +96,7 @@ impl StsPolicies {
 
     async fn fetch(&self, domain: &DomainName, id: &str) -> io::Result<Policy> {
         let host = format!("mta-sts.{domain}");
-        let text = fetch(&self.resolver, self.tls.config().clone(), (&host, self.port)).await?;
+        let text = fetch(&self.resolver, self.tls.config(), &host, self.port).await?;
         let policy = Policy::parse(&text).ok_or_else(|| io::Error::other("the policy is invalid"))?;
         if let Err(error) = self.store.store(domain, id, &text, policy.max_age).await {
             tracing::warn!(%domain, %error, "cannot cache an MTA-STS policy");
