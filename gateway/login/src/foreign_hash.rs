@@ -222,9 +222,7 @@ fn rounds(text: &str) -> Option<NonZeroU32> {
 }
 
 fn hexadecimal(text: &str) -> Option<Vec<u8>> {
-    let octet = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    let is_valid = text.len().is_multiple_of(2) && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    is_valid.then(|| text.as_bytes().chunks(2).map(octet).collect())?
+    data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
 }
 
 #[cfg(test)]

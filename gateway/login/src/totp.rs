@@ -2,6 +2,7 @@
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::hmac;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sterna_storage_stores::directory::{CodeMatch, SecondFactor};
 use sterna_storage_types::{Secret, Timestamp};
 
@@ -12,7 +13,6 @@ const STEP_SECONDS: i64 = 30;
 /// Number of codes before and after the current one that are also accepted, because the clock of a phone may
 /// be off by half a minute.
 const TOLERANCE: u64 = 1;
-const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 /// Number of recovery codes.
 const RECOVERY_CODES: usize = 8;
 
@@ -23,25 +23,13 @@ pub fn new_secret() -> Secret<Vec<u8>> {
 
 /// Returns the secret as people type it into an app: base32 without padding (RFC 4648 §6).
 pub fn secret_text(secret: &Secret<Vec<u8>>) -> String {
-    let mut text = String::new();
-    for chunk in secret.expose().chunks(5) {
-        let mut octets = [0; 8];
-        octets[3..3 + chunk.len()].copy_from_slice(chunk);
-        let (bits, letters) = (u64::from_be_bytes(octets), (chunk.len() * 8).div_ceil(5));
-        let letter = |at: usize| char::from(BASE32[(bits >> (35 - 5 * at) & 31) as usize]);
-        text.extend((0..letters).map(letter));
-    }
-    text
+    data_encoding::BASE32_NOPAD.encode(secret.expose())
 }
 
 /// Returns the URI that apps read from a QR code. `account` is a mail address.
 pub fn uri(secret: &Secret<Vec<u8>>, account: &str) -> String {
-    let is_plain = |octet: u8| octet.is_ascii_alphanumeric() || b"@.-_".contains(&octet);
-    let encode = |octet: u8| match is_plain(octet) {
-        true => char::from(octet).to_string(),
-        false => format!("%{octet:02X}"),
-    };
-    let account: String = account.bytes().map(encode).collect();
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'@').remove(b'.').remove(b'-').remove(b'_');
+    let account = utf8_percent_encode(account, ESCAPED);
     format!("otpauth://totp/Sterna:{account}?secret={}&issuer=Sterna", secret_text(secret))
 }
 

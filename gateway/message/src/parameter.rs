@@ -6,6 +6,8 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode, percent_encode};
+
 use super::address::{HeaderText, UNBALANCED, comment, quoted_string};
 
 /// Maximum parsed parameters per Content-Type or Content-Disposition field.
@@ -181,7 +183,7 @@ fn join_segments(base: &[u8], parameters: &[Parameter<'_>]) -> Option<Parameter<
     let mut value = Vec::new();
     for (_, encoded, text) in segments {
         if extended && !encoded {
-            text.iter().for_each(|octet| percent_encode(*octet, &mut value));
+            value.extend(percent_encode(text, NOT_ATTRIBUTE_CHAR).flat_map(str::bytes));
         } else {
             value.extend_from_slice(text);
         }
@@ -193,14 +195,27 @@ fn join_segments(base: &[u8], parameters: &[Parameter<'_>]) -> Option<Parameter<
     Some((Cow::Owned(name), Cow::Owned(value)))
 }
 
-fn percent_encode(octet: u8, out: &mut Vec<u8>) {
-    // Characters permitted in `attribute-char` (RFC 2231 §7).
-    if octet.is_ascii_graphic() && !b"*'%()<>@,;:\\\"/[]?=".contains(&octet) {
-        out.push(octet);
-    } else {
-        out.extend_from_slice(format!("%{octet:02X}").as_bytes());
-    }
-}
+/// The characters that `attribute-char` does not permit (RFC 2231 §7).
+const NOT_ATTRIBUTE_CHAR: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'*')
+    .add(b'\'')
+    .add(b'%')
+    .add(b'(')
+    .add(b')')
+    .add(b'<')
+    .add(b'>')
+    .add(b'@')
+    .add(b',')
+    .add(b';')
+    .add(b':')
+    .add(b'\\')
+    .add(b'"')
+    .add(b'/')
+    .add(b'[')
+    .add(b']')
+    .add(b'?')
+    .add(b'=');
 
 /// Decodes an extended value (`charset'language'percent-encoded`, RFC 2231 §4).
 pub fn decode_extended(value: &[u8]) -> String {
@@ -209,22 +224,7 @@ pub fn decode_extended(value: &[u8]) -> String {
         (Some(charset), Some(_), Some(text)) => (charset, text),
         _ => (&b""[..], value),
     };
-    let mut octets = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((first, after)) = rest.split_first() {
-        let hex = |octet: u8| char::from(octet).to_digit(16);
-        match (first, after) {
-            (b'%', [high, low, after @ ..]) if hex(*high).is_some() && hex(*low).is_some() => {
-                let digit = |octet| hex(octet).unwrap_or_default() as u8;
-                octets.push(digit(*high) << 4 | digit(*low));
-                rest = after;
-            }
-            _ => {
-                octets.push(*first);
-                rest = after;
-            }
-        }
-    }
+    let octets: Cow<'_, [u8]> = percent_decode(text).into();
     super::charset::decode(charset, &octets).into_owned()
 }
 

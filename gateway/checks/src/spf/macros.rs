@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::net::IpAddr;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// Maximum length of an expanded domain name, in octets (RFC 7208 §7.3).
 const NAME_OCTETS: usize = 253;
 
@@ -173,10 +175,8 @@ fn dotted(address: IpAddr) -> String {
 
 /// Percent-encodes all octets except the unreserved characters of RFC 3986 §2.3.
 fn escape(text: &str) -> String {
-    let is_plain = |octet: u8| octet.is_ascii_alphanumeric() || b"-._~".contains(&octet);
-    text.bytes()
-        .map(|octet| if is_plain(octet) { char::from(octet).to_string() } else { format!("%{octet:02X}") })
-        .collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 #[cfg(test)]

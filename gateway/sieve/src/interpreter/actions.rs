@@ -1,5 +1,7 @@
 //! Carries out actions: adds them to the outcome, and changes variables, flags and the header.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 use super::conditions::is_mailto;
 use super::fields::select;
 use super::state::{SIEVE_STRING_OCTETS, State, Step, Stop};
@@ -419,14 +421,10 @@ fn modify(text: String, modifier: Modifier) -> String {
         Modifier::QuoteRegex => regex::escape(&text),
         Modifier::Length => text.chars().count().to_string(),
         Modifier::EncodeUrl => {
-            let digit = |value: u8| char::from(b"0123456789ABCDEF"[usize::from(value)]);
+            // All but the unreserved characters of RFC 3986 §2.3.
+            const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
             let mut encoded = String::with_capacity(3 * text.len());
-            for octet in text.bytes() {
-                match octet.is_ascii_alphanumeric() || b"-._~".contains(&octet) {
-                    true => encoded.push(char::from(octet)),
-                    false => encoded.extend(['%', digit(octet >> 4), digit(octet & 15)]),
-                }
-            }
+            encoded.extend(utf8_percent_encode(&text, ESCAPED));
             encoded
         }
     }
