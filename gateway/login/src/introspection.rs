@@ -131,6 +131,6 @@ impl Introspection {
         let secret = password_file::read(secret_file).await;
         let secret = secret.map_err(|error| format!("{}: {error}", secret_file.display()))?;
         let form = [("token", token.expose().as_str()), ("token_type_hint", "access_token")];
-        client.post(&url, [client_id, secret.expose()], &form).await
+        client.post(&url, client_id, secret.expose(), &form).await
     }
 }

@@ -68,7 +68,8 @@ impl ProviderClient {
     pub(super) async fn post<T: DeserializeOwned>(
         &self,
         url: &str,
-        [id, secret]: [&str; 2],
+        id: &str,
+        secret: &str,
         form: &[(&str, &str)],
     ) -> Result<T, String> {
         let encode = |text: &str| url::form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();

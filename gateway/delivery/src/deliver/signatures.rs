@@ -37,14 +37,15 @@ pub async fn sign_with_fields(
             return String::new();
         }
     };
-    sign_with(signers, &domain, name, (front, message)).await
+    sign_with(signers, &domain, name, front, message).await
 }
 
 async fn sign_with(
     signers: &dkim::SignerCache,
     domain: &Arc<Domain>,
     name: &DomainName,
-    (front, message): (String, Bytes),
+    front: String,
+    message: Bytes,
 ) -> String {
     let signer = match signers.of(domain, name) {
         Ok(signer) => signer,

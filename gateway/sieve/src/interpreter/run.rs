@@ -92,7 +92,7 @@ impl<'a> ChainRun<'a> {
             self.results.push(ScriptResult::Skipped);
             return Ok(());
         }
-        let before = state.results();
+        let before = state.checkpoint();
         let finished = match script {
             Err(error) => Err(Stop::Located(error.clone())),
             Ok(script) => {

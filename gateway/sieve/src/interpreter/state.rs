@@ -93,6 +93,14 @@ pub(super) struct State<'a> {
     pub(super) meter: Meter,
 }
 
+/// What the earlier scripts of a chain have changed.
+pub(super) struct Checkpoint {
+    outcome: Outcome,
+    flags: Vec<String>,
+    /// Memory that the outcome holds.
+    octets: usize,
+}
+
 impl<'a> State<'a> {
     pub(super) fn new(facts: &'a Facts<'a>, answers: &'a Answers) -> Self {
         Self {
@@ -145,12 +153,13 @@ impl<'a> State<'a> {
     }
 
     /// Returns what the scripts have changed so far, for [`Self::restore`].
-    pub(super) fn results(&self) -> (Outcome, Vec<String>, usize) {
-        (self.outcome.clone(), self.flags.clone(), self.meter.held(Held::Outcome))
+    pub(super) fn checkpoint(&self) -> Checkpoint {
+        let octets = self.meter.held(Held::Outcome);
+        Checkpoint { outcome: self.outcome.clone(), flags: self.flags.clone(), octets }
     }
 
     /// Undoes everything that a failed script has done, and adds a `keep` action.
-    pub(super) fn restore(&mut self, (outcome, flags, octets): (Outcome, Vec<String>, usize)) {
+    pub(super) fn restore(&mut self, Checkpoint { outcome, flags, octets }: Checkpoint) {
         (self.outcome, self.flags) = (outcome, flags);
         (self.header, self.header_octets) = (HeaderView::default(), None);
         self.meter.hold_less(Held::Outcome, self.meter.held(Held::Outcome).saturating_sub(octets));

@@ -10,7 +10,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 use tokio_util::either::Either;
 
-use super::packet::{self, LEADING_SPACE, Response, Stage};
+use super::packet::{self, LEADING_SPACE, Packet, Response, Stage};
 use crate::filters::config::FilterAddress;
 use crate::filters::exchange::invalid;
 
@@ -133,7 +133,7 @@ impl Connection {
         within(self.timeout, self.stream.write_all(octets)).await
     }
 
-    async fn read(&mut self) -> io::Result<(u8, Bytes)> {
+    async fn read(&mut self) -> io::Result<Packet> {
         let read = async {
             loop {
                 if let Some(packet) = packet::read(&mut self.input)? {

@@ -178,9 +178,15 @@ pub(super) fn write_abort(out: &mut BytesMut) {
 /// The packet that ends a session.
 pub(super) const QUIT: &[u8] = b"\0\0\0\x01Q";
 
-/// Removes one packet from the input, and returns its command and data. Returns `None` if the packet is not
-/// complete yet.
-pub(crate) fn read(input: &mut BytesMut) -> io::Result<Option<(u8, Bytes)>> {
+/// A packet from a milter.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Packet {
+    command: u8,
+    data: Bytes,
+}
+
+/// Removes one packet from the input. Returns `None` if the packet is not complete yet.
+pub(crate) fn read(input: &mut BytesMut) -> io::Result<Option<Packet>> {
     let Some(octets) = input.first_chunk::<4>() else { return Ok(None) };
     let octets = u32::from_be_bytes(*octets) as usize;
     if octets == 0 || octets > MILTER_PACKET_OCTETS {
@@ -191,11 +197,11 @@ pub(crate) fn read(input: &mut BytesMut) -> io::Result<Option<(u8, Bytes)>> {
     }
     input.advance(4);
     let mut packet = input.split_to(octets).freeze();
-    Ok(Some((packet.get_u8(), packet)))
+    Ok(Some(Packet { command: packet.get_u8(), data: packet }))
 }
 
 /// Parses the milter's reply to the option negotiation, and returns the options that it has chosen.
-pub(super) fn read_choice((command, mut data): (u8, Bytes)) -> io::Result<u32> {
+pub(super) fn read_choice(Packet { command, mut data }: Packet) -> io::Result<u32> {
     if command != b'O' || data.len() < 12 {
         return Err(invalid(&data));
     }
@@ -210,7 +216,7 @@ pub(super) fn read_choice((command, mut data): (u8, Bytes)) -> io::Result<u32> {
 }
 
 /// Parses a packet from a milter as a response.
-pub(crate) fn response((command, data): (u8, Bytes)) -> io::Result<Response> {
+pub(crate) fn response(Packet { command, data }: Packet) -> io::Result<Response> {
     let response = match command {
         b'c' => Response::Continue,
         b'a' => Response::Accept,
@@ -275,7 +281,8 @@ mod tests {
 
     #[test]
     fn responses_are_read() {
-        let response = |command, data: &'static [u8]| response((command, Bytes::from_static(data))).ok();
+        let response =
+            |command, data: &'static [u8]| response(Packet { command, data: Bytes::from_static(data) }).ok();
         let text = |text: &'static str| Bytes::from_static(text.as_bytes());
         let refused = Reply::with_text(554, EnhancedCode(5, 7, 0), "100% spam\nGo away".to_owned());
         assert_eq!(
@@ -309,8 +316,11 @@ mod tests {
         let mut input = BytesMut::from(&b"\0\0\0\x03q"[..]);
         assert_eq!(read(&mut input).expect("valid"), None);
         input.extend_from_slice(b"x\0\0\0\0\x01c");
-        assert_eq!(read(&mut input).expect("valid"), Some((b'q', Bytes::from_static(b"x\0"))));
-        assert_eq!(read(&mut input).expect("valid"), Some((b'c', Bytes::new())));
+        assert_eq!(
+            read(&mut input).expect("valid"),
+            Some(Packet { command: b'q', data: Bytes::from_static(b"x\0") })
+        );
+        assert_eq!(read(&mut input).expect("valid"), Some(Packet { command: b'c', data: Bytes::new() }));
         assert_eq!(read(&mut input).expect("valid"), None);
         assert!(read(&mut BytesMut::from(&b"\0\0\0\0"[..])).is_err());
         assert!(read(&mut BytesMut::from(&b"\xff\0\0\0"[..])).is_err());

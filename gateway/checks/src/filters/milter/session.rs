@@ -177,7 +177,7 @@ impl MilterSession {
     ) -> Result<FilteredMessage, Reply> {
         let mut result = FilteredMessage::default();
         for (milter, link) in self.milters.0.iter().zip(&mut self.links) {
-            milter.filter(link, id, (message, memory), &mut result).await?;
+            milter.filter(link, MessageToEdit { id, octets: message, memory }, &mut result).await?;
             if let Link::Open { message, .. } = link {
                 result.is_discarded |= *message == MessageState::Discarded;
                 *message = MessageState::None;
@@ -188,6 +188,14 @@ impl MilterSession {
         }
         Ok(result)
     }
+}
+
+/// A message that a milter may change, with the memory that is reserved for it.
+struct MessageToEdit<'a> {
+    /// The queue id.
+    id: &'a str,
+    octets: &'a mut Vec<u8>,
+    memory: &'a mut Reservation,
 }
 
 impl Milter {
@@ -273,10 +281,10 @@ impl Milter {
     async fn filter(
         &self,
         link: &mut Link,
-        id: &str,
-        (message, memory): (&mut Vec<u8>, &mut Reservation),
+        message: MessageToEdit<'_>,
         result: &mut FilteredMessage,
     ) -> Result<(), Reply> {
+        let MessageToEdit { id, octets: message, memory } = message;
         let Link::Open { connection, message: state @ MessageState::Open } = link else { return Ok(()) };
         let judge = judge(connection, id, message, memory);
         let judged = timeout(MILTER_MESSAGE_TIMEOUT, judge).await;
