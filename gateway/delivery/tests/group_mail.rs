@@ -15,18 +15,18 @@ const MEMBERS: usize = 1_200;
 #[tokio::test]
 async fn members_of_large_list_share_one_body() {
     // No server listens on port 1, so the mail stays in the queue.
-    let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
+    let queue = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let list: Address = "dev@us.test".parse().expect("an address");
     let owners = vec!["ann@us.test".parse().expect("an address")];
     let new = NewGroup { address: list.clone(), is_list: true, owners };
-    house.directory.create_group(new).await.expect("made");
+    queue.directory.create_group(new).await.expect("made");
     let member = |number: usize| format!("m{number}@away.test").parse().expect("an address");
     let members: Vec<Address> = (0..MEMBERS).map(member).collect();
     for some in members.chunks(400) {
-        house.directory.add_group_members(&list, some).await.expect("added");
+        queue.directory.add_group_members(&list, some).await.expect("added");
     }
-    house.send("dev@us.test", "to all").await;
-    let entries = async || house.queue.list(None, 1_000).await.expect("read");
+    queue.send("dev@us.test", "to all").await;
+    let entries = async || queue.queue.list(None, 1_000).await.expect("read");
     until(async || {
         let listed = entries().await;
         listed.len() == MEMBERS / 50 && listed.iter().all(|listed| !listed.claimed)
@@ -45,41 +45,41 @@ async fn members_of_large_list_share_one_body() {
         }
     }
     assert_eq!((recipients.len(), paths.len()), (MEMBERS, MEMBERS), "each member once");
-    assert!(house.drain.shut_down(Duration::from_secs(60)).await);
+    assert!(queue.drain.shut_down(Duration::from_secs(60)).await);
 }
 
 #[tokio::test]
 async fn account_on_several_pages_gets_one_copy() {
-    let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
+    let queue = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let group: Address = "team@us.test".parse().expect("an address");
     let owners = vec!["bob@us.test".parse().expect("an address")];
     let new = NewGroup { address: group.clone(), is_list: false, owners };
-    house.directory.create_group(new).await.expect("made");
+    queue.directory.create_group(new).await.expect("made");
     let member = |number: usize| format!("ann+{number}@us.test").parse().expect("an address");
     let members: Vec<Address> = (0..MEMBERS).map(member).collect();
     for some in members.chunks(400) {
-        house.directory.add_group_members(&group, some).await.expect("added");
+        queue.directory.add_group_members(&group, some).await.expect("added");
     }
-    house.send("team@us.test", "once").await;
-    until(async || house.queue.list(None, 10).await.expect("read").is_empty()).await;
-    assert_eq!(house.in_inbox().await, 1);
-    assert!(house.drain.shut_down(Duration::from_secs(60)).await);
+    queue.send("team@us.test", "once").await;
+    until(async || queue.queue.list(None, 10).await.expect("read").is_empty()).await;
+    assert_eq!(queue.in_inbox().await, 1);
+    assert!(queue.drain.shut_down(Duration::from_secs(60)).await);
 }
 
 #[tokio::test]
 async fn groups_that_contain_each_other_end() {
-    let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
+    let queue = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let [one, two]: [Address; 2] = ["one@us.test", "two@us.test"].map(|text| text.parse().expect("valid"));
     let bob: Address = "bob@away.test".parse().expect("valid");
     for (group, other) in [(&one, &two), (&two, &one)] {
         let new = NewGroup { address: group.clone(), is_list: false, owners: vec![bob.clone()] };
-        house.directory.create_group(new).await.expect("made");
-        house.directory.add_group_members(group, std::slice::from_ref(other)).await.expect("added");
+        queue.directory.create_group(new).await.expect("made");
+        queue.directory.add_group_members(group, std::slice::from_ref(other)).await.expect("added");
     }
-    house.directory.add_group_members(&two, std::slice::from_ref(&bob)).await.expect("added");
-    house.send("one@us.test", "in circles").await;
+    queue.directory.add_group_members(&two, std::slice::from_ref(&bob)).await.expect("added");
+    queue.send("one@us.test", "in circles").await;
     until(async || {
-        let listed = house.queue.list(None, 10).await.expect("read");
+        let listed = queue.queue.list(None, 10).await.expect("read");
         let recipients = listed.iter().filter(|listed| !listed.claimed).map(|listed| {
             let envelope = Envelope::decode(&listed.entry.payload).expect("valid");
             envelope
@@ -92,26 +92,26 @@ async fn groups_that_contain_each_other_end() {
         recipients.collect::<Vec<Vec<String>>>() == [["bob@away.test"]]
     })
     .await;
-    assert!(house.drain.shut_down(Duration::from_secs(60)).await);
+    assert!(queue.drain.shut_down(Duration::from_secs(60)).await);
 }
 
 #[tokio::test]
 async fn report_to_list_owners_hides_forwarding_targets() {
-    let house = TestQueue::new(1, &["null MX 0 .", "private MX 0 ."]).await;
+    let queue = TestQueue::new(1, &["null MX 0 .", "private MX 0 ."]).await;
     let address = |text: &str| text.parse::<Address>().expect("an address");
     let list = address("dev@us.test");
     let new = NewGroup { address: list.clone(), is_list: true, owners: vec![address("ann@us.test")] };
-    house.directory.create_group(new).await.expect("made");
+    queue.directory.create_group(new).await.expect("made");
     let alias = Alias { address: address("carl@us.test"), targets: vec![address("home@private.test")] };
-    house.directory.create_alias(&alias).await.expect("made");
+    queue.directory.create_alias(&alias).await.expect("made");
     let members = [alias.address, address("dora@null.test")];
-    house.directory.add_group_members(&list, &members).await.expect("added");
-    house.send("dev@us.test", "to all").await;
-    until(async || house.in_inbox().await == 1).await;
-    let report = house.first_in_inbox().await;
+    queue.directory.add_group_members(&list, &members).await.expect("added");
+    queue.send("dev@us.test", "to all").await;
+    until(async || queue.in_inbox().await == 1).await;
+    let report = queue.first_in_inbox().await;
     for member in members {
         assert!(report.contains(&format!("Final-Recipient: rfc822; {member}")), "{report}");
     }
     assert!(!report.contains("private.test"), "{report}");
-    assert!(house.drain.shut_down(Duration::from_secs(60)).await);
+    assert!(queue.drain.shut_down(Duration::from_secs(60)).await);
 }

@@ -271,32 +271,32 @@ fn remote_recipient() -> Recipient {
 async fn queued_mail_reaches_second_mx() {
     require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
     let port = free_port().await;
-    let house =
+    let queue =
         TestQueue::new(port, &["away MX 10 one", "away MX 20 two", "one A 127.0.2.2", "two A 127.0.2.3"])
             .await;
-    let folder = house.folder.path().join("sink");
+    let folder = queue.folder.path().join("sink");
     let Some(_sink) = Sink::start(&format!("127.0.2.3:{port}"), &folder) else {
         panic!("smtp-sink (Debian: postfix) is needed by this test");
     };
     until(async || tokio::net::TcpStream::connect(format!("127.0.2.3:{port}")).await.is_ok()).await;
-    house.send("bob@away.test", "hello").await;
-    until(async || house.queued().await == 0).await;
+    queue.send("bob@away.test", "hello").await;
+    until(async || queue.queued().await == 0).await;
     until(async || files(&folder).iter().any(|text| text.contains("Subject: hello"))).await;
     let text = files(&folder).concat();
     assert!(text.contains("Received: by mx.us.test") && text.contains("bob@away.test"), "{text}");
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn undeliverable_mail_returns_to_sender() {
-    let house = TestQueue::new(1, &["null MX 0 ."]).await;
-    house.send("bob@null.test", "lost").await;
-    until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
+    let queue = TestQueue::new(1, &["null MX 0 ."]).await;
+    queue.send("bob@null.test", "lost").await;
+    until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
     let name = MailboxName::inbox();
-    let inbox = house.mail.mailbox(house.ann.id, &name).await.expect("exists");
+    let inbox = queue.mail.mailbox(queue.ann.id, &name).await.expect("exists");
     let uid = sterna_storage_types::Uid::MIN;
-    let record = house.mail.record(house.ann.id, inbox.id, uid).await.expect("filed");
-    let reader = house.mail.read(&record).await.expect("read");
+    let record = queue.mail.record(queue.ann.id, inbox.id, uid).await.expect("filed");
+    let reader = queue.mail.read(&record).await.expect("read");
     let text = String::from_utf8(reader.read_all(0..u64::MAX).await.expect("read").to_vec()).expect("text");
     assert!(text.starts_with("Return-Path: <>\r\n"), "{text}");
     for part in ["bob@null.test", "Status: 5.1.10", "Action: failed", "Subject: lost", "accepts no mail"] {
@@ -305,15 +305,15 @@ async fn undeliverable_mail_returns_to_sender() {
     // The report is from mailer-daemon@mx.us.test. For DMARC, a signature of us.test aligns with that
     // address.
     assert!(text.contains("DKIM-Signature: ") && text.contains("; d=us.test;"), "{text}");
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn forwarded_copy_names_address_that_forwards() {
     require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
     let port = free_port().await;
-    let house = TestQueue::new(port, &["away A 127.0.2.3"]).await;
-    let folder = house.folder.path().join("sink");
+    let queue = TestQueue::new(port, &["away A 127.0.2.3"]).await;
+    let folder = queue.folder.path().join("sink");
     let Some(_sink) = Sink::start(&format!("127.0.2.3:{port}"), &folder) else {
         panic!("smtp-sink (Debian: postfix) is needed by this test");
     };
@@ -323,15 +323,15 @@ async fn forwarded_copy_names_address_that_forwards() {
     let forward = Forward { address: "team@us.test".parse().expect("an address"), recipients: vec![1] };
     let [first, _] = recipients.clone();
     let envelope =
-        Envelope { recipients: recipients.into(), forwards: vec![forward], ..house.envelope(first) };
-    let staged = house.bodies.write(house.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
-    house.put(envelope, &staged).await;
-    until(async || house.queued().await == 0 && files(&folder).len() == 2).await;
+        Envelope { recipients: recipients.into(), forwards: vec![forward], ..queue.envelope(first) };
+    let staged = queue.bodies.write(queue.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
+    queue.put(envelope, &staged).await;
+    until(async || queue.queued().await == 0 && files(&folder).len() == 2).await;
     let is_marked = |text: &String| text.contains("Delivered-To: team@us.test\n");
     for text in files(&folder) {
         assert_eq!(is_marked(&text.replace('\r', "")), text.contains("carl@away.test"), "{text}");
     }
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
@@ -345,21 +345,21 @@ async fn report_to_local_sender_names_only_forwarding_address() {
 }
 
 async fn assert_report_names_only_forwarding_address(is_from_account: bool) {
-    let house = TestQueue::new(1, &["null MX 0 ."]).await;
+    let queue = TestQueue::new(1, &["null MX 0 ."]).await;
     let recipients = ["bob@null.test", "carl@null.test"]
         .map(|address| Recipient { address: address.parse().expect("an address"), ..remote_recipient() });
     let forward = Forward { address: "team@us.test".parse().expect("an address"), recipients: vec![0, 1] };
     let [first, _] = recipients.clone();
-    let mut envelope = house.envelope(first);
+    let mut envelope = queue.envelope(first);
     (envelope.recipients, envelope.forwards, envelope.origin.account) =
-        (recipients.into(), vec![forward], is_from_account.then_some(house.ann.id));
-    let staged = house.bodies.write(house.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
-    house.put(envelope, &staged).await;
-    until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    let text = house.first_in_inbox().await;
+        (recipients.into(), vec![forward], is_from_account.then_some(queue.ann.id));
+    let staged = queue.bodies.write(queue.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
+    queue.put(envelope, &staged).await;
+    until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
+    let text = queue.first_in_inbox().await;
     assert_eq!(text.matches("Final-Recipient: rfc822; team@us.test").count(), 1, "{text}");
     assert!(!text.contains("null.test"), "{text}");
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
@@ -389,74 +389,74 @@ async fn slow_destinations_do_not_delay_other_mail() {
 
 #[tokio::test]
 async fn temporary_failure_keeps_mail_queued() {
-    let house = TestQueue::new(1, &["down A 127.0.2.9"]).await;
-    house.send("bob@down.test", "later").await;
+    let queue = TestQueue::new(1, &["down A 127.0.2.9"]).await;
+    queue.send("bob@down.test", "later").await;
     let tried = async || {
-        let listed = house.queue.list(None, 10).await.expect("read");
+        let listed = queue.queue.list(None, 10).await.expect("read");
         let entry = &listed[0].entry;
         let envelope = Envelope::decode(&entry.payload).expect("a valid envelope");
         envelope.recipients[0].attempts == 1 && entry.due > Timestamp::now() && !listed[0].claimed
     };
     until(tried).await;
-    assert_eq!(house.in_inbox().await, 0);
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert_eq!(queue.in_inbox().await, 0);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn report_to_dead_address_expires_after_a_day() {
-    let house = TestQueue::new(1, &["away A 127.0.2.9"]).await;
+    let queue = TestQueue::new(1, &["away A 127.0.2.9"]).await;
     let yesterday = Timestamp::now().minus(Duration::from_secs(25 * 60 * 60));
     for sender in ["ann@us.test", "sterna-reports@us.test"] {
         let mut recipient = remote_recipient();
         recipient.notify = Some(Notify::NEVER);
         let sender = Some(sender.parse().expect("an address"));
-        let envelope = Envelope { sender, ..house.envelope(recipient) };
-        let staged = house.bodies.write(house.ann.domain, b"Subject: old\r\n\r\n").await.expect("staged");
+        let envelope = Envelope { sender, ..queue.envelope(recipient) };
+        let staged = queue.bodies.write(queue.ann.domain, b"Subject: old\r\n\r\n").await.expect("staged");
         let entry = Entry { created: yesterday, ..TestQueue::entry(&envelope, &staged) };
-        house.put_entry(&entry, &staged).await;
+        queue.put_entry(&entry, &staged).await;
     }
-    until(async || house.queued().await == 1).await;
-    until(async || house.first_recipient().await.is_some_and(|recipient| recipient.attempts == 1)).await;
-    let listed = house.queue.list(None, 2).await.expect("read");
+    until(async || queue.queued().await == 1).await;
+    until(async || queue.first_recipient().await.is_some_and(|recipient| recipient.attempts == 1)).await;
+    let listed = queue.queue.list(None, 2).await.expect("read");
     let left = Envelope::decode(&listed[0].entry.payload).expect("valid");
     assert_eq!((listed.len(), left.logged_sender()), (1, "ann@us.test".to_owned()));
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn requested_retry_reaches_host_that_has_just_returned() {
     require!(needs::root(), needs::file("/usr/sbin/smtp-sink"));
     let port = free_port().await;
-    let house = TestQueue::new(port, &["away A 127.0.2.3"]).await;
-    house.send("bob@away.test", "hello").await;
-    until(async || house.first_recipient().await.is_some_and(|bob| bob.attempts == 1)).await;
-    let folder = house.folder.path().join("sink");
+    let queue = TestQueue::new(port, &["away A 127.0.2.3"]).await;
+    queue.send("bob@away.test", "hello").await;
+    until(async || queue.first_recipient().await.is_some_and(|bob| bob.attempts == 1)).await;
+    let folder = queue.folder.path().join("sink");
     let Some(_sink) = Sink::start(&format!("127.0.2.3:{port}"), &folder) else {
         panic!("smtp-sink (Debian: postfix) is needed by this test");
     };
     until(async || tokio::net::TcpStream::connect(format!("127.0.2.3:{port}")).await.is_ok()).await;
-    let [waiting] = &house.queue.list(None, 2).await.expect("read")[..] else { panic!("expected 1 entry") };
-    house.queue.retry_now(waiting.entry.id, house.queue.now()).await.expect("waiting");
-    until(async || house.queued().await == 0).await;
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    let [waiting] = &queue.queue.list(None, 2).await.expect("read")[..] else { panic!("expected 1 entry") };
+    queue.queue.retry_now(waiting.entry.id, queue.queue.now()).await.expect("waiting");
+    until(async || queue.queued().await == 0).await;
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn queued_mail_for_new_local_domain_is_delivered() {
-    let house =
+    let queue =
         TestQueue::new(1, &["moved MX 10 elsewhere", "moved MX 20 mx.us", "elsewhere A 127.0.2.9"]).await;
-    house.send("carl@moved.test", "waits").await;
+    queue.send("carl@moved.test", "waits").await;
     let was_tried = async |times: u32| {
-        let listed = house.queue.list(None, 10).await.expect("read");
+        let listed = queue.queue.list(None, 10).await.expect("read");
         let envelope = Envelope::decode(&listed[0].entry.payload).expect("a valid envelope");
         envelope.recipients[0].attempts == times && !listed[0].claimed
     };
     let try_now = async || {
-        let id = house.queue.list(None, 10).await.expect("read")[0].entry.id;
-        house.queue.retry_now(id, Timestamp::now()).await.expect("there");
+        let id = queue.queue.list(None, 10).await.expect("read")[0].entry.id;
+        queue.queue.retry_now(id, Timestamp::now()).await.expect("there");
     };
     until(async || was_tried(1).await).await;
-    house
+    queue
         .directory
         .create_domain(NewDomain::named("moved.test".parse().expect("a name")))
         .await
@@ -464,36 +464,36 @@ async fn queued_mail_for_new_local_domain_is_delivered() {
     try_now().await;
     until(async || was_tried(2).await).await;
     let new = NewAccount::at("carl@moved.test".parse().expect("an address"));
-    let carl = house.directory.create_account(new, |id, domain| house.mail.init_account(id, domain)).await;
+    let carl = queue.directory.create_account(new, |id, domain| queue.mail.init_account(id, domain)).await;
     let carl = carl.expect("made");
     try_now().await;
-    until(async || house.queued().await == 0).await;
-    let inbox = house.mail.mailbox(carl.id, &MailboxName::inbox()).await.expect("exists");
-    assert_eq!(house.mail.status(carl.id, inbox.id).await.expect("read").messages, 1);
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    until(async || queue.queued().await == 0).await;
+    let inbox = queue.mail.mailbox(carl.id, &MailboxName::inbox()).await.expect("exists");
+    assert_eq!(queue.mail.status(carl.id, inbox.id).await.expect("read").messages, 1);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn queued_local_delivery_waits_for_memory() {
-    let house = TestQueue::new(1, &[]).await;
-    let all = house.budget.max_reservation_octets();
-    let held = house.budget.reserve(all, Duration::ZERO).await.expect("no memory is reserved yet");
-    house.put_local(b"Subject: later\r\n\r\nlater\r\n").await;
-    until(async || house.queue.list(None, 1).await.expect("read").iter().any(|listed| listed.claimed)).await;
-    assert_eq!(house.in_inbox().await, 0);
+    let queue = TestQueue::new(1, &[]).await;
+    let all = queue.budget.max_reservation_octets();
+    let held = queue.budget.reserve(all, Duration::ZERO).await.expect("no memory is reserved yet");
+    queue.put_local(b"Subject: later\r\n\r\nlater\r\n").await;
+    until(async || queue.queue.list(None, 1).await.expect("read").iter().any(|listed| listed.claimed)).await;
+    assert_eq!(queue.in_inbox().await, 0);
     drop(held);
-    until(async || house.in_inbox().await == 1 && house.queued().await == 0).await;
-    assert_eq!(house.budget.available_octets(), all);
+    until(async || queue.in_inbox().await == 1 && queue.queued().await == 0).await;
+    assert_eq!(queue.budget.available_octets(), all);
     // A message that is larger than the whole budget must not wait for memory forever.
     let large = b"a line of forty octets, so many of them.\r\n".repeat(all / 40);
-    house.put_local(&[b"Subject: large\r\n\r\n".as_slice(), &large].concat()).await;
-    until(async || house.in_inbox().await == 2).await;
-    assert!(house.drain.shut_down(Duration::from_secs(5)).await);
+    queue.put_local(&[b"Subject: large\r\n\r\n".as_slice(), &large].concat()).await;
+    until(async || queue.in_inbox().await == 2).await;
+    assert!(queue.drain.shut_down(Duration::from_secs(5)).await);
 }
 
 #[tokio::test]
 async fn queued_recipients_of_other_domain_share_body() {
-    let house = TestQueue::new(1, &[]).await;
+    let queue = TestQueue::new(1, &[]).await;
     let now = Timestamp::now();
     let recipient = |account: &Account| {
         let target = DeliveryTarget::Local { account: account.id, domain: account.domain };
@@ -502,66 +502,66 @@ async fn queued_recipients_of_other_domain_share_body() {
     let elsewhere = DomainId(99);
     let envelope = Envelope {
         body_domain: elsewhere,
-        recipients: vec![recipient(&house.ann), recipient(&house.bob)],
-        ..house.envelope(recipient(&house.ann))
+        recipients: vec![recipient(&queue.ann), recipient(&queue.bob)],
+        ..queue.envelope(recipient(&queue.ann))
     };
-    let staged = house.bodies.write(elsewhere, b"Subject: later\r\n\r\nlater\r\n").await.expect("staged");
-    house.put(envelope, &staged).await;
-    until(async || house.queued().await == 0).await;
-    assert_eq!(house.in_inbox().await, 1);
-    house.bodies.run_gc().await.expect("collects");
-    let verified = house.bodies.verify(VerifyOptions::default(), |_| ()).await.expect("walks");
+    let staged = queue.bodies.write(elsewhere, b"Subject: later\r\n\r\nlater\r\n").await.expect("staged");
+    queue.put(envelope, &staged).await;
+    until(async || queue.queued().await == 0).await;
+    assert_eq!(queue.in_inbox().await, 1);
+    queue.bodies.run_gc().await.expect("collects");
+    let verified = queue.bodies.verify(VerifyOptions::default(), |_| ()).await.expect("walks");
     assert_eq!((verified.bodies, verified.references), (1, 2));
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn delivery_results_are_stored_before_report_is_sent() {
-    let house = TestQueue::new(1, &["null MX 0 ."]).await;
+    let queue = TestQueue::new(1, &["null MX 0 ."]).await;
     let to = Recipient::new(
         "bob@null.test".parse().expect("an address"),
         DeliveryTarget::Remote,
         Timestamp::now(),
     );
-    let (objects, away) = (house.folder.path().join("bodies"), house.folder.path().join("away"));
+    let (objects, away) = (queue.folder.path().join("bodies"), queue.folder.path().join("away"));
     let long = b"a line of forty octets, so many of them.\r\n".repeat(10_000);
-    let staged = house.bodies.write(house.ann.domain, &long).await.expect("staged");
+    let staged = queue.bodies.write(queue.ann.domain, &long).await.expect("staged");
     std::fs::rename(&objects, &away).expect("moved");
-    house.put(house.envelope(to), &staged).await;
+    queue.put(queue.envelope(to), &staged).await;
     let is_written = async || {
-        let listed = house.queue.list(None, 10).await.expect("read");
+        let listed = queue.queue.list(None, 10).await.expect("read");
         let envelope = Envelope::decode(&listed[0].entry.payload).expect("a valid envelope");
         let recipient = &envelope.recipients[0];
         listed[0].claimed && recipient.is_final() && !recipient.reported
     };
     until(is_written).await;
-    assert_eq!(house.in_inbox().await, 0);
+    assert_eq!(queue.in_inbox().await, 0);
     let _ = std::fs::remove_dir_all(&objects);
     std::fs::rename(&away, &objects).expect("moved back");
-    until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn sender_receives_report_for_missing_message() {
-    let house = TestQueue::new(1, &[]).await;
+    let queue = TestQueue::new(1, &[]).await;
     let put = async |to: Recipient, created: Timestamp| {
-        let envelope = house.envelope(to);
-        let staged = house.bodies.write(house.ann.domain, b"Subject: lost\r\n\r\n").await.expect("staged");
+        let envelope = queue.envelope(to);
+        let staged = queue.bodies.write(queue.ann.domain, b"Subject: lost\r\n\r\n").await.expect("staged");
         let entry = Entry { created, ..TestQueue::entry(&envelope, &staged) };
         // The body is never committed.
-        house.database.run(async |tx| house.queue.put(tx, &entry)).await.expect("put");
+        queue.database.run(async |tx| queue.queue.put(tx, &entry)).await.expect("put");
     };
     put(remote_recipient(), Timestamp::from_secs(0)).await;
-    until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
+    until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
     // A missing body is not the recipient's fault. If the message was queued recently, its delivery is
     // retried instead of failing at once.
-    let bob = DeliveryTarget::Local { account: house.bob.id, domain: house.bob.domain };
+    let bob = DeliveryTarget::Local { account: queue.bob.id, domain: queue.bob.domain };
     let bob = Recipient::new("bob@us.test".parse().expect("an address"), bob, Timestamp::now());
     put(bob, Timestamp::now()).await;
-    until(async || house.first_recipient().await.is_some_and(|bob| bob.attempts == 1)).await;
-    assert!(!house.first_recipient().await.expect("waits").is_final());
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    until(async || queue.first_recipient().await.is_some_and(|bob| bob.attempts == 1)).await;
+    assert!(!queue.first_recipient().await.expect("waits").is_final());
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 /// The worker must record which recipients the remote server has accepted before it creates the delivery
@@ -570,12 +570,12 @@ async fn sender_receives_report_for_missing_message() {
 async fn accepted_recipients_are_stored_before_report_is_created() {
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
     let port = listener.local_addr().expect("bound").port();
-    let house = TestQueue::new(port, &["away A 127.0.2.4"]).await;
+    let queue = TestQueue::new(port, &["away A 127.0.2.4"]).await;
     let recipients = ["bob@away.test", "gone@away.test"]
         .map(|address| Recipient { address: address.parse().expect("an address"), ..remote_recipient() });
-    let envelope = Envelope { recipients: recipients.into(), ..house.envelope(remote_recipient()) };
-    let staged = house.bodies.write(house.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
-    house.put(envelope, &staged).await;
+    let envelope = Envelope { recipients: recipients.into(), ..queue.envelope(remote_recipient()) };
+    let staged = queue.bodies.write(queue.ann.domain, b"Subject: x\r\n\r\nhello\r\n").await.expect("staged");
+    queue.put(envelope, &staged).await;
     let (connection, _) = listener.accept().await.expect("accepts");
     let mut connection = BufReader::new(connection);
     connection.write_all(b"220 away.test\r\n").await.expect("sends");
@@ -584,9 +584,9 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
         let reply = match std::mem::take(&mut line).trim_end() {
             "." => {
                 // Reserve the whole memory budget, so that the delivery report has to wait for memory.
-                let all = house.budget.max_reservation_octets();
+                let all = queue.budget.max_reservation_octets();
                 held = Some(
-                    house
+                    queue
                         .budget
                         .reserve(all, TIMEOUT)
                         .await
@@ -605,16 +605,16 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
         connection.write_all(reply.as_bytes()).await.expect("sends");
     }
     let is_stored = async || {
-        let listed = house.queue.list(None, 1).await.expect("read");
+        let listed = queue.queue.list(None, 1).await.expect("read");
         let envelope = Envelope::decode(&listed[0].entry.payload).expect("a valid envelope");
         listed[0].claimed && envelope.recipients.iter().all(Recipient::is_final)
     };
     // This timeout expires before the report gives up waiting for memory.
     tokio::time::timeout(TIMEOUT / 4, until(is_stored)).await.expect("stored while the report waits");
-    assert_eq!(house.in_inbox().await, 0);
+    assert_eq!(queue.in_inbox().await, 0);
     drop(held);
-    until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 /// Acts as a remote SMTP server that accepts all mail, one connection at a time. Sets `is_away` from DATA on
@@ -658,47 +658,47 @@ async fn failed_claim_check_does_not_abort_delivery() {
         });
     let listener = TcpListener::bind("127.0.2.4:0").await.expect("loopback");
     let port = listener.local_addr().expect("bound").port();
-    let house = TestQueue::over(Database::new(engine), port, &["away A 127.0.2.4"]).await;
+    let queue = TestQueue::over(Database::new(engine), port, &["away A 127.0.2.4"]).await;
     let taking = tokio::spawn(take_mail(listener, is_away));
-    house.send("bob@away.test", "hello").await;
-    until(async || house.queue.list(None, 10).await.is_ok_and(|left| left.is_empty())).await;
+    queue.send("bob@away.test", "hello").await;
+    until(async || queue.queue.list(None, 10).await.is_ok_and(|left| left.is_empty())).await;
     taking.abort();
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn sender_receives_report_for_unreadable_message() {
-    let house = TestQueue::new(1, &[]).await;
-    let envelope = house.envelope(remote_recipient());
-    let staged = house.bodies.write(house.ann.domain, b"Subject: damaged\r\n\r\n").await.expect("staged");
+    let queue = TestQueue::new(1, &[]).await;
+    let envelope = queue.envelope(remote_recipient());
+    let staged = queue.bodies.write(queue.ann.domain, b"Subject: damaged\r\n\r\n").await.expect("staged");
     let entry = Entry { created: Timestamp::from_secs(0), ..TestQueue::entry(&envelope, &staged) };
-    let put = house.database.run(async |tx| {
+    let put = queue.database.run(async |tx| {
         staged.commit_into(tx, Owner::Queue(entry.id)).await?;
         let pairs = tx.range(KeyRange::prefix(&[subspace::BODY]), RangeOptions::default()).collect().await?;
         pairs.into_iter().for_each(|(key, _)| tx.set(key, "damaged"));
-        house.queue.put(tx, &entry)
+        queue.queue.put(tx, &entry)
     });
     put.await.expect("put");
-    until(async || house.queued().await == 0 && house.in_inbox().await == 1).await;
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    until(async || queue.queued().await == 0 && queue.in_inbox().await == 1).await;
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }
 
 /// A queue entry in a newer format must not be put on hold. During an upgrade the nodes run two different
 /// releases, so an upgraded node may be able to read the entry.
 #[tokio::test]
 async fn entry_of_newer_release_is_not_held() {
-    let house = TestQueue::new(1, &[]).await;
-    let envelope = house.envelope(remote_recipient());
-    let staged = house.bodies.write(house.ann.domain, b"Subject: new\r\n\r\n").await.expect("staged");
+    let queue = TestQueue::new(1, &[]).await;
+    let envelope = queue.envelope(remote_recipient());
+    let staged = queue.bodies.write(queue.ann.domain, b"Subject: new\r\n\r\n").await.expect("staged");
     let mut payload = envelope.encode().to_vec();
     payload[0] = Envelope::VERSION + 1;
     let entry = Entry { payload: payload.into(), ..TestQueue::entry(&envelope, &staged) };
-    let put = house.database.run(async |tx| {
+    let put = queue.database.run(async |tx| {
         staged.commit_into(tx, Owner::Queue(entry.id)).await?;
-        house.queue.put(tx, &entry)
+        queue.queue.put(tx, &entry)
     });
     put.await.expect("put");
-    let seen = async || house.queue.entry(entry.id).await.expect("is there");
+    let seen = async || queue.queue.entry(entry.id).await.expect("is there");
     until(async || {
         let listed = seen().await;
         !listed.claimed && (listed.entry.held || listed.entry.due > entry.due)
@@ -706,5 +706,5 @@ async fn entry_of_newer_release_is_not_held() {
     .await;
     let left = seen().await.entry;
     assert_eq!(left, Entry { due: left.due, ..entry });
-    assert!(house.drain.shut_down(TIMEOUT).await);
+    assert!(queue.drain.shut_down(TIMEOUT).await);
 }

@@ -14,30 +14,30 @@ const MESSAGE: &str = "From: S <s@far.example>\r\nTo: bob@a.example\r\nMessage-I
                        Subject: hi\r\n\r\nHello";
 
 async fn with_script(account: &str, text: &str) -> (TestServer, Client) {
-    let house = TestServer::new().await;
-    activate(&house, account, text).await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    activate(&server, account, text).await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
-    (house, client)
+    (server, client)
 }
 
-async fn activate(house: &TestServer, account: &str, text: &str) {
-    let id = house.account(account).await.id;
+async fn activate(server: &TestServer, account: &str, text: &str) {
+    let id = server.account(account).await.id;
     let script = FilterScript { name: "main".into(), text: text.into() };
-    house.directory.put_script(id, &script).await.expect("stored");
-    house.directory.activate_script(id, Some("main")).await.expect("activated");
+    server.directory.put_script(id, &script).await.expect("stored");
+    server.directory.activate_script(id, Some("main")).await.expect("activated");
 }
 
-async fn count(house: &TestServer, account: &str, folder: &str) -> u64 {
-    let id = house.account(account).await.id;
+async fn count(server: &TestServer, account: &str, folder: &str) -> u64 {
+    let id = server.account(account).await.id;
     let name: MailboxName = folder.parse().expect("a name");
-    let mailbox = house.mail.mailbox(id, &name).await.expect("exists").id;
-    house.mail.status(id, mailbox).await.expect("readable").messages.into()
+    let mailbox = server.mail.mailbox(id, &name).await.expect("exists").id;
+    server.mail.status(id, mailbox).await.expect("readable").messages.into()
 }
 
 /// Returns the address, the return path and the sender for each remote recipient in the queue.
-async fn queued(house: &TestServer) -> Vec<(String, Option<String>, Option<String>)> {
-    let entries = house.queue.list(None, 10).await.expect("readable");
+async fn queued(server: &TestServer) -> Vec<(String, Option<String>, Option<String>)> {
+    let entries = server.queue.list(None, 10).await.expect("readable");
     let shown = entries.iter().flat_map(|entry| {
         let envelope = Envelope::decode(&entry.entry.payload).expect("a valid envelope");
         let text =
@@ -53,17 +53,17 @@ async fn queued(house: &TestServer) -> Vec<(String, Option<String>, Option<Strin
 async fn script_files_copies_with_edited_header() {
     let script = r#"require ["fileinto", "mailbox", "imap4flags", "editheader", "copy"];
         fileinto :copy :create :flags "\\Seen" "Lists/Dev"; addheader "X-Rule" "dev";"#;
-    let (house, mut client) = with_script("bob@a.example", script).await;
+    let (server, mut client) = with_script("bob@a.example", script).await;
     let reply = client.mail("s@far.example", &["bob@a.example", "ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert_eq!(count(&house, "bob@a.example", "Lists/Dev").await, 1);
-    let inbox = house.inbox("bob@a.example").await;
+    server.shut_down().await;
+    assert_eq!(count(&server, "bob@a.example", "Lists/Dev").await, 1);
+    let inbox = server.inbox("bob@a.example").await;
     assert_eq!(inbox.len(), 1);
     assert!(inbox[0].contains("\r\nX-Rule: dev\r\nReceived: "), "{}", inbox[0]);
     assert!(inbox[0].ends_with("Subject: hi\r\n\r\nHello\r\n"), "{}", inbox[0]);
-    let others = house.inbox("ann@a.example").await;
+    let others = server.inbox("ann@a.example").await;
     assert!(others.len() == 1 && !others[0].contains("X-Rule"), "{others:?}");
 }
 
@@ -74,12 +74,12 @@ async fn stored_script_above_limits_keeps_message() {
         "require \"regex\"; if header :regex \"subject\" [{}\"h\"] {{ discard; }}",
         "\"h\",".repeat(500)
     );
-    let (house, mut client) = with_script("bob@a.example", &script).await;
+    let (server, mut client) = with_script("bob@a.example", &script).await;
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    let inbox = house.inbox("bob@a.example").await;
+    server.shut_down().await;
+    let inbox = server.inbox("bob@a.example").await;
     assert!(inbox.iter().any(|message| message.ends_with("Subject: hi\r\n\r\nHello\r\n")), "{inbox:?}");
 }
 
@@ -89,46 +89,46 @@ async fn included_scripts_have_memory_limit() {
         let commands: String = (0..count).map(|name| format!("include \"{name}\";")).collect();
         format!("require \"include\"; {commands} discard;")
     };
-    let (house, mut client) = with_script("ann@a.example", &includes(2)).await;
-    activate(&house, "bob@a.example", &includes(12)).await;
+    let (server, mut client) = with_script("ann@a.example", &includes(2)).await;
+    activate(&server, "bob@a.example", &includes(12)).await;
     for account in ["ann@a.example", "bob@a.example"] {
         for name in 0..12 {
             let script = FilterScript { name: name.to_string(), text: "if true{}".repeat(6000) };
-            house.directory.put_script(house.account(account).await.id, &script).await.expect("stored");
+            server.directory.put_script(server.account(account).await.id, &script).await.expect("stored");
         }
     }
     let reply = client.mail("s@far.example", &["bob@a.example", "ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert_eq!(house.inbox("ann@a.example").await.len(), 0);
-    let inbox = house.inbox("bob@a.example").await;
+    server.shut_down().await;
+    assert_eq!(server.inbox("ann@a.example").await.len(), 0);
+    let inbox = server.inbox("bob@a.example").await;
     assert!(inbox.iter().any(|message| message.ends_with("Subject: hi\r\n\r\nHello\r\n")), "{inbox:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rejection_reaches_sender_before_acceptance() {
     let script = "require \"ereject\"; ereject \"No thanks,\r\nBob\";";
-    let (house, mut client) = with_script("bob@a.example", script).await;
+    let (server, mut client) = with_script("bob@a.example", script).await;
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
     assert_eq!(reply, "550 5.7.1 No thanks, Bob");
     let reply = client.mail("s@far.example", &["bob@a.example", "ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "another recipient accepts it: {reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
     let (inbox, junk) =
-        (count(&house, "bob@a.example", "INBOX").await, count(&house, "bob@a.example", "Junk").await);
-    assert_eq!((inbox, junk, house.inbox("ann@a.example").await.len()), (0, 1, 1));
-    assert_eq!(queued(&house).await, [], "no DSN is queued, because the sender may be forged");
+        (count(&server, "bob@a.example", "INBOX").await, count(&server, "bob@a.example", "Junk").await);
+    assert_eq!((inbox, junk, server.inbox("ann@a.example").await.len()), (0, 1, 1));
+    assert_eq!(queued(&server).await, [], "no DSN is queued, because the sender may be forged");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn redirect_rewrites_return_path_and_reports_return() {
     let script = r#"redirect "bob@away.example"; redirect "bob@a.example";"#;
-    let (house, mut client) = with_script("bob@a.example", script).await;
+    let (server, mut client) = with_script("bob@a.example", script).await;
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
-    let waiting = queued(&house).await;
+    let waiting = queued(&server).await;
     let [(to, Some(path), Some(sender))] = &waiting[..] else { panic!("{waiting:?}") };
     assert_eq!((to.as_str(), sender.as_str()), ("bob@away.example", "s@far.example"));
     assert!(path.starts_with("SRS0=") && path.ends_with("=far.example=s@a.example"), "{path}");
@@ -141,14 +141,14 @@ async fn redirect_rewrites_return_path_and_reports_return() {
     client.ask("MAIL FROM:<>", "250").await;
     client.ask(&format!("RCPT TO:<{}>", path.replace("far.example", "other.example")), "550 5.1.1").await;
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert!(queued(&house).await.contains(&("s@far.example".into(), None, None)));
-    assert_eq!(house.inbox("bob@a.example").await.len(), 1, "a redirect to oneself keeps the message");
+    server.shut_down().await;
+    assert!(queued(&server).await.contains(&("s@far.example".into(), None, None)));
+    assert_eq!(server.inbox("bob@a.example").await.len(), 1, "a redirect to oneself keeps the message");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn vacation_replies_once_and_only_to_people() {
-    let (house, mut client) = with_script("bob@a.example", "require \"vacation\"; vacation \"Away\";").await;
+    let (server, mut client) = with_script("bob@a.example", "require \"vacation\"; vacation \"Away\";").await;
     let list = format!("List-Id: <x.far.example>\r\n{MESSAGE}");
     let unnamed = MESSAGE.replace("To: bob@a.example", "To: undisclosed");
     for (from, message) in [
@@ -163,31 +163,31 @@ async fn vacation_replies_once_and_only_to_people() {
         assert!(reply.starts_with("250"), "{reply}");
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert_eq!(house.inbox("bob@a.example").await.len(), 6);
-    assert_eq!(queued(&house).await, [("s@far.example".to_owned(), None, None)]);
+    server.shut_down().await;
+    assert_eq!(server.inbox("bob@a.example").await.len(), 6);
+    assert_eq!(queued(&server).await, [("s@far.example".to_owned(), None, None)]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failing_script_keeps_mail_and_tells_owner() {
     let script = "require \"vacation\";\nvacation \"a\";\nvacation \"b\";";
-    let (house, mut client) = with_script("bob@a.example", script).await;
+    let (server, mut client) = with_script("bob@a.example", script).await;
     for _ in 0..2 {
         let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
         assert!(reply.starts_with("250"), "{reply}");
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    let inbox = house.inbox("bob@a.example").await;
+    server.shut_down().await;
+    let inbox = server.inbox("bob@a.example").await;
     let notices: Vec<_> =
         inbox.iter().filter(|one| one.contains("line 3: only one vacation reply")).collect();
     assert_eq!((inbox.len(), notices.len()), (3, 1), "{inbox:?}");
-    assert_eq!(queued(&house).await, []);
+    assert_eq!(queued(&server).await, []);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn duplicate_is_discarded() {
-    let (house, mut client) =
+    let (server, mut client) =
         with_script("bob@a.example", "require \"duplicate\"; if duplicate { discard; }").await;
     for id in ["1", "1", "2"] {
         let message = MESSAGE.replace("<1@", &format!("<{id}@"));
@@ -195,8 +195,8 @@ async fn duplicate_is_discarded() {
         assert!(reply.starts_with("250"), "{reply}");
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert_eq!(house.inbox("bob@a.example").await.len(), 2);
+    server.shut_down().await;
+    assert_eq!(server.inbox("bob@a.example").await.len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -240,15 +240,15 @@ async fn owner_hears_of_almost_full_mailbox_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scripts_of_domain_run_around_those_of_accounts() {
     let own = r#"require "fileinto"; if header "X-Domain" "yes" { fileinto "Junk"; }"#;
-    let (house, mut client) = with_script("bob@a.example", own).await;
-    let domain = house.account("bob@a.example").await.domain;
+    let (server, mut client) = with_script("bob@a.example", own).await;
+    let domain = server.account("bob@a.example").await.domain;
     let before = r#"require ["editheader", "reject"]; addheader "X-Domain" "yes";
         if header "subject" "refused" { reject "Not here"; }"#;
     let after = r#"require ["fileinto", "mailbox"]; fileinto :create "After";"#;
     for (stage, name, text) in [(ScriptStage::Before, "b", before), (ScriptStage::After, "a", after)] {
         let script = FilterScript { name: name.into(), text: text.into() };
-        house.directory.put_script(domain, &script).await.expect("stored");
-        house.directory.activate_domain_script(domain, stage, Some(name)).await.expect("activated");
+        server.directory.put_script(domain, &script).await.expect("stored");
+        server.directory.activate_domain_script(domain, stage, Some(name)).await.expect("activated");
     }
     let refused = MESSAGE.replace("Subject: hi", "Subject: refused");
     assert_eq!(client.mail("s@far.example", &["ann@a.example"], &refused).await, "550 5.7.1 Not here");
@@ -256,32 +256,32 @@ async fn scripts_of_domain_run_around_those_of_accounts() {
     assert!(reply.starts_with("250"), "{reply}");
     // If the domain's script fails, no mail is lost, and Bob's own script still runs.
     let failing = FilterScript { name: "b".into(), text: "nonsense;".into() };
-    house.directory.put_script(domain, &failing).await.expect("stored");
+    server.directory.put_script(domain, &failing).await.expect("stored");
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
     assert_eq!(
-        (count(&house, "bob@a.example", "Junk").await, count(&house, "ann@a.example", "After").await),
+        (count(&server, "bob@a.example", "Junk").await, count(&server, "ann@a.example", "After").await),
         (1, 1)
     );
-    assert_eq!(count(&house, "bob@a.example", "After").await, 1, "Bob's script kept the message");
-    assert_eq!(house.inbox("bob@a.example").await.len(), 0, "no notice is sent if a domain script fails");
+    assert_eq!(count(&server, "bob@a.example", "After").await, 1, "Bob's script kept the message");
+    assert_eq!(server.inbox("bob@a.example").await.len(), 0, "no notice is sent if a domain script fails");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn colleagues_are_known_by_address_list() {
     let script = r#"require ["extlists", "fileinto"]; if not address :list "from" ":addrbook:default" { fileinto "Junk"; }"#;
-    let (house, mut client) = with_script("bob@a.example", script).await;
+    let (server, mut client) = with_script("bob@a.example", script).await;
     for from in ["s@far.example", "Ann <ann@a.example>", "nobody@a.example"] {
         let message = MESSAGE.replace("S <s@far.example>", from);
         let reply = client.mail("s@far.example", &["bob@a.example"], &message).await;
         assert!(reply.starts_with("250"), "{reply}");
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
     assert_eq!(
-        (house.inbox("bob@a.example").await.len(), count(&house, "bob@a.example", "Junk").await),
+        (server.inbox("bob@a.example").await.len(), count(&server, "bob@a.example", "Junk").await),
         (1, 2)
     );
 }

@@ -12,36 +12,36 @@ const MESSAGE: &str = "From: Ann <ann@a.example>\r\nTo: x\r\nSubject: hi\r\n\r\n
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn single_recipient_mail_is_stored_before_reply() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     let reply = client.mail("s@far.example", &["BOB@a.example"], MESSAGE).await;
     let id = reply.strip_prefix("250 2.0.0 OK, queued as ").expect("the queue id");
     assert_eq!(id.len(), 16);
 
-    let inbox = house.inbox("bob@a.example").await;
+    let inbox = server.inbox("bob@a.example").await;
     let [message] = inbox.as_slice() else { panic!("expected 1 message, got {}", inbox.len()) };
     let head = "Return-Path: <s@far.example>\r\nDelivered-To: BOB@a.example\r\n\
                 Received: from client.example ([127.0.0.1])\r\n\tby mail.a.example with ESMTP id ";
     assert!(message.starts_with(&format!("{head}{id}\r\n\tfor <BOB@a.example>;")), "{message}");
     assert!(message.ends_with("Subject: hi\r\n\r\n.a line\r\nlast\r\n"), "{message}");
-    assert_eq!(house.queue.counts().await.expect("readable").entries, 0);
+    assert_eq!(server.queue.counts().await.expect("readable").entries, 0);
 
     client.ask("QUIT", "221").await;
     assert_eq!(client.reply().await, "");
-    house.shut_down().await;
+    server.shut_down().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recipient_over_quota_is_rejected() {
-    let house = TestServer::new().await;
-    let bob = house.account("bob@a.example").await.id;
-    let limited = house.directory.update_account(bob, |account| {
+    let server = TestServer::new().await;
+    let bob = server.account("bob@a.example").await.id;
+    let limited = server.directory.update_account(bob, |account| {
         account.quota_octets = Some(100);
         Ok(())
     });
     limited.await.expect("changed");
-    let mut client = house.connect(house.mx).await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250 2.0.0"), "an accepted message may exceed the quota: {reply}");
@@ -50,30 +50,30 @@ async fn recipient_over_quota_is_rejected() {
         client.ask("RCPT TO:<bob@a.example>", "452 4.2.2").await;
         client.ask("RSET", "250").await;
     }
-    house.shut_down().await;
+    server.shut_down().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn message_for_many_is_stored_once_each() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     let reply = client.mail("", &["all@a.example", "ann@a.example", "Postmaster"], MESSAGE).await;
     assert!(reply.starts_with("250 2.0.0"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
     for account in ["ann@a.example", "bob@a.example", "eve@b.example"] {
-        let inbox = house.inbox(account).await;
+        let inbox = server.inbox(account).await;
         assert_eq!(inbox.len(), 1, "{account}");
         assert!(inbox[0].starts_with("Return-Path: <>\r\nDelivered-To: all@a.example\r\n"), "{}", inbox[0]);
     }
-    assert_eq!(house.queue.counts().await.expect("readable").entries, 0, "the queue is empty");
+    assert_eq!(server.queue.counts().await.expect("readable").entries, 0, "the queue is empty");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recipients_of_one_domain_share_one_body() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     // The small body is stored with the metadata, the large one as an object of its own.
     for octets in [1_000, 700_000] {
@@ -83,18 +83,18 @@ async fn recipients_of_one_domain_share_one_body() {
         assert!(reply.starts_with("250 2.0.0"), "{reply}");
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
     for account in ["ann@a.example", "bob@a.example", "eve@b.example", "zoe@b.example"] {
-        assert_eq!(house.inbox(account).await.len(), 2, "{account}");
+        assert_eq!(server.inbox(account).await.len(), 2, "{account}");
     }
-    let verified = house.bodies.verify(VerifyOptions { read_bodies: true }, |_| ()).await.expect("walks");
+    let verified = server.bodies.verify(VerifyOptions { read_bodies: true }, |_| ()).await.expect("walks");
     assert_eq!((verified.bodies, verified.problems), (4, vec![]), "two bodies for each message");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn port_25_rejects_relaying_and_unknown_recipients() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     client.ask("AUTH PLAIN AGFubgBh", "502").await;
     for sender in ["", "ann@a.example", "postmaster@a.example", "x@away.example"] {
@@ -122,35 +122,35 @@ async fn port_25_rejects_relaying_and_unknown_recipients() {
         client.ask(&format!("RCPT TO:<{role}>"), "250").await;
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn looping_message_is_rejected() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     let circles = format!("{}\r\ntext", "Received: from x\r\n".repeat(101));
     let reply = client.mail("s@far.example", &["ann@a.example"], &circles).await;
     assert!(reply.starts_with("554 5.4.6"), "{reply}");
-    assert!(house.inbox("ann@a.example").await.is_empty());
+    assert!(server.inbox("ann@a.example").await.is_empty());
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn submission_rejects_foreign_sender_addresses() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.submission).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.submission).await;
     client.hello("EHLO").await;
     client.ask("MAIL FROM:<ann@a.example>", "530 5.7.0 STARTTLS").await;
-    let mut client = house.start_tls(client).await;
+    let mut client = server.start_tls(client).await;
     client.ask("MAIL FROM:<ann@a.example>", "503 5.5.1").await;
     client.ask("EHLO client.example", "250").await;
     client.log_in("bob@a.example").await;
     client.ask("MAIL FROM:<bob@a.example>", "250").await;
     client.ask("QUIT", "221").await;
-    let mut client = house.connect(house.submissions).await;
+    let mut client = server.connect(server.submissions).await;
     client.hello("EHLO").await;
     client.ask("MAIL FROM:<ann@a.example>", "530 5.7.0 Auth").await;
     client.log_in("ann@a.example").await;
@@ -173,25 +173,25 @@ async fn submission_rejects_foreign_sender_addresses() {
     client.ask("MAIL FROM:<ann@a.example>", "250").await;
     client.ask("RCPT TO:<nobody@a.example>", "550 5.1.1").await;
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert_eq!(house.inbox("bob@a.example").await.len(), 2);
+    server.shut_down().await;
+    assert_eq!(server.inbox("bob@a.example").await.len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn revoked_account_cannot_submit_mail() {
-    let house = TestServer::new().await;
-    let ann = house.account("ann@a.example").await.id;
+    let server = TestServer::new().await;
+    let ann = server.account("ann@a.example").await.id;
     let change = async |apply: fn(&mut Account)| {
         let apply = |account: &mut Account| {
             apply(account);
             Ok(())
         };
-        house.directory.update_account(ann, apply).await.expect("changed");
+        server.directory.update_account(ann, apply).await.expect("changed");
     };
     let revocations: [fn(&mut Account); 2] = [|ann| ann.enabled = false, |ann| ann.password_hash = None];
     for revoke in revocations {
         change(|ann| ann.enabled = true).await;
-        let mut client = house.connect(house.submissions).await;
+        let mut client = server.connect(server.submissions).await;
         client.hello("EHLO").await;
         client.log_in("ann@a.example").await;
         change(|ann| ann.name.push_str(" what concerns no login ends nothing")).await;
@@ -201,14 +201,14 @@ async fn revoked_account_cannot_submit_mail() {
         client.ask("MAIL FROM:<ann@a.example>", "421 4.7.0").await;
         assert_eq!(client.reply().await, "", "the connection is closed");
     }
-    house.shut_down().await;
-    assert_eq!(house.inbox("bob@a.example").await.len(), 2);
+    server.shut_down().await;
+    assert_eq!(server.inbox("bob@a.example").await.len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn submitted_mail_is_completed_signed_and_queued() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.submissions).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.submissions).await;
     client.hello("EHLO").await;
     client.log_in("ann").await;
     let message = "From: ann@a.example\nBcc: secret@a.example\nSubject: bare LF\n\ntext";
@@ -216,9 +216,9 @@ async fn submitted_mail_is_completed_signed_and_queued() {
     let reply = client.mail("ann@a.example", &to, message).await;
     assert!(reply.starts_with("250 2.0.0"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
 
-    let inbox = house.inbox("bob@a.example").await;
+    let inbox = server.inbox("bob@a.example").await;
     let message = &inbox[0];
     for expected in
         ["\r\nMessage-ID: <", "\r\nDate: ", "\r\nDKIM-Signature: ", "with ESMTPSA id", "\r\n\r\ntext\r\n"]
@@ -228,7 +228,7 @@ async fn submitted_mail_is_completed_signed_and_queued() {
     assert!(!message.contains("secret") && !message.contains("127.0.0.1"), "{message}");
     assert_eq!(message.matches('\n').count(), message.matches("\r\n").count());
 
-    let listed = house.queue.list(None, 10).await.expect("readable");
+    let listed = server.queue.list(None, 10).await.expect("readable");
     let [entry] = listed.as_slice() else { panic!("expected 1 entry, got {}", listed.len()) };
     assert!(!entry.claimed, "the worker can claim the entry");
     let envelope = Envelope::decode(&entry.entry.payload).expect("an envelope");
@@ -240,7 +240,7 @@ async fn submitted_mail_is_completed_signed_and_queued() {
     let expected = [("bob@a.example", true), ("x@away.example", false), ("far@away.example", false)];
     assert_eq!(states, expected.map(|(address, done)| (address.to_owned(), done)));
     assert!(matches!(envelope.recipients[1].target, DeliveryTarget::Remote));
-    let body = house.bodies.open_body(entry.entry.body).await.expect("a body");
+    let body = server.bodies.open_body(entry.entry.body).await.expect("a body");
     let body = body.read_all(0..body.len()).await.expect("readable");
     assert!(
         !body.starts_with(b"Received") && envelope.added_header.starts_with("Received: by mail.a.example")
@@ -249,10 +249,10 @@ async fn submitted_mail_is_completed_signed_and_queued() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn dkim_signature_names_domain_of_from_address() {
-    let house = TestServer::new().await;
+    let server = TestServer::new().await;
     let (alias, domain) = ("other.example".parse().expect("valid"), "a.example".parse().expect("valid"));
-    house.directory.create_alias_domain(&alias, &domain).await.expect("an alias");
-    let mut client = house.connect(house.submissions).await;
+    server.directory.create_alias_domain(&alias, &domain).await.expect("an alias");
+    let mut client = server.connect(server.submissions).await;
     client.hello("EHLO").await;
     client.log_in("ann").await;
     for from in ["ann@a.example", "ann@Other.Example", "ann@a.example"] {
@@ -260,16 +260,16 @@ async fn dkim_signature_names_domain_of_from_address() {
         assert!(reply.starts_with("250 2.0.0"), "{reply}");
     }
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
     let signed = |message: &String| message.split("; d=").nth(1)?.split(';').next().map(str::to_owned);
-    let signers: Vec<_> = house.inbox("bob@a.example").await.iter().map(signed).collect();
+    let signers: Vec<_> = server.inbox("bob@a.example").await.iter().map(signed).collect();
     assert_eq!(signers, ["a.example", "other.example", "a.example"].map(|name| Some(name.to_owned())));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn long_lines_of_submitted_mail_are_reencoded() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.submissions).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.submissions).await;
     client.hello("EHLO").await;
     client.log_in("ann").await;
     let html = format!("<p>{}</p>", "word ".repeat(800));
@@ -277,8 +277,8 @@ async fn long_lines_of_submitted_mail_are_reencoded() {
     let reply = client.mail("ann@a.example", &["bob@a.example"], &message).await;
     assert!(reply.starts_with("250 2.0.0"), "{reply}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    let inbox = house.inbox("bob@a.example").await;
+    server.shut_down().await;
+    let inbox = server.inbox("bob@a.example").await;
     assert!(inbox[0].lines().all(|line| line.len() <= 998), "{}", inbox[0]);
     assert!(inbox[0].contains("Content-Transfer-Encoding: quoted-printable\r\n"), "{}", inbox[0]);
     assert!(inbox[0].replace("=\r\n", "").ends_with(&format!("\r\n\r\n{html}\r\nshort\r\n")), "{}", inbox[0]);
@@ -286,21 +286,21 @@ async fn long_lines_of_submitted_mail_are_reencoded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lmtp_server_replies_per_recipient() {
-    let house = TestServer::new().await;
-    let mut client = house.connect(house.lmtp).await;
+    let server = TestServer::new().await;
+    let mut client = server.connect(server.lmtp).await;
     client.hello("LHLO").await;
     let first = client.mail("s@far.example", &["ann@a.example", "eve@b.example"], MESSAGE).await;
     assert!(first.starts_with("250 2.1.5 <ann@a.example> OK"), "{first}");
     let second = client.reply().await;
     assert!(second.starts_with("250 2.1.5 <eve@b.example> OK"), "{second}");
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
-    assert_eq!(house.inbox("eve@b.example").await.len(), 1);
+    server.shut_down().await;
+    assert_eq!(server.inbox("eve@b.example").await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn interrupted_transaction_stores_nothing() {
-    let house = TestServer::new().await;
+    let server = TestServer::new().await;
     let script = [
         "EHLO x\r\n",
         "MAIL FROM:<s@far.example>\r\n",
@@ -311,24 +311,24 @@ async fn interrupted_transaction_stores_nothing() {
         "\r",
     ];
     for cut in 0..=script.len() {
-        let mut client = house.connect(house.mx).await;
+        let mut client = server.connect(server.mx).await;
         client.send(&script[..cut].concat()).await;
     }
-    house.shut_down().await;
-    assert!(house.inbox("ann@a.example").await.is_empty());
-    assert_eq!(house.queue.counts().await.expect("readable").entries, 0);
+    server.shut_down().await;
+    assert!(server.inbox("ann@a.example").await.is_empty());
+    assert_eq!(server.queue.counts().await.expect("readable").entries, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn drain_lets_current_message_finish() {
-    let house = TestServer::new().await;
-    let mut idle = house.connect(house.mx).await;
+    let server = TestServer::new().await;
+    let mut idle = server.connect(server.mx).await;
     idle.hello("EHLO").await;
-    let mut busy = house.connect(house.mx).await;
+    let mut busy = server.connect(server.mx).await;
     busy.hello("EHLO").await;
     busy.ask("MAIL FROM:<s@far.example>", "250").await;
     busy.ask("RCPT TO:<ann@a.example>", "250").await;
-    let drain = house.drain.clone();
+    let drain = server.drain.clone();
     let ending = tokio::spawn(async move { drain.shut_down(crate::server::TIMEOUT).await });
     assert!(idle.reply().await.starts_with("421 4.3.2"));
     assert_eq!(idle.reply().await, "");
@@ -337,13 +337,13 @@ async fn drain_lets_current_message_finish() {
     assert!(busy.reply().await.starts_with("250 2.0.0"));
     assert!(busy.reply().await.starts_with("421 4.3.2"));
     assert!(ending.await.expect("no panic"), "all sessions ended before the timeout");
-    assert_eq!(house.inbox("ann@a.example").await.len(), 1);
+    assert_eq!(server.inbox("ann@a.example").await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn message_over_memory_budget_returns_452() {
-    let house = TestServer::with_budget(256 * 1024).await;
-    let mut client = house.connect(house.mx).await;
+    let server = TestServer::with_budget(256 * 1024).await;
+    let mut client = server.connect(server.mx).await;
     client.hello("EHLO").await;
     let large = format!("Subject: x\r\n\r\n{}", "0123456789\r\n".repeat(100_000));
     let reply = client.mail("s@far.example", &["ann@a.example"], &large).await;
@@ -352,25 +352,25 @@ async fn message_over_memory_budget_returns_452() {
     assert!(reply.starts_with("250"), "{reply}");
     client.ask("MAIL FROM:<> SIZE=99999999", "552 5.3.4").await;
     client.ask("QUIT", "221").await;
-    house.shut_down().await;
+    server.shut_down().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_handshake_withdraws_starttls_offer() {
-    let house = TestServer::new().await;
+    let server = TestServer::new().await;
     let offers_tls = async |port| {
-        let mut client = house.connect(port).await;
+        let mut client = server.connect(port).await;
         client.reply().await;
         let last_offer = client.ask("EHLO client.example", "250").await;
         (last_offer == "250 STARTTLS", client)
     };
-    let (is_offered, mut client) = offers_tls(house.mx).await;
+    let (is_offered, mut client) = offers_tls(server.mx).await;
     assert!(is_offered);
     client.ask("STARTTLS", "220").await;
     client.send("this is no handshake\r\n").await;
     let refused = async {
         loop {
-            if let (false, client) = offers_tls(house.mx).await {
+            if let (false, client) = offers_tls(server.mx).await {
                 break client;
             }
         }
@@ -379,6 +379,6 @@ async fn failed_handshake_withdraws_starttls_offer() {
     client.ask("STARTTLS", "502").await;
     let reply = client.mail("s@far.example", &["ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
-    assert!(offers_tls(house.submission).await.0, "the submission port still offers TLS");
-    house.shut_down().await;
+    assert!(offers_tls(server.submission).await.0, "the submission port still offers TLS");
+    server.shut_down().await;
 }

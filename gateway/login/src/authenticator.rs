@@ -180,7 +180,7 @@ struct LoginAttempt {
     account: Option<Arc<Account>>,
     prepared: Secret<String>,
     credential_hash: [u8; 32],
-    attempt: AttemptKeys,
+    keys: AttemptKeys,
     /// The hint to store if this password is correct; `None` if hints are switched off.
     stored_hint: Option<u8>,
     source: IpAddr,
@@ -313,7 +313,7 @@ impl Authenticator {
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         let login = account.address.to_string();
         if self.has_external_password(account) {
-            let attempt = self.claim(&login, password, source).await?;
+            let attempt = self.login_attempt(&login, password, source).await?;
             self.shared.recent_successes.invalidate(&attempt.credential_hash).await;
         }
         let confirmed = self.verify_own_password(&login, password, source).await?;
@@ -344,26 +344,26 @@ impl Authenticator {
         password: &Secret<String>,
         source: IpAddr,
     ) -> Result<(Arc<Account>, VerifiedPassword), LoginError> {
-        let claim = self.claim(login, password, source).await?;
-        let verdict = self.shared.throttle.lock().begin(claim.attempt, Instant::now());
+        let attempt = self.login_attempt(login, password, source).await?;
+        let verdict = self.shared.throttle.lock().begin(attempt.keys, Instant::now());
         match verdict {
             Decision::Verify => {}
             Decision::RepeatedFailure => return Err(LoginError::Invalid),
             Decision::Locked(retry_after) => return Err(LoginError::Locked { retry_after }),
         }
-        let verified = if let Some(verified) = self.shared.recent_success(&claim).await {
-            self.shared.finish(claim.attempt, Verification::Right);
+        let verified = if let Some(verified) = self.shared.recent_success(&attempt).await {
+            self.shared.finish(attempt.keys, Verification::Right);
             verified
         } else {
-            let (shared, claim) = (self.shared.clone(), claim.clone());
-            let checked = tokio::spawn(async move { shared.check(&claim).await });
+            let (shared, attempt) = (self.shared.clone(), attempt.clone());
+            let checked = tokio::spawn(async move { shared.check(&attempt).await });
             checked.await.map_err(|_| LoginError::Unavailable)??
         };
-        if let (VerifiedPassword::Temporary(expires), Some(account)) = (verified, &claim.account) {
+        if let (VerifiedPassword::Temporary(expires), Some(account)) = (verified, &attempt.account) {
             let expires = date::rfc5322(expires);
             tracing::info!(account = %account.address, peer = %source, expires, "login with temporary password");
         }
-        match self.shared.current_account(claim.account).await {
+        match self.shared.current_account(attempt.account).await {
             Some(account) if account.may_log_in() => Ok((account, verified)),
             Some(account) if !account.shared => Err(LoginError::Disabled),
             // A shared mailbox cannot log in, even if LDAP or SQL has a user with the same name.
@@ -400,7 +400,7 @@ impl Authenticator {
         }
     }
 
-    async fn claim(
+    async fn login_attempt(
         &self,
         login: &str,
         password: &Secret<String>,
@@ -425,10 +425,10 @@ impl Authenticator {
         let [first, second, ..] = self.shared.keyed_hash(&["hint", &whom, prepared.expose()]);
         let hint =
             Some((short(self.shared.keyed_hash(&["hint", &whom])), u16::from_le_bytes([first, second])));
-        let attempt = AttemptKeys { hint, ..self.shared.attempt_keys(&whom, source, fingerprint) };
+        let keys = AttemptKeys { hint, ..self.shared.attempt_keys(&whom, source, fingerprint) };
         let stored_hint =
             self.shared.stores_hints.then(|| self.shared.directory.password_hint(&whom, &prepared));
-        Ok(LoginAttempt { account, prepared, credential_hash, attempt, stored_hint, source })
+        Ok(LoginAttempt { account, prepared, credential_hash, keys, stored_hint, source })
     }
 }
 
@@ -456,56 +456,56 @@ impl Shared {
     }
 
     /// Verifies the password and counts the result. Concurrent identical attempts share one verification.
-    async fn check(self: &Arc<Self>, claim: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
+    async fn check(self: &Arc<Self>, attempt: &LoginAttempt) -> Result<VerifiedPassword, LoginError> {
         let check = async {
-            let asker = Box::pin(self.priority(claim)).await;
-            let (outcome, result) = match Box::pin(self.find_password(claim, asker)).await {
+            let priority = Box::pin(self.priority(attempt)).await;
+            let (outcome, result) = match Box::pin(self.find_password(attempt, priority)).await {
                 Ok(Some(verified)) => (Verification::Right, Ok(verified)),
                 Ok(None) => (Verification::Wrong, Err(LoginError::Invalid)),
-                Err(PasswordError::Busy) if asker != CheckPriority::High => {
+                Err(PasswordError::Busy) if priority != CheckPriority::High => {
                     (Verification::Evicted, Err(LoginError::Unavailable))
                 }
                 Err(_) => (Verification::Unchecked, Err(LoginError::Unavailable)),
             };
-            self.finish(claim.attempt, outcome);
+            self.finish(attempt.keys, outcome);
             if let (Ok(VerifiedPassword::Own), Some(account), Some(hint)) =
-                (result, &claim.account, claim.stored_hint)
+                (result, &attempt.account, attempt.stored_hint)
             {
                 self.recent_logins.record_hint(account.id, hint);
             }
             result
         };
-        self.recent_successes.try_get_with(claim.credential_hash, check).await.map_err(|error| *error)
+        self.recent_successes.try_get_with(attempt.credential_hash, check).await.map_err(|error| *error)
     }
 
     /// Returns which of the account's passwords matches the attempt, if any.
     async fn find_password(
         self: &Arc<Self>,
-        claim: &LoginAttempt,
-        asker: CheckPriority,
+        attempt: &LoginAttempt,
+        priority: CheckPriority,
     ) -> Result<Option<VerifiedPassword>, PasswordError> {
-        let hash = claim.account.as_ref().and_then(|account| account.password_hash.clone());
-        let external = match claim.account.as_ref().filter(|_| hash.is_none()) {
+        let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
+        let external = match attempt.account.as_ref().filter(|_| hash.is_none()) {
             Some(account) => {
-                self.external.check(&account.address, &claim.prepared, &self.passwords, asker).await?
+                self.external.check(&account.address, &attempt.prepared, &self.passwords, priority).await?
             }
             None => None,
         };
         let is_right = match external {
             Some(is_right) => is_right,
-            None => self.passwords.check(hash.clone(), claim.prepared.clone(), asker).await?,
+            None => self.passwords.check(hash.clone(), attempt.prepared.clone(), priority).await?,
         };
         if is_right {
-            if let (Some(account), Some(hash)) = (&claim.account, hash) {
-                self.replace_hash(account, hash, &claim.prepared).await;
+            if let (Some(account), Some(hash)) = (&attempt.account, hash) {
+                self.replace_hash(account, hash, &attempt.prepared).await;
             }
             return Ok(Some(VerifiedPassword::Own));
         }
-        let temporary = claim.account.as_ref().and_then(|account| account.temporary_password.clone());
+        let temporary = attempt.account.as_ref().and_then(|account| account.temporary_password.clone());
         let Some(temporary) = temporary.filter(|password| password.expires > Timestamp::now()) else {
             return Ok(None);
         };
-        let is_right = self.passwords.check(Some(temporary.hash), claim.prepared.clone(), asker).await?;
+        let is_right = self.passwords.check(Some(temporary.hash), attempt.prepared.clone(), priority).await?;
         Ok(is_right.then_some(VerifiedPassword::Temporary(temporary.expires)))
     }
 
@@ -554,17 +554,17 @@ impl Shared {
     }
 
     /// Returns which password was correct, if the same credentials were verified recently.
-    async fn recent_success(&self, claim: &LoginAttempt) -> Option<VerifiedPassword> {
-        let verified = self.recent_successes.get(&claim.credential_hash).await?;
+    async fn recent_success(&self, attempt: &LoginAttempt) -> Option<VerifiedPassword> {
+        let verified = self.recent_successes.get(&attempt.credential_hash).await?;
         if verified.is_expired() {
-            self.recent_successes.invalidate(&claim.credential_hash).await;
+            self.recent_successes.invalidate(&attempt.credential_hash).await;
             return None;
         }
         Some(verified)
     }
 
-    fn finish(&self, attempt: AttemptKeys, outcome: Verification) {
-        self.throttle.lock().finish(attempt, outcome, Instant::now());
+    fn finish(&self, keys: AttemptKeys, outcome: Verification) {
+        self.throttle.lock().finish(keys, outcome, Instant::now());
     }
 
     fn keyed_hash(&self, parts: &[&str]) -> [u8; 32] {

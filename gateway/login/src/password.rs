@@ -197,10 +197,10 @@ impl PasswordPool {
         &self,
         hash: Option<Secret<String>>,
         prepared: Secret<String>,
-        asker: CheckPriority,
+        priority: CheckPriority,
     ) -> Result<bool, PasswordError> {
         let dummy_hash = self.dummy_hash.clone();
-        self.run(asker, move || match &hash {
+        self.run(priority, move || match &hash {
             Some(hash) if is_usable_hash(hash.expose()) => is_right(hash, &prepared),
             _ => {
                 is_right(&dummy_hash, &prepared);
@@ -212,10 +212,10 @@ impl PasswordPool {
 
     async fn run<T: Send + 'static>(
         &self,
-        asker: CheckPriority,
+        priority: CheckPriority,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, PasswordError> {
-        let admitted = match asker {
+        let admitted = match priority {
             CheckPriority::High => {
                 (Some(self.high_queue.clone().try_acquire_owned().map_err(|_| PasswordError::Busy)?), None)
             }
@@ -309,7 +309,7 @@ mod tests {
     async fn excess_password_checks_return_busy() {
         let passwords = cheap();
         let prepared = normalize("x").expect("usable");
-        let check = |asker| Box::pin(passwords.check(None, prepared.clone(), asker));
+        let check = |priority| Box::pin(passwords.check(None, prepared.clone(), priority));
         let held = passwords.low_slots.acquire(Rank::default()).await.expect("the only one");
         let mut waiting: Vec<_> = (0..PASSWORD_CHECKS_WAITING).map(|_| check(LOW)).collect();
         for check in &mut waiting {
@@ -350,16 +350,16 @@ mod tests {
         // because a thread releases the permit before it returns its result.
         let served = Arc::new(parking_lot::Mutex::new(Vec::new()));
         let mut checks = Vec::new();
-        for asker in std::iter::repeat_n(LOW, 20).chain([CheckPriority::High]) {
+        for priority in std::iter::repeat_n(LOW, 20).chain([CheckPriority::High]) {
             let served = served.clone();
-            let mut check = Box::pin(passwords.run(asker, move || served.lock().push(asker)));
+            let mut check = Box::pin(passwords.run(priority, move || served.lock().push(priority)));
             // Each check takes its place in the queue before the next one starts.
             assert!(futures::poll!(&mut check).is_pending());
             checks.push(check);
         }
         drop(held);
         futures::future::try_join_all(checks).await.expect("not busy");
-        let place = served.lock().iter().position(|asker| *asker == CheckPriority::High);
+        let place = served.lock().iter().position(|priority| *priority == CheckPriority::High);
         assert_eq!(place, Some(1), "only the check that already has the low-priority slot runs earlier");
     }
 }

@@ -45,7 +45,7 @@ enum Flow {
 }
 
 struct ServerConnection<P: Policy> {
-    service: ServerContext,
+    context: ServerContext,
     connection: Connection,
     policy: P,
     peer: Peer,
@@ -55,19 +55,19 @@ struct ServerConnection<P: Policy> {
 }
 
 /// Serves one connection until it closes.
-pub async fn serve<P: Policy>(service: ServerContext, connection: Connection, policy: P) {
-    if service.config.role == Role::Lmtp {
+pub async fn serve<P: Policy>(context: ServerContext, connection: Connection, policy: P) {
+    if context.config.role == Role::Lmtp {
         // One LMTP client relays the mail of many senders.
         budget::charge_to(Payer::Node);
     }
     let peer = Peer { address: connection.peer, tls: connection.stream.tls_facts() };
-    let channel = service.config.channel(connection.stream.is_tls(), connection.peer.ip());
-    let mut session = Session::open(session_config(&service, connection.peer.ip()), channel, Instant::now());
+    let channel = context.config.channel(connection.stream.is_tls(), connection.peer.ip());
+    let mut session = Session::open(session_config(&context, connection.peer.ip()), channel, Instant::now());
     if let Some(mechanisms) = policy.mechanisms(&connection.stream) {
         session.offer_mechanisms(mechanisms);
     }
-    let (input, memory) = (BytesMut::new(), service.budget.empty_reservation());
-    let mut dialogue = ServerConnection { service, connection, policy, peer, session, input, memory };
+    let (input, memory) = (BytesMut::new(), context.budget.empty_reservation());
+    let mut dialogue = ServerConnection { context, connection, policy, peer, session, input, memory };
     while let Flow::On = dialogue.step().await {}
     let goodbye = dialogue.connection.stream.shutdown();
     // The peer may already be gone, so closing has a timeout and errors are ignored.
@@ -76,9 +76,9 @@ pub async fn serve<P: Policy>(service: ServerContext, connection: Connection, po
 
 /// Returns the session settings for a client. On port 25, STARTTLS is not offered to a client after a failed
 /// handshake, so that the client can deliver its mail without TLS.
-fn session_config(service: &ServerContext, client: IpAddr) -> Arc<Config> {
-    let config = Arc::clone(&service.config);
-    match config.role == Role::Mx && service.failed_handshakes.contains(client) {
+fn session_config(context: &ServerContext, client: IpAddr) -> Arc<Config> {
+    let config = Arc::clone(&context.config);
+    match config.role == Role::Mx && context.failed_handshakes.contains(client) {
         true => Arc::new(Config { starttls: false, ..Config::clone(&config) }),
         false => config,
     }
@@ -137,13 +137,13 @@ impl<P: Policy> ServerConnection<P> {
             }
             Step::AcceptMessage(message) => {
                 let started = Instant::now();
-                let next = self.service.budget.empty_reservation();
+                let next = self.context.budget.empty_reservation();
                 let memory = std::mem::replace(&mut self.memory, next);
                 let accepted = self.policy.accept_message(&self.peer, *message, memory);
                 let replies = Box::pin(accepted).instrument(span("smtp", "message")).await;
                 command_ended("smtp", "message", started.elapsed());
                 if replies.iter().any(Reply::is_positive) {
-                    metrics::message_accepted(self.service.config.role);
+                    metrics::message_accepted(self.context.config.role);
                 }
                 self.session.message_answered(&replies);
                 // Flush the reply before processing more input, because a client that misses the reply sends
@@ -170,26 +170,26 @@ impl<P: Policy> ServerConnection<P> {
                 Ok(0) | Err(_) => return Flow::End, // no reply was sent, so the client still owns the message
             },
             () = tokio::time::sleep_until(deadline) => self.session.timed_out(),
-            () = self.service.drain.started(), if between_messages => self.session.shut_down(),
+            () = self.context.drain.started(), if between_messages => self.session.shut_down(),
         }
         Flow::On
     }
 
     async fn start_tls(&mut self) -> Flow {
-        let Some(tls) = &self.service.tls else { return Flow::End };
+        let Some(tls) = &self.context.tls else { return Flow::End };
         let output = self.session.take_output();
-        if self.connection.write(&output, self.service.config.reply_timeout).await.is_err() {
+        if self.connection.write(&output, self.context.config.reply_timeout).await.is_err() {
             return Flow::End;
         }
         if let Err(error) = self.connection.start_tls(tls, &mut self.input).await {
             tracing::debug!(peer = %self.peer.address, %error, "TLS handshake failed");
             // A timeout is not recorded as a failed handshake, because it may be a network problem.
             if error.kind() != std::io::ErrorKind::TimedOut {
-                self.service.failed_handshakes.record_failure(self.peer.address.ip());
+                self.context.failed_handshakes.record_failure(self.peer.address.ip());
             }
             return Flow::End;
         }
-        self.service.failed_handshakes.record_success(self.peer.address.ip());
+        self.context.failed_handshakes.record_success(self.peer.address.ip());
         self.peer.tls = self.connection.stream.tls_facts();
         self.session.tls_started(Instant::now());
         if let Some(mechanisms) = self.policy.mechanisms(&self.connection.stream) {
@@ -201,7 +201,7 @@ impl<P: Policy> ServerConnection<P> {
     async fn flush(&mut self) -> Flow {
         let output = self.session.take_output();
         match output.is_empty()
-            || self.connection.write(&output, self.service.config.reply_timeout).await.is_ok()
+            || self.connection.write(&output, self.context.config.reply_timeout).await.is_ok()
         {
             true => Flow::On,
             false => Flow::End,

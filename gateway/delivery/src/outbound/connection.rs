@@ -172,48 +172,49 @@ pub(super) struct ClientConnection {
 impl ClientConnection {
     /// Connects, sends EHLO, and logs in if the route has a login. A failed handshake returns
     /// [`ConnectionError::Tls`]; the caller may then connect again without TLS.
-    pub(super) async fn open(dial: ConnectOptions<'_>) -> Result<Self, ConnectionError> {
-        let is_implicit = dial.tls == TlsPolicy::Implicit;
-        let (socket, source) = dial.socket()?;
-        let first_source = dial.rule.sources_for(dial.address, dial.sender).next().map(|first| first.address);
-        let wire = ClientStream::connect(socket, dial.address).await;
-        let mut session = Self {
+    pub(super) async fn open(options: ConnectOptions<'_>) -> Result<Self, ConnectionError> {
+        let is_implicit = options.tls == TlsPolicy::Implicit;
+        let (socket, source) = options.socket()?;
+        let first_source =
+            options.rule.sources_for(options.address, options.sender).next().map(|first| first.address);
+        let wire = ClientStream::connect(socket, options.address).await;
+        let mut connection = Self {
             wire: wire.map_err(ConnectionError::Connect)?,
-            client: Client::open(dial.client_config(source), is_implicit),
+            client: Client::open(options.client_config(source), is_implicit),
             input: BytesMut::new(),
-            address: dial.address,
-            route_id: dial.rule.id,
+            address: options.address,
+            route_id: options.rule.id,
             first_source,
             is_secured: false,
             // Use the route's policy, not `dial.tls`, which can be `Required` even if the route does not
             // verify certificates.
-            tls_policy: dial.rule.config.tls,
-            required_by: dial.rule.required_by,
-            host: dial.host.to_owned(),
+            tls_policy: options.rule.config.tls,
+            required_by: options.rule.required_by,
+            host: options.host.to_owned(),
             transactions: 0,
             idle_since: Instant::now(),
         };
         if is_implicit {
-            session.start_tls(&dial).await?;
+            connection.start_tls(&options).await?;
         }
         loop {
-            match session.step().await? {
-                Step::Ready => return Ok(session),
+            match connection.step().await? {
+                Step::Ready => return Ok(connection),
                 Step::StartTls => {
                     // Discard input received before the handshake, because anyone could have sent it
                     // (RFC 3207 §4.2).
-                    session.input.clear();
-                    session.start_tls(&dial).await?;
-                    session.client.tls_started();
+                    connection.input.clear();
+                    connection.start_tls(&options).await?;
+                    connection.client.tls_started();
                 }
                 _ => return Err(ConnectionError::Closed),
             }
         }
     }
 
-    async fn start_tls(&mut self, dial: &ConnectOptions<'_>) -> Result<(), ConnectionError> {
-        let Some(tls) = dial.rule.tls.clone() else { return Err(ConnectionError::Closed) };
-        self.wire.start_tls(tls, dial.host).await.map_err(ConnectionError::Tls)?;
+    async fn start_tls(&mut self, options: &ConnectOptions<'_>) -> Result<(), ConnectionError> {
+        let Some(tls) = options.rule.tls.clone() else { return Err(ConnectionError::Closed) };
+        self.wire.start_tls(tls, options.host).await.map_err(ConnectionError::Tls)?;
         self.is_secured = true;
         Ok(())
     }
@@ -279,13 +280,13 @@ impl ClientConnection {
     /// because giving up early could cause the message to be sent twice.
     pub(super) async fn send_message(
         &mut self,
-        request: OutgoingTransaction,
+        transaction: OutgoingTransaction,
         content: &Content,
         may_end: &ClaimCheck,
         time: &mut TimeLimit<'_>,
     ) -> Result<client::TransactionReplies, TransactionError> {
         self.transactions += 1;
-        self.client.begin(request);
+        self.client.begin(transaction);
         let mut rest = match time.run(self.send_up_to_dot(content, may_end)).await? {
             Progress::Answered(outcome) => return Ok(outcome),
             Progress::Unsent(rest) => rest,

@@ -24,7 +24,7 @@ pub(super) struct ConnectionCache {
 struct Idle {
     /// The idle connections, oldest first. Removing a connection from the middle moves its neighbours, so the
     /// connections are boxed to make these moves cheap.
-    sessions: VecDeque<Box<ClientConnection>>,
+    connections: VecDeque<Box<ClientConnection>>,
     /// Set at shutdown: further connections are not cached.
     is_closed: bool,
 }
@@ -53,48 +53,49 @@ impl ConnectionCache {
     ) -> Option<ClientConnection> {
         let now = Instant::now();
         let first_source = rule.sources_for(address, sender).next().map(|source| source.address);
-        let sessions = &mut self.idle.lock().sessions;
+        let connections = &mut self.idle.lock().connections;
         let is_any_host = !rule.config.tls.verifies_hosts();
-        let fits = |session: &ClientConnection| {
-            session.address == address
-                && session.route_id == rule.id
-                && session.first_source == first_source
-                && (is_any_host || session.host == host)
+        let fits = |connection: &ClientConnection| {
+            connection.address == address
+                && connection.route_id == rule.id
+                && connection.first_source == first_source
+                && (is_any_host || connection.host == host)
         };
-        let fresh = |session: &ClientConnection| now.duration_since(session.idle_since) < self.max_idle;
-        let position = sessions.iter().rposition(|session| fits(session) && fresh(session))?;
-        sessions.remove(position).map(|session| *session)
+        let fresh = |connection: &ClientConnection| now.duration_since(connection.idle_since) < self.max_idle;
+        let position = connections.iter().rposition(|connection| fits(connection) && fresh(connection))?;
+        connections.remove(position).map(|connection| *connection)
     }
 
     /// Caches a connection for the next delivery. Returns the connection that the caller must close, if any:
-    /// the oldest one if the cache is full, or `session` itself after [`Self::close`].
-    pub(super) fn keep_idle(&self, mut session: ClientConnection) -> Option<ClientConnection> {
-        session.idle_since = Instant::now();
+    /// the oldest one if the cache is full, or `connection` itself after [`Self::close`].
+    pub(super) fn keep_idle(&self, mut connection: ClientConnection) -> Option<ClientConnection> {
+        connection.idle_since = Instant::now();
         let mut idle = self.idle.lock();
         if idle.is_closed {
-            return Some(session);
+            return Some(connection);
         }
-        idle.sessions.push_back(Box::new(session));
-        if idle.sessions.len() <= OUTBOUND_IDLE_CONNECTIONS {
+        idle.connections.push_back(Box::new(connection));
+        if idle.connections.len() <= OUTBOUND_IDLE_CONNECTIONS {
             return None;
         }
-        idle.sessions.pop_front().map(|session| *session)
+        idle.connections.pop_front().map(|connection| *connection)
     }
 
     /// Removes and returns the connections that have been idle for `max_idle`.
     pub(super) fn expired(&self) -> Vec<ClientConnection> {
         let now = Instant::now();
-        let sessions = &mut self.idle.lock().sessions;
-        let old =
-            sessions.iter().take_while(|session| now.duration_since(session.idle_since) >= self.max_idle);
+        let connections = &mut self.idle.lock().connections;
+        let old = connections
+            .iter()
+            .take_while(|connection| now.duration_since(connection.idle_since) >= self.max_idle);
         let count = old.count();
-        sessions.drain(..count).map(|session| *session).collect()
+        connections.drain(..count).map(|connection| *connection).collect()
     }
 
     /// Closes the cache: returns all connections, and accepts no further ones.
     pub(super) fn close(&self) -> Vec<ClientConnection> {
         let mut idle = self.idle.lock();
         idle.is_closed = true;
-        idle.sessions.drain(..).map(|session| *session).collect()
+        idle.connections.drain(..).map(|connection| *connection).collect()
     }
 }

@@ -33,9 +33,9 @@ impl Connector {
         rule: &RouteRule,
         host: &str,
         address: SocketAddr,
-        job: &DeliveryRequest,
+        request: &DeliveryRequest,
     ) -> Result<ClientConnection, ConnectionError> {
-        let is_optional = job.request.sender_tls == SenderTls::Optional;
+        let is_optional = request.transaction.sender_tls == SenderTls::Optional;
         let tls = match rule.config.tls {
             // TLS has worked with this address recently. If it fails now, an attacker may be forcing a
             // downgrade, so TLS is required.
@@ -44,11 +44,11 @@ impl Connector {
             policy => policy,
         };
         let helo_name = rule.config.helo_name.as_ref().map_or(self.helo_name.as_str(), DomainName::as_str);
-        let dial =
-            ConnectOptions { host, address, helo_name, rule, sender: job.sender_key(), tls, login: None };
+        let options =
+            ConnectOptions { host, address, helo_name, rule, sender: request.sender_key(), tls, login: None };
         let connected = match &rule.login {
-            Some(login) => self.connect_with_login(dial, login).await,
-            None => self.connect_with_fallback(dial).await,
+            Some(login) => self.connect_with_login(options, login).await,
+            None => self.connect_with_fallback(options).await,
         };
         match &connected {
             Ok(connection) => {
@@ -80,12 +80,12 @@ impl Connector {
     /// Connects and logs in. If the login is refused, the same password is not tried again for a while.
     async fn connect_with_login(
         &self,
-        dial: ConnectOptions<'_>,
+        options: ConnectOptions<'_>,
         login: &RelayLogin,
     ) -> Result<ClientConnection, ConnectionError> {
         let credentials = login.credentials().await.map_err(ConnectionError::Login)?;
         let password = credentials.password.clone();
-        let connected = self.open(ConnectOptions { login: Some(credentials), ..dial }).await;
+        let connected = self.open(ConnectOptions { login: Some(credentials), ..options }).await;
         match connected {
             Err(ConnectionError::Dialogue(
                 error @ (ClientError::LoginRefused(_) | ClientError::LoginNotOffered),
@@ -104,14 +104,14 @@ impl Connector {
     /// Connects. If TLS is optional and the handshake fails, connects again without TLS (RFC 7435 §3).
     async fn connect_with_fallback(
         &self,
-        dial: ConnectOptions<'_>,
+        options: ConnectOptions<'_>,
     ) -> Result<ClientConnection, ConnectionError> {
-        match self.open(dial.clone()).await {
-            Err(ConnectionError::Tls(error)) if dial.tls == TlsPolicy::Opportunistic => {
-                let (host, address) = (dial.host, dial.address);
+        match self.open(options.clone()).await {
+            Err(ConnectionError::Tls(error)) if options.tls == TlsPolicy::Opportunistic => {
+                let (host, address) = (options.host, options.address);
                 tracing::info!(host, %address, %error, "TLS handshake failed, retrying without TLS");
                 self.hosts.tls_failed(address);
-                self.open(ConnectOptions { tls: TlsPolicy::Off, ..dial }).await
+                self.open(ConnectOptions { tls: TlsPolicy::Off, ..options }).await
             }
             other => other,
         }
@@ -119,9 +119,9 @@ impl Connector {
 
     /// Opens a connection. If the host is slow, only one delivery waits for the full timeouts of RFC 5321
     /// §4.5.3.2. All other deliveries go on to the next address, so that they do not delay other mail.
-    async fn open(&self, dial: ConnectOptions<'_>) -> Result<ClientConnection, ConnectionError> {
-        let (hosts, address) = (&self.hosts, dial.address);
-        let mut opening = std::pin::pin!(ClientConnection::open(dial));
+    async fn open(&self, options: ConnectOptions<'_>) -> Result<ClientConnection, ConnectionError> {
+        let (hosts, address) = (&self.hosts, options.address);
+        let mut opening = std::pin::pin!(ClientConnection::open(options));
         if let Ok(opened) = tokio::time::timeout(self.greeting_timeout, &mut opening).await {
             return opened;
         }

@@ -85,7 +85,7 @@ pub(super) struct DestinationAttempt<'r> {
     host_rules: HostRules,
     /// The MTA-STS policy of the domain if it is in testing mode.
     tested_policy: Option<TestedPolicy>,
-    job: &'r DeliveryRequest,
+    request: &'r DeliveryRequest,
     results: AttemptResults,
     is_abandoned: bool,
     time: TimeLimit<'r>,
@@ -109,7 +109,7 @@ impl<'r> DestinationAttempt<'r> {
         servers: &'r Servers,
         provider: &'r ProviderPermit<'r>,
         rule: Arc<RouteRule>,
-        job: &'r DeliveryRequest,
+        request: &'r DeliveryRequest,
     ) -> Self {
         Self {
             servers,
@@ -117,10 +117,10 @@ impl<'r> DestinationAttempt<'r> {
             rule,
             host_rules: HostRules::new(),
             tested_policy: None,
-            job,
-            results: AttemptResults::new(job.request.recipients.len()),
+            request,
+            results: AttemptResults::new(request.transaction.recipients.len()),
             is_abandoned: false,
-            time: servers.slow.start(job.content.octets()),
+            time: servers.slow.start(request.content.octets()),
             is_out_of_time: false,
         }
     }
@@ -184,26 +184,26 @@ impl<'r> DestinationAttempt<'r> {
     async fn try_address(&mut self, host: &str, address: SocketAddr) -> Next {
         let label = format!("{host} [{}]", address.ip());
         // A cached connection may be stale. In that case a new connection is opened.
-        if let Some(session) =
-            self.servers.connections.take_idle(&self.rule, host, address, self.job.sender_key())
+        if let Some(connection) =
+            self.servers.connections.take_idle(&self.rule, host, address, self.request.sender_key())
         {
-            match self.transact(session, &label).await {
+            match self.transact(connection, &label).await {
                 Ok(next) => return next,
                 Err(broken) if broken.is_stale() => {}
                 Err(broken) => return self.connection_failed(&broken, address, &label),
             }
         }
-        if self.servers.connector.hosts.is_down(address, Instant::now(), self.job.retry_requested) {
+        if self.servers.connector.hosts.is_down(address, Instant::now(), self.request.retry_requested) {
             self.results.is_retry_useful = true;
             let text = format!("{label} did not answer a moment ago");
             self.results.fail_pending(&RecipientFailure::temporary("4.4.1", text, None));
             return Next::UncountedAddress;
         }
         let connected =
-            self.time.run(self.servers.connector.connect(&self.rule, host, address, self.job)).await;
+            self.time.run(self.servers.connector.connect(&self.rule, host, address, self.request)).await;
         self.observe(host, &connected);
         let sent = match connected {
-            Ok(session) => self.transact(session, &label).await,
+            Ok(connection) => self.transact(connection, &label).await,
             Err(why) => {
                 self.results.is_without_ipv4 |= !is_ipv6(address) && is_without_network(&why);
                 Err(TransactionError { why, final_dot_sent: false })
@@ -216,8 +216,8 @@ impl<'r> DestinationAttempt<'r> {
     /// not counted (RFC 8460 §3).
     fn observe(&self, host: &str, connected: &Result<ClientConnection, ConnectionError>) {
         if let Some(observer) = self.servers.observer.get()
-            && let Destination::Domain(MailDomain::Name(domain)) = &self.job.destination
-            && !reports::is_report_sender(&self.job.request.sender)
+            && let Destination::Domain(MailDomain::Name(domain)) = &self.request.destination
+            && !reports::is_report_sender(&self.request.transaction.sender)
             && let Some(observed) = observe(&self.rule, self.tested_policy.as_ref(), host, connected)
         {
             observer.connection(domain.as_str(), observed);
@@ -226,43 +226,43 @@ impl<'r> DestinationAttempt<'r> {
 
     async fn transact(
         &mut self,
-        mut session: ClientConnection,
+        mut connection: ClientConnection,
         label: &str,
     ) -> Result<Next, TransactionError> {
-        if self.job.request.needs_require_tls() && !session.extensions().require_tls {
+        if self.request.transaction.needs_require_tls() && !connection.extensions().require_tls {
             let text = "the sender requires REQUIRETLS, but the server does not support it";
             self.results.cannot_protect(RecipientFailure::permanent("5.7.30", text, Some(label.to_owned())));
-            self.cache_or_quit(session);
+            self.cache_or_quit(connection);
             return Ok(Next::Address);
         }
         self.results.is_retry_useful = true;
-        if self.is_this_server(&session) {
+        if self.is_this_server(&connection) {
             let text = format!("{label} is this server itself: correct the domain's mailbox server");
             self.results.fail_pending(&RecipientFailure::temporary("4.4.6", text, None));
-            tokio::spawn(session.quit());
+            tokio::spawn(connection.quit());
             return Ok(Next::Stop);
         }
-        let message = ServerMessage::new(self.job, session.extensions()).await?;
+        let message = ServerMessage::new(self.request, connection.extensions()).await?;
         let mut wanted: Vec<usize> = self.results.pending().collect();
         loop {
-            let request = message.transaction(&mut wanted, &mut self.results, &session, label);
+            let transaction = message.transaction(&mut wanted, &mut self.results, &connection, label);
             if wanted.is_empty() {
                 break;
             }
-            let claim_check = &*self.job.claim_check;
+            let claim_check = &*self.request.claim_check;
             let outcome =
-                session.send_message(request, &message.content, claim_check, &mut self.time).await?;
+                connection.send_message(transaction, &message.content, claim_check, &mut self.time).await?;
             let (mut has_taken, mut surplus, mut wants_tls) = (false, Vec::new(), false);
             for (index, outcome) in std::mem::take(&mut wanted).into_iter().zip(outcome.recipients) {
                 has_taken |= matches!(outcome, RecipientReply::Accepted(_));
                 surplus.extend(is_recipient_limit(&outcome).then_some(index));
-                wants_tls |= self.requires_tls(&outcome, &session);
-                let result = self.result_of(outcome, &session, label);
-                self.results.set(index, result, session.address);
+                wants_tls |= self.requires_tls(&outcome, &connection);
+                let result = self.result_of(outcome, &connection, label);
+                self.results.set(index, result, connection.address);
             }
             if wants_tls {
-                self.servers.connector.hosts.try_tls_again(session.address);
-                tokio::spawn(session.quit());
+                self.servers.connector.hosts.try_tls_again(connection.address);
+                tokio::spawn(connection.quit());
                 return Ok(Next::Address);
             }
             if !has_taken {
@@ -271,30 +271,35 @@ impl<'r> DestinationAttempt<'r> {
             // Recipients beyond the server's limit are sent in another transaction (RFC 5321 §4.5.3.1.10).
             wanted = surplus;
         }
-        self.cache_or_quit(session);
+        self.cache_or_quit(connection);
         Ok(if self.results.pending().next().is_none() { Next::Stop } else { Next::Address })
     }
 
     /// Returns whether the mailbox server of a relay domain is this server itself. In that case the mail
     /// would loop. Loops through MX records are detected earlier.
-    fn is_this_server(&self, session: &ClientConnection) -> bool {
-        matches!(self.job.destination, Destination::MailboxServer { .. })
-            && session.server_name().eq_ignore_ascii_case(&self.servers.connector.helo_name)
+    fn is_this_server(&self, connection: &ClientConnection) -> bool {
+        matches!(self.request.destination, Destination::MailboxServer { .. })
+            && connection.server_name().eq_ignore_ascii_case(&self.servers.connector.helo_name)
     }
 
-    fn result_of(&self, outcome: RecipientReply, session: &ClientConnection, label: &str) -> RecipientResult {
+    fn result_of(
+        &self,
+        outcome: RecipientReply,
+        connection: &ClientConnection,
+        label: &str,
+    ) -> RecipientResult {
         match &outcome {
             RecipientReply::Accepted(reply) => {
                 self.provider.accepted();
-                let dsn = session.extensions().dsn;
+                let dsn = connection.extensions().dsn;
                 RecipientResult::Relayed {
                     host: label.to_owned(),
                     dsn,
                     reply: reply_excerpt(reply),
-                    tls: session.tls_summary(),
+                    tls: connection.tls_summary(),
                 }
             }
-            RecipientReply::Refused(reply) if self.requires_tls(&outcome, session) => {
+            RecipientReply::Refused(reply) if self.requires_tls(&outcome, connection) => {
                 RecipientResult::Refused(RecipientFailure::temporary(
                     "4.7.0",
                     reply_excerpt(reply),
@@ -328,11 +333,11 @@ impl<'r> DestinationAttempt<'r> {
 
     /// Returns whether the server rejects mail for lack of TLS (RFC 3207 §4). This happens when an earlier
     /// handshake failed, and this connection therefore did not use STARTTLS. The next handshake may work.
-    fn requires_tls(&self, outcome: &RecipientReply, session: &ClientConnection) -> bool {
+    fn requires_tls(&self, outcome: &RecipientReply, connection: &ClientConnection) -> bool {
         let is_told = matches!(outcome, RecipientReply::Refused(reply) if reply.code == 530);
         is_told
-            && !session.is_secured
-            && session.extensions().starttls
+            && !connection.is_secured
+            && connection.extensions().starttls
             && self.rule.config.tls == TlsPolicy::Opportunistic
     }
 
@@ -342,7 +347,7 @@ impl<'r> DestinationAttempt<'r> {
             self.servers.connector.hosts.record_failure(address, Instant::now());
             self.is_out_of_time = true;
         }
-        if self.job.request.needs_require_tls() && broken.why.shows_lack_of_tls() {
+        if self.request.transaction.needs_require_tls() && broken.why.shows_lack_of_tls() {
             let text = format!("the sender requires TLS: {}", broken.why);
             self.results.cannot_protect(RecipientFailure::permanent("5.7.10", text, Some(label.to_owned())));
             return Next::Address;
@@ -384,15 +389,15 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    fn cache_or_quit(&self, session: ClientConnection) {
-        let surplus = if session.transactions < OUTBOUND_TRANSACTIONS {
-            self.servers.connections.keep_idle(session)
+    fn cache_or_quit(&self, connection: ClientConnection) {
+        let surplus = if connection.transactions < OUTBOUND_TRANSACTIONS {
+            self.servers.connections.keep_idle(connection)
         } else {
-            Some(session)
+            Some(connection)
         };
-        if let Some(session) = surplus {
+        if let Some(connection) = surplus {
             // QUIT runs in the background, so that the delivery does not wait for it. It has its own timeout.
-            tokio::spawn(session.quit());
+            tokio::spawn(connection.quit());
         }
     }
 }

@@ -18,7 +18,7 @@ pub struct DeliveryRequest {
     /// The domain, relay host or mailbox server to deliver to.
     pub destination: Destination,
     /// The SMTP transaction; all its recipients belong to the destination.
-    pub request: OutgoingTransaction,
+    pub transaction: OutgoingTransaction,
     /// The message, including the added header.
     pub content: Content,
     /// Called before the final dot is sent. Returns whether this node still has the claim on the queue entry.
@@ -32,7 +32,7 @@ pub struct DeliveryRequest {
 
 impl DeliveryRequest {
     pub(super) fn sender_key(&self) -> SenderKey {
-        SenderKey::of(&self.request.sender)
+        SenderKey::of(&self.transaction.sender)
     }
 }
 

@@ -152,24 +152,24 @@ impl Outbound {
     }
 
     /// Waits for the permits that this delivery needs before it can start.
-    async fn permits(&self, job: &DeliveryRequest) -> Result<(SenderPermit<'_>, DeliveryPermit), Busy> {
-        let destination = job.destination.to_string();
-        let is_bulk = job.is_bulk || reports::is_report_sender(&job.request.sender);
-        let sender = self.inner.bulk.permit(&destination, job.sender_key(), is_bulk).await?;
+    async fn permits(&self, request: &DeliveryRequest) -> Result<(SenderPermit<'_>, DeliveryPermit), Busy> {
+        let destination = request.destination.to_string();
+        let is_bulk = request.is_bulk || reports::is_report_sender(&request.transaction.sender);
+        let sender = self.inner.bulk.permit(&destination, request.sender_key(), is_bulk).await?;
         Ok((sender, self.inner.deliveries.permit(&destination).await?))
     }
 
     /// Makes one delivery attempt.
-    pub async fn deliver(&self, job: &DeliveryRequest) -> DeliveryResult {
+    pub async fn deliver(&self, request: &DeliveryRequest) -> DeliveryResult {
         let inner = &*self.inner;
-        let rule = inner.router.rule(&job.destination);
-        let (sender, _permit) = match self.permits(job).await {
+        let rule = inner.router.rule(&request.destination);
+        let (sender, _permit) = match self.permits(request).await {
             Ok(permits) => permits,
             Err(Busy(retry_after)) => return DeliveryResult::Busy { retry_after, reason: None },
         };
-        let route = inner.router.route(&job.destination, rule).await;
+        let route = inner.router.route(&request.destination, rule).await;
         let host = route.as_ref().ok().and_then(|route| route.hosts.first()).map_or("", |host| &host.name);
-        let urgency = match job.retry_requested {
+        let urgency = match request.retry_requested {
             Some(_) => Urgency::Requested,
             None if sender.is_bulk() => Urgency::Bulk,
             None => Urgency::Personal,
@@ -182,12 +182,16 @@ impl Outbound {
         };
         // The domain's TLS policies do not apply to DMARC and TLS reports, which must arrive even if TLS
         // fails (RFC 8460 §3). Nor do they apply to mail with `TLS-Required: No` (RFC 8689 §4.2.2).
-        if reports::is_report_sender(&job.request.sender) || job.request.sender_tls == SenderTls::Optional {
-            return DestinationAttempt::new(&inner.servers, &provider, rule.clone(), job).run(route).await;
+        if reports::is_report_sender(&request.transaction.sender)
+            || request.transaction.sender_tls == SenderTls::Optional
+        {
+            return DestinationAttempt::new(&inner.servers, &provider, rule.clone(), request)
+                .run(route)
+                .await;
         }
         // A host's usable TLSA records take precedence over an MTA-STS policy (RFC 8461 §2).
         let (mut host_rules, route) = match inner.dane.get() {
-            Some(dane) => dane.apply(&job.destination, rule, route).await,
+            Some(dane) => dane.apply(&request.destination, rule, route).await,
             None => (HostRules::new(), route),
         };
         let verifies = |own: &Arc<RouteRule>| own.required_by == Some(TlsRequirement::Dane);
@@ -196,7 +200,7 @@ impl Outbound {
         };
         let StsRoute { rule: strict, route, tested } = match inner.sts.get() {
             Some(sts) if !route.as_ref().is_ok_and(is_verified) => {
-                sts.apply(&job.destination, rule.clone(), route).await
+                sts.apply(&request.destination, rule.clone(), route).await
             }
             _ => StsRoute { rule: rule.clone(), route, tested: None },
         };
@@ -205,12 +209,12 @@ impl Outbound {
             host_rules.retain(|_, own| verifies(own));
         }
         let mut followed = PolicyRoute { rule: strict, host_rules, route };
-        if job.request.needs_require_tls() {
-            followed = inner.required_tls.apply(&job.destination, rule, followed, inner.dane.get()).await;
+        if request.transaction.needs_require_tls() {
+            followed = inner.required_tls.apply(&request.destination, rule, followed, inner.dane.get()).await;
         }
         let PolicyRoute { rule, host_rules, route } = followed;
-        let attempt =
-            DestinationAttempt::new(&inner.servers, &provider, rule, job).with_policies(host_rules, tested);
+        let attempt = DestinationAttempt::new(&inner.servers, &provider, rule, request)
+            .with_policies(host_rules, tested);
         attempt.run(route).await
     }
 }

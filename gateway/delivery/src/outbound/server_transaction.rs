@@ -12,7 +12,7 @@ use crate::deliver::RecipientFailure;
 
 /// A message in the form that one particular server accepts.
 pub(super) struct ServerMessage<'r> {
-    request: &'r OutgoingTransaction,
+    transaction: &'r OutgoingTransaction,
     pub(super) content: Content,
     body: BodyKind,
     smtp_utf8: bool,
@@ -21,16 +21,20 @@ pub(super) struct ServerMessage<'r> {
 impl<'r> ServerMessage<'r> {
     /// Converts the message to US-ASCII if it needs 8BITMIME or SMTPUTF8 and the server does not offer that
     /// extension.
-    pub(super) async fn new(job: &'r DeliveryRequest, offers: &Extensions) -> Result<Self, ConnectionError> {
-        let request = &job.request;
-        let has_all = (request.body == BodyKind::SevenBit || offers.eight_bit_mime)
-            && (!request.smtp_utf8 || offers.smtp_utf8);
+    pub(super) async fn new(
+        request: &'r DeliveryRequest,
+        offers: &Extensions,
+    ) -> Result<Self, ConnectionError> {
+        let transaction = &request.transaction;
+        let has_all = (transaction.body == BodyKind::SevenBit || offers.eight_bit_mime)
+            && (!transaction.smtp_utf8 || offers.smtp_utf8);
         if has_all {
-            let (content, body, smtp_utf8) = (job.content.clone(), request.body, request.smtp_utf8);
-            return Ok(Self { request, content, body, smtp_utf8 });
+            let (content, body, smtp_utf8) =
+                (request.content.clone(), transaction.body, transaction.smtp_utf8);
+            return Ok(Self { transaction, content, body, smtp_utf8 });
         }
-        let content = job.content.to_seven_bit().await.map_err(ConnectionError::Storage)?;
-        Ok(Self { request, content, body: BodyKind::SevenBit, smtp_utf8: false })
+        let content = request.content.to_seven_bit().await.map_err(ConnectionError::Storage)?;
+        Ok(Self { transaction, content, body: BodyKind::SevenBit, smtp_utf8: false })
     }
 
     /// Creates the transaction for the recipients in `wanted` that the server can accept. The other
@@ -39,19 +43,19 @@ impl<'r> ServerMessage<'r> {
         &self,
         wanted: &mut Vec<usize>,
         results: &mut AttemptResults,
-        session: &ClientConnection,
+        connection: &ClientConnection,
         label: &str,
     ) -> OutgoingTransaction {
-        let (request, offers) = (self.request, session.extensions());
+        let (transaction, offers) = (self.transaction, connection.extensions());
         let refusal = |status, text| RecipientFailure::permanent(status, text, Some(label.to_owned()));
         if !offers.allows_size(self.content.octets()) {
             results.fail_pending(&refusal("5.3.4", "the message exceeds the server's size limit"));
         }
         if !offers.smtp_utf8 {
             let refusal = refusal("5.6.7", "the server does not support UTF-8 addresses");
-            let sender_needs = request.sender.as_ref().is_some_and(|sender| !sender.is_ascii());
+            let sender_needs = transaction.sender.as_ref().is_some_and(|sender| !sender.is_ascii());
             for index in results.pending().collect::<Vec<_>>() {
-                if sender_needs || !request.recipients[index].address.is_ascii() {
+                if sender_needs || !transaction.recipients[index].address.is_ascii() {
                     results.fail(index, refusal.clone());
                 }
             }
@@ -59,15 +63,15 @@ impl<'r> ServerMessage<'r> {
         let pending: Vec<usize> = results.pending().collect();
         wanted.retain(|index| pending.contains(index));
         OutgoingTransaction {
-            sender: request.sender.clone(),
+            sender: transaction.sender.clone(),
             size_octets: self.content.octets(),
             body: self.body,
             smtp_utf8: self.smtp_utf8,
             // The REQUIRETLS parameter is allowed only with TLS.
-            sender_tls: if session.is_secured { request.sender_tls } else { SenderTls::Unspecified },
-            return_content: request.return_content,
-            envelope_id: request.envelope_id.clone(),
-            recipients: wanted.iter().map(|index| request.recipients[*index].clone()).collect(),
+            sender_tls: if connection.is_secured { transaction.sender_tls } else { SenderTls::Unspecified },
+            return_content: transaction.return_content,
+            envelope_id: transaction.envelope_id.clone(),
+            recipients: wanted.iter().map(|index| transaction.recipients[*index].clone()).collect(),
         }
     }
 }

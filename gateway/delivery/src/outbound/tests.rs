@@ -188,7 +188,7 @@ fn job(outbound: &Outbound, recipients: &[&str]) -> DeliveryRequest {
     });
     DeliveryRequest {
         destination: outbound.router().destination(first.domain()),
-        request: OutgoingTransaction {
+        transaction: OutgoingTransaction {
             sender: Some("a@us.test".parse().expect("an address")),
             recipients: recipients.collect(),
             ..OutgoingTransaction::default()
@@ -305,7 +305,7 @@ async fn message_is_converted_for_server_without_extension() {
         let mut request = job(&outbound, &[recipient]);
         request.content =
             Content::loaded("Subject: Grüße\r\n\r\nschöne Grüße an alle, die das hier lesen\r\n");
-        (request.request.body, request.request.smtp_utf8) = (BodyKind::EightBitMime, true);
+        (request.transaction.body, request.transaction.smtp_utf8) = (BodyKind::EightBitMime, true);
         let DeliveryResult::Attempted(results) = outbound.deliver(&request).await else {
             panic!("not tried")
         };
@@ -661,7 +661,7 @@ async fn each_sender_keeps_one_of_several_source_addresses() {
     let mut used = Vec::new();
     for number in (0..20).chain(0..20) {
         let mut request = job(&outbound, &["b@x.test"]);
-        request.request.sender = Some(format!("a{number}@us.test").parse().expect("an address"));
+        request.transaction.sender = Some(format!("a{number}@us.test").parse().expect("an address"));
         assert_eq!(shown(outbound.deliver(&request).await), ["127.0.1.2"]);
         used.push(std::mem::take(&mut *seen.lock())[..2].join(", "));
     }
@@ -683,7 +683,7 @@ async fn personal_mail_overtakes_waiting_bulk_mail() {
         let seen = server(at(2, port), Answers::default()).await;
         let mut jobs = vec![DeliveryRequest { is_bulk: is_marked, ..job(&outbound, &["b@x.test"]) }; count];
         let mut personal = job(&outbound, &["friend@x.test"]);
-        personal.request.sender = Some("ann@us.test".parse().expect("an address"));
+        personal.transaction.sender = Some("ann@us.test".parse().expect("an address"));
         jobs.push(personal);
         futures::future::join_all(jobs.iter().map(|job| outbound.deliver(job))).await;
         let recipients: Vec<String> =

@@ -201,8 +201,8 @@ impl Worker {
             MailDomain::Literal(_) => String::new(),
         };
         let content = request.content.with_field(&format!("{signature}{}", copy.header));
-        let transaction = OutgoingTransaction { size_octets: content.octets(), ..request.request };
-        DeliveryRequest { content, request: transaction, ..request }
+        let transaction = OutgoingTransaction { size_octets: content.octets(), ..request.transaction };
+        DeliveryRequest { content, transaction, ..request }
     }
 
     fn request(&self, claim: &Claim, envelope: &Envelope, group: Group, content: Content) -> DeliveryRequest {
@@ -226,7 +226,7 @@ impl Worker {
         };
         let is_bulk = group.copy.is_some() || envelope.recipients.len() > BULK_RECIPIENTS;
         let return_path = group.copy.map(|copy| copy.return_path).or(return_path);
-        let request = OutgoingTransaction {
+        let transaction = OutgoingTransaction {
             sender: return_path.or_else(|| envelope.sender.clone()),
             size_octets: content.octets(),
             body: envelope.body,
@@ -243,7 +243,7 @@ impl Worker {
         };
         DeliveryRequest {
             destination: group.destination,
-            request,
+            transaction,
             content,
             claim_check: Arc::new(claim_check),
             retry_requested: None,

@@ -15,10 +15,10 @@ const STORED_HINT_FAILURES: usize = 5;
 
 impl Shared {
     /// Returns the priority of the attempt's password check.
-    pub(super) async fn priority(&self, claim: &LoginAttempt) -> CheckPriority {
+    pub(super) async fn priority(&self, attempt: &LoginAttempt) -> CheckPriority {
         let (is_known, mut rank) = {
             let (mut throttle, now) = (self.throttle.lock(), Instant::now());
-            (throttle.is_known(claim.attempt, now), throttle.rank(claim.attempt, now))
+            (throttle.is_known(attempt.keys, now), throttle.rank(attempt.keys, now))
         };
         if is_known {
             return CheckPriority::High;
@@ -28,16 +28,16 @@ impl Shared {
         }
         // The throttle knows only the logins on this node since the node started. The history covers all
         // nodes.
-        let history = match &claim.account {
+        let history = match &attempt.account {
             Some(account) => self.recent_logins.stored(account.id).await,
             None => LoginHistory::default(),
         };
-        if has_source(&history, claim.source) {
+        if has_source(&history, attempt.source) {
             return CheckPriority::High;
         }
         // A login name without a stored hint is treated as if its hint were 0. A wrong password therefore has
         // the same chance of matching for every name, and response times do not reveal which accounts exist.
-        let matches = claim.stored_hint == Some(history.password_hint.unwrap_or(0));
+        let matches = attempt.stored_hint == Some(history.password_hint.unwrap_or(0));
         if matches && rank.failures < STORED_HINT_FAILURES {
             rank.likelihood = rank.likelihood.min(Likelihood::Possible);
         }
@@ -119,8 +119,9 @@ mod tests {
     /// Returns whether the stored hint favours this attempt while password checks are waiting.
     async fn is_favoured(node: &Authenticator, login: &str, password: &str) -> bool {
         let _held = node.shared.passwords.hold_low_slots().await;
-        let claim = node.claim(login, &Secret::new(password.to_owned()), ELSEWHERE).await.expect("usable");
-        matches!(node.shared.priority(&claim).await, CheckPriority::Low(rank) if rank.likelihood == Likelihood::Possible)
+        let attempt =
+            node.login_attempt(login, &Secret::new(password.to_owned()), ELSEWHERE).await.expect("usable");
+        matches!(node.shared.priority(&attempt).await, CheckPriority::Low(rank) if rank.likelihood == Likelihood::Possible)
     }
 
     #[tokio::test]

@@ -122,7 +122,7 @@ async fn enforced_policy_applies_despite_unusable_tlsa_records() {
 /// Delivers a message for which the sender requires TLS, waives it, or specifies nothing.
 async fn run_with(outbound: &Outbound, recipient: &str, sender_tls: SenderTls) -> String {
     let mut job = job(outbound, &[recipient]);
-    job.request.sender_tls = sender_tls;
+    job.transaction.sender_tls = sender_tls;
     shown(outbound.deliver(&job).await).remove(0)
 }
 
@@ -165,7 +165,7 @@ async fn sender_requires_tls_for_the_whole_way() {
 
     // A DSN is sent even to a server without REQUIRETLS, because it would be lost otherwise.
     let mut report = job(&outbound, &["b@old.test"]);
-    (report.request.sender, report.request.sender_tls) = (None, SenderTls::Required);
+    (report.transaction.sender, report.transaction.sender_tls) = (None, SenderTls::Required);
     assert_eq!(shown(outbound.deliver(&report).await), ["old.test"]);
     // The domain's policy requires TLS, although the sender does not.
     assert_eq!(run_with(&outbound, "b@bare.test", SenderTls::Unspecified).await, "4.4.2");
