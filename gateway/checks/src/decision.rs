@@ -108,7 +108,8 @@ fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
     let mut score_tenths: u32 = signals.iter().map(|signal| signal.score_tenths).sum();
     for list in facts.allowances.iter().filter(|_| virus_scan(facts) != VirusScan::Infected) {
         score_tenths = score_tenths.saturating_sub(list.score_tenths);
-        let (code, score_tenths) = (format!("dnswl-{}", list.name), list.score_tenths);
+        let code = format!("dnswl-{}", list.name);
+        let score_tenths = list.score_tenths;
         signals.push(Signal { code, score_tenths, subject: Subject::AllowList });
     }
     let (action, reason) = action(&signals, score_tenths, facts, policy);
@@ -259,7 +260,8 @@ fn client_signals(facts: &Facts, policy: &PolicyConfig) -> Vec<Signal> {
 }
 
 fn content_signal(scan: &Scan, policy: &PolicyConfig) -> Option<Signal> {
-    let (filter, junk_score) = (scan.filter, policy.junk_score_tenths());
+    let filter = scan.filter;
+    let junk_score = policy.junk_score_tenths();
     let (code, score_tenths) = match &scan.result {
         ScanResult::Clean => return None,
         ScanResult::Spam => (format!("{filter}-spam"), junk_score),

@@ -39,7 +39,8 @@ pub async fn must_wait(database: &Database, client: IpAddr, sender: &ReversePath
     let network = neighbourhood_key(client).to_string();
     // The labels are part of stored ids: do not rename them.
     let id = |label: &[u8]| OperationId::derived(&[label, network.as_bytes(), sender.as_bytes()]);
-    let (seen, passed) = (id(b"greylist seen"), id(b"greylist passed"));
+    let seen = id(b"greylist seen");
+    let passed = id(b"greylist passed");
     let check = database.run(async |tx| check(tx, seen, passed).await);
     match timeout(GREYLIST_TIMEOUT, check).await {
         Ok(Ok(must_wait)) => must_wait,

@@ -31,7 +31,8 @@ fn authentication_results(host: &str, facts: &Facts) -> String {
     for signature in &facts.dkim {
         let (result, reason) = signature.result.name();
         let reason = reason.map(|reason| format!(" reason=\"{reason}\"")).unwrap_or_default();
-        let (domain, selector) = (value(&signature.domain), value(&signature.selector));
+        let domain = value(&signature.domain);
+        let selector = value(&signature.selector);
         match signature.domain.is_empty() {
             true => add(format_args!("dkim={result}{reason}")),
             false => add(format_args!("dkim={result}{reason} header.d={domain} header.s={selector}")),
@@ -65,7 +66,8 @@ fn authentication_results(host: &str, facts: &Facts) -> String {
 pub(super) fn spam_status(judgement: &Judgement) -> String {
     let is_junk = if judgement.verdict.action == Action::Accept { "No" } else { "Yes" };
     let tenths = |tenths: u32| format!("{}.{}", tenths / 10, tenths % 10);
-    let (score, required) = (tenths(judgement.verdict.score_tenths), tenths(judgement.junk_score_tenths));
+    let score = tenths(judgement.verdict.score_tenths);
+    let required = tenths(judgement.junk_score_tenths);
     let signals: Vec<String> = judgement
         .signals
         .iter()
@@ -97,7 +99,9 @@ pub(super) fn remove_forged(message: &mut Vec<u8>, names: &[DomainName]) {
     let forged: Vec<(usize, usize)> =
         header::fields(section).filter(is_forged).map(|field| (field.offset, field.raw.len())).collect();
     let Some((last, length)) = forged.last() else { return };
-    let (end, mut kept, mut from) = (last + length, Vec::new(), 0);
+    let end = last + length;
+    let mut kept = Vec::new();
+    let mut from = 0;
     for (offset, length) in &forged {
         kept.extend_from_slice(&message[from..*offset]);
         from = offset + length;
@@ -108,7 +112,8 @@ pub(super) fn remove_forged(message: &mut Vec<u8>, names: &[DomainName]) {
 
 /// Returns whether the field's authserv-id is one of `names`. Comments may precede the authserv-id.
 fn is_from(value: &[u8], names: &[DomainName]) -> bool {
-    let (mut name, mut depth) = (String::new(), 0_usize);
+    let mut name = String::new();
+    let mut depth = 0_usize;
     for one in String::from_utf8_lossy(value).chars() {
         match one {
             '(' => depth += 1,

@@ -106,7 +106,8 @@ impl Judge {
         filters: &FiltersConfig,
         names: Vec<DomainName>,
     ) -> Self {
-        let (blocklists, allow_lists) = (Blocklists::new(&policy.dnsbl), Blocklists::new(&policy.dnswl));
+        let blocklists = Blocklists::new(&policy.dnsbl);
+        let allow_lists = Blocklists::new(&policy.dnswl);
         let sources = Arc::new(Sources { resolver, blocklists, allow_lists, filters: Filters::new(filters) });
         Self { sources, directory, policy, names }
     }

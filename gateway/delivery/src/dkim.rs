@@ -157,7 +157,9 @@ impl Key {
     fn new(domain: &DomainName, key: &DkimKey, fields: &[&str]) -> Result<Self, DkimError> {
         let error = |error: mail_auth::Error| failed(&key.selector, error);
         let der = key.private_key.expose().as_slice();
-        let (domain, selector, fields) = (domain.as_str(), key.selector.as_str(), fields.iter().copied());
+        let domain = domain.as_str();
+        let selector = key.selector.as_str();
+        let fields = fields.iter().copied();
         Ok(match key.algorithm {
             DkimAlgorithm::RsaSha256 => {
                 let der = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(der));
@@ -308,7 +310,8 @@ mod tests {
     #[tokio::test]
     async fn signature_covers_fields_in_front() {
         let (signer, zone) = signer();
-        let (front, message) = ("List-Unsubscribe: <https://a>\r\n", "From: a@example.org\r\n\r\nHi\r\n");
+        let front = "List-Unsubscribe: <https://a>\r\n";
+        let message = "From: a@example.org\r\n\r\nHi\r\n";
         let fields = signer.sign_with_fields(front.as_bytes(), message.as_bytes()).expect("signed");
         let signed = format!("{}{front}{message}", String::from_utf8(fields).expect("text"));
         assert_eq!(verify(&zone, signed.as_bytes()).await, [DkimResult::Pass, DkimResult::Pass]);
@@ -327,8 +330,8 @@ mod tests {
         };
         // The expected hashes come from `printf 'Hi\r\n' | openssl dgst -sha256 -binary | base64`, and the
         // same for empty input.
-        let (hi, nothing) =
-            ("j+uJ1+KwQjMpdNiCngwvlv2FTzZnzkokoCYASnN36NE=", "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=");
+        let hi = "j+uJ1+KwQjMpdNiCngwvlv2FTzZnzkokoCYASnN36NE=";
+        let nothing = "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
         for body in ["Hi", "Hi\r\n", "Hi\r\n \r\n", "Hi \t\r\n\r\n \t\r\n\r\n"] {
             assert_eq!(body_hash(body), hi, "{body:?}");
         }

@@ -36,7 +36,8 @@ async fn members_of_large_list_share_one_body() {
     let bodies: HashSet<_> = listed.iter().map(|listed| listed.entry.body).collect();
     assert_eq!(bodies.len(), 1, "one body");
     let envelopes = listed.iter().map(|listed| Envelope::decode(&listed.entry.payload).expect("valid"));
-    let (mut recipients, mut paths) = (HashSet::new(), HashSet::new());
+    let mut recipients = HashSet::new();
+    let mut paths = HashSet::new();
     for envelope in envelopes {
         assert_eq!(envelope.sender.as_ref().map(ToString::to_string).as_deref(), Some("dev-owner@us.test"));
         for (position, recipient) in envelope.recipients.iter().enumerate() {

@@ -79,7 +79,8 @@ impl TestQueue {
             let new = NewAccount::at(address.parse().expect("an address"));
             directory.create_account(new, |id, domain| mail.init_account(id, domain)).await.expect("made")
         };
-        let (ann, bob) = (account("ann@us.test").await, account("bob@us.test").await);
+        let ann = account("ann@us.test").await;
+        let bob = account("bob@us.test").await;
         let drain = Drain::new();
         let deliverer = Deliverer::new(DelivererParts {
             database: database.clone(),
@@ -523,7 +524,8 @@ async fn delivery_results_are_stored_before_report_is_sent() {
         DeliveryTarget::Remote,
         Timestamp::now(),
     );
-    let (objects, away) = (queue.folder.path().join("bodies"), queue.folder.path().join("away"));
+    let objects = queue.folder.path().join("bodies");
+    let away = queue.folder.path().join("away");
     let long = b"a line of forty octets, so many of them.\r\n".repeat(10_000);
     let staged = queue.bodies.write(queue.ann.domain, &long).await.expect("staged");
     std::fs::rename(&objects, &away).expect("moved");
@@ -579,7 +581,9 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
     let (connection, _) = listener.accept().await.expect("accepts");
     let mut connection = BufReader::new(connection);
     connection.write_all(b"220 away.test\r\n").await.expect("sends");
-    let (mut line, mut is_text, mut held) = (String::new(), false, None);
+    let mut line = String::new();
+    let mut is_text = false;
+    let mut held = None;
     while held.is_none() && connection.read_line(&mut line).await.expect("reads") > 0 {
         let reply = match std::mem::take(&mut line).trim_end() {
             "." => {
@@ -625,7 +629,8 @@ async fn take_mail(listener: TcpListener, is_away: Arc<AtomicBool>) {
         let (connection, _) = listener.accept().await.expect("accepts");
         let mut connection = BufReader::new(connection);
         connection.write_all(b"220 away.test\r\n").await.expect("sends");
-        let (mut line, mut is_text) = (String::new(), false);
+        let mut line = String::new();
+        let mut is_text = false;
         // The client is the queue worker. It disconnects in the middle of the message if it cannot confirm
         // its claim on the queue entry.
         while connection.read_line(&mut line).await.is_ok_and(|octets| octets > 0) {

@@ -159,13 +159,15 @@ impl TestServer {
             drain: drain.clone(),
         };
         let mx_port = |role| {
-            let (service, mx) = (service(role), mx.clone());
+            let service = service(role);
+            let mx = mx.clone();
             listen(TlsMode::Plain, &drain, move |connection| {
                 mx::serve(service.clone(), mx.clone(), connection)
             })
         };
         let submission_port = |mode| {
-            let (service, shared) = (service(Role::Submission), submission.clone());
+            let service = service(Role::Submission);
+            let shared = submission.clone();
             listen(mode, &drain, move |connection| {
                 submission::serve(service.clone(), shared.clone(), connection)
             })
@@ -269,7 +271,8 @@ async fn people(directory: &Directory, mail: &MailStore, authenticator: &Authent
 
 fn certificate() -> (ServerTls, TlsConnector) {
     let made = rcgen::generate_simple_self_signed(vec!["mail.a.example".to_owned()]).expect("self-signed");
-    let (chain, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let chain = made.cert.pem();
+    let key = made.signing_key.serialize_pem();
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(chain.as_bytes()).expect("PEM")).expect("a root");
     let config = rustls::ClientConfig::builder_with_provider(crypto_provider())

@@ -42,7 +42,8 @@ async fn queued(server: &TestServer) -> Vec<(String, Option<String>, Option<Stri
         let envelope = Envelope::decode(&entry.entry.payload).expect("a valid envelope");
         let text =
             |path: &Option<sterna_gateway_smtp::codec::SmtpAddress>| path.as_ref().map(ToString::to_string);
-        let (path, sender) = (text(&envelope.return_path), text(&envelope.sender));
+        let path = text(&envelope.return_path);
+        let sender = text(&envelope.sender);
         let remote = envelope.recipients.into_iter().filter(|one| one.target == DeliveryTarget::Remote);
         remote.map(|one| (one.address.to_string(), path.clone(), sender.clone())).collect::<Vec<_>>()
     });
@@ -116,8 +117,8 @@ async fn rejection_reaches_sender_before_acceptance() {
     assert!(reply.starts_with("250"), "another recipient accepts it: {reply}");
     client.ask("QUIT", "221").await;
     server.shut_down().await;
-    let (inbox, junk) =
-        (count(&server, "bob@a.example", "INBOX").await, count(&server, "bob@a.example", "Junk").await);
+    let inbox = count(&server, "bob@a.example", "INBOX").await;
+    let junk = count(&server, "bob@a.example", "Junk").await;
     assert_eq!((inbox, junk, server.inbox("ann@a.example").await.len()), (0, 1, 1));
     assert_eq!(queued(&server).await, [], "no DSN is queued, because the sender may be forged");
 }

@@ -250,7 +250,8 @@ async fn submitted_mail_is_completed_signed_and_queued() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn dkim_signature_names_domain_of_from_address() {
     let server = TestServer::new().await;
-    let (alias, domain) = ("other.example".parse().expect("valid"), "a.example".parse().expect("valid"));
+    let alias = "other.example".parse().expect("valid");
+    let domain = "a.example".parse().expect("valid");
     server.directory.create_alias_domain(&alias, &domain).await.expect("an alias");
     let mut client = server.connect(server.submissions).await;
     client.hello("EHLO").await;

@@ -108,7 +108,8 @@ pub(super) fn record_use(
     if keys.is_none() && password.last_used.is_some_and(|last| now.since(last) < USE_INTERVAL) {
         return;
     }
-    let (directory, id) = (directory.clone(), password.id);
+    let directory = directory.clone();
+    let id = password.id;
     tokio::spawn(async move {
         if let Err(error) = directory.app_password_used(account, id, now, keys).await {
             tracing::debug!(%error, "use of an app password not recorded");

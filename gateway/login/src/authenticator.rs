@@ -355,7 +355,8 @@ impl Authenticator {
             self.shared.finish(attempt.keys, Verification::Right);
             verified
         } else {
-            let (shared, attempt) = (self.shared.clone(), attempt.clone());
+            let shared = self.shared.clone();
+            let attempt = attempt.clone();
             let checked = tokio::spawn(async move { shared.check(&attempt).await });
             checked.await.map_err(|_| LoginError::Unavailable)??
         };
@@ -640,8 +641,8 @@ mod tests {
         /// Stores a new app password, and returns it with its record.
         async fn add_app_password(&self, restrictions: Restrictions) -> (Secret<String>, AppPassword) {
             let password = app_password::generate();
-            let (id, created) =
-                (app_password::id(&password, &restrictions).expect("valid"), Timestamp::now());
+            let id = app_password::id(&password, &restrictions).expect("valid");
+            let created = Timestamp::now();
             let new =
                 AppPassword { id, name: "Phone".into(), created, last_used: None, scram: None, restrictions };
             self.directory.put_app_password(self.ann.id, &new).await.expect("stored");
@@ -886,7 +887,8 @@ mod tests {
     #[tokio::test]
     async fn app_password_works_within_its_restrictions() {
         let fixture = Fixture::new().await;
-        let (now, refused) = (Timestamp::now(), Err(LoginError::AppPasswordNeeded));
+        let now = Timestamp::now();
+        let refused = Err(LoginError::AppPasswordNeeded);
         let later = Some(now.plus(Duration::from_secs(3600)));
         for (protocols, expires, expected) in [
             (vec!["smtp", "imap"], later, Ok(())),

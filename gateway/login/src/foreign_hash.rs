@@ -133,9 +133,12 @@ impl<'a> ForeignHash<'a> {
         if scheme == "PBKDF2" {
             // The format is `$1$salt$rounds$hash`, where `hash` is 20 octets in hexadecimal digits.
             let mut parts = value.strip_prefix("$1$")?.split('$');
-            let (salt, rounds, hash) = (parts.next()?, rounds(parts.next()?)?, hexadecimal(parts.next()?)?);
+            let salt = parts.next()?;
+            let rounds = rounds(parts.next()?)?;
+            let hash = hexadecimal(parts.next()?)?;
             PBKDF2_OCTETS.contains(&hash.len()).then_some(())?;
-            let (algorithm, salt) = (pbkdf2::PBKDF2_HMAC_SHA1, salt.as_bytes().to_vec());
+            let algorithm = pbkdf2::PBKDF2_HMAC_SHA1;
+            let salt = salt.as_bytes().to_vec();
             return Some(Self::Pbkdf2 { algorithm, rounds, salt, hash });
         }
         // Dovecot uses the length of an MD5 value to decide whether it is hexadecimal or base64.
@@ -160,7 +163,8 @@ impl<'a> ForeignHash<'a> {
             "SSHA512" => (&digest::SHA512, true),
             _ => return None,
         };
-        let (length, digest) = (octets.len(), algorithm.output_len());
+        let length = octets.len();
+        let digest = algorithm.output_len();
         (length == digest || is_salted && length > digest).then_some(Self::Digest { algorithm, octets })
     }
 
@@ -170,7 +174,8 @@ impl<'a> ForeignHash<'a> {
         let parameters = parts.next()?;
         let count = parameters.split(',').find_map(|one| one.strip_prefix("i=")).unwrap_or(parameters);
         let mut decode = || BASE64.decode(parts.next()?.replace('.', "+")).ok();
-        let (salt, hash) = (decode()?, decode()?);
+        let salt = decode()?;
+        let hash = decode()?;
         PBKDF2_OCTETS.contains(&hash.len()).then_some(())?;
         Some(Self::Pbkdf2 { algorithm, rounds: rounds(count)?, salt, hash })
     }
@@ -181,7 +186,9 @@ impl<'a> ForeignHash<'a> {
         match self {
             Self::Bcrypt(hash) => bcrypt::verify(password, hash).unwrap_or(false),
             Self::ShaCrypt { is_512, rounds, salt, hash } => {
-                let (password, salt, rounds) = (password.as_bytes(), salt.as_bytes(), *rounds as usize);
+                let password = password.as_bytes();
+                let salt = salt.as_bytes();
+                let rounds = *rounds as usize;
                 let computed = match is_512 {
                     true => Sha512Params::new(rounds)
                         .and_then(|params| sha_crypt::sha512_crypt_b64(password, salt, &params)),

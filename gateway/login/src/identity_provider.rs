@@ -87,7 +87,8 @@ impl IdentityProvider {
     pub(super) fn new(config: IdentityProviderConfig) -> Result<Self, TlsError> {
         let client = ProviderClient::new(config.authority.as_deref())?;
         let introspection = config.introspection.clone().map(Introspection::new);
-        let (keys, last_request) = (ArcSwapOption::empty(), Mutex::default());
+        let keys = ArcSwapOption::empty();
+        let last_request = Mutex::default();
         Ok(Self(Arc::new(Shared { config, client, introspection, keys, last_request })))
     }
 

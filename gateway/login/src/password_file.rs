@@ -11,7 +11,8 @@ use crate::password::PASSWORD_OCTETS;
 /// Returns the password in the file. The file must contain only the password and an optional line ending.
 pub async fn read(path: &Path) -> io::Result<Secret<String>> {
     let file = tokio::fs::File::open(path).await?;
-    let (mut text, max) = (String::new(), PASSWORD_OCTETS);
+    let mut text = String::new();
+    let max = PASSWORD_OCTETS;
     file.take(max as u64 + 3).read_to_string(&mut text).await?;
     let text = Secret::new(text);
     let password = text.expose().strip_suffix('\n').unwrap_or(text.expose());

@@ -78,7 +78,8 @@ pub(super) fn has_source(history: &LoginHistory, source: IpAddr) -> bool {
 /// Removes all stored password hints. Each node does this once after its start, because a node with another
 /// setting or release may have stored hints until then.
 async fn remove_hints(store: &MailStore) {
-    let (mut after, mut hints) = (None, 0);
+    let mut after = None;
+    let mut hints = 0;
     loop {
         match store.remove_password_hints(after.as_ref()).await {
             Ok((removed, next)) => {
@@ -114,7 +115,8 @@ impl RecentLogins {
         credential: Credential,
     ) {
         let source = source.to_canonical();
-        let (key, mut state) = ((account, protocol, source, credential), self.0.lock());
+        let key = (account, protocol, source, credential);
+        let mut state = self.0.lock();
         if state.recorded.contains(&key) {
             return;
         }
@@ -227,14 +229,17 @@ mod tests {
 
     #[tokio::test]
     async fn logins_share_commits_and_repeats_cause_none() {
-        let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let folder = tempfile::tempdir().expect("a folder");
+        let db = Database::new(MemoryEngine::new());
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
         let store = MailStore::new(db.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
         let accounts: Vec<_> = (1..=50).map(|id| (AccountId(id), DomainId(1))).collect();
         store.add_accounts(&accounts).await.expect("made");
         let version = async || db.begin().read_version().await.expect("reads");
-        let (one, other, ann) = (RecentLogins::default(), RecentLogins::default(), AccountId(1));
+        let one = RecentLogins::default();
+        let other = RecentLogins::default();
+        let ann = AccountId(1);
         let log_in = |source: IpAddr| {
             accounts
                 .iter()
@@ -268,7 +273,8 @@ mod tests {
 
     #[tokio::test]
     async fn removal_of_hints_spans_batches_and_keeps_logins() {
-        let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let folder = tempfile::tempdir().expect("a folder");
+        let db = Database::new(MemoryEngine::new());
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
         let store = MailStore::new(db, bodies.await.expect("opens"), MailStoreConfig::default());

@@ -292,7 +292,9 @@ fn scram_step(message: Option<(Option<String>, String, scram::Request)>) -> Step
 /// Parses `[authzid] NUL authcid NUL passwd` (RFC 4616 §2).
 fn plain(message: &[u8]) -> Option<Credentials> {
     let mut parts = message.split(|octet| *octet == 0);
-    let (authorization_id, login, password) = (parts.next()?, parts.next()?, parts.next()?);
+    let authorization_id = parts.next()?;
+    let login = parts.next()?;
+    let password = parts.next()?;
     if parts.next().is_some() {
         return None;
     }

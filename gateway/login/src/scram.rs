@@ -85,7 +85,9 @@ impl ClientFirst {
         // message is refused.
         let (login, rest) = bare.strip_prefix("n=")?.split_once(',')?;
         let nonce = rest.strip_prefix("r=")?.split(',').next().filter(|nonce| !nonce.is_empty())?;
-        let (login, nonce, bare) = (unescape(login)?, nonce.to_owned(), bare.to_owned());
+        let login = unescape(login)?;
+        let nonce = nonce.to_owned();
+        let bare = bare.to_owned();
         Some(Self { authorization_id, login, nonce, bare, bound })
     }
 }
@@ -233,7 +235,8 @@ mod tests {
 
     #[test]
     fn channel_binding_cannot_be_removed_or_moved() {
-        let (bound, other) = (ChannelBinding::TlsExporter([7; 32]), ChannelBinding::TlsExporter([8; 32]));
+        let bound = ChannelBinding::TlsExporter([7; 32]);
+        let other = ChannelBinding::TlsExporter([8; 32]);
         let message = "p=tls-exporter,,n=user,r=x";
         for (first, binding, is_valid) in [
             ("n,,n=user,r=x", ChannelBinding::NotUsed, true),

@@ -378,7 +378,8 @@ mod tests {
 
     #[test]
     fn five_failures_lock_login_for_fifteen_minutes() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         for password in 0..5 {
             assert_eq!(fail(&mut throttle, attempt(1, 1, password), now), Decision::Verify);
         }
@@ -390,7 +391,8 @@ mod tests {
 
     #[test]
     fn repeated_wrong_password_counts_once() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         assert_eq!(fail(&mut throttle, attempt(1, 1, 0), now), Decision::Verify);
         for _ in 0..100 {
             assert_eq!(fail(&mut throttle, attempt(1, 1, 0), now), Decision::RepeatedFailure);
@@ -409,7 +411,8 @@ mod tests {
 
     #[test]
     fn parallel_attempts_respect_failure_limit() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         let verdicts = (0..8).map(|password| throttle.begin(attempt(1, 1, password), now));
         let admitted = verdicts.filter(|verdict| *verdict == Decision::Verify).count();
         assert_eq!(admitted, LOGIN_FAILURES);
@@ -423,7 +426,8 @@ mod tests {
 
     #[test]
     fn known_source_may_fail_more_often() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         assert_eq!(throttle.begin(attempt(1, 1, 0), now), Decision::Verify);
         throttle.finish(attempt(1, 1, 0), Verification::Right, now);
         for password in 1..=LOGIN_FAILURES_KNOWN_SOURCE as u64 {
@@ -437,7 +441,8 @@ mod tests {
 
     #[test]
     fn password_spraying_locks_source_except_known_logins() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         assert_eq!(throttle.begin(attempt(1000, 1, 0), now), Decision::Verify);
         throttle.finish(attempt(1000, 1, 0), Verification::Right, now);
         for login in 0..SOURCE_FAILURES as u64 {
@@ -457,7 +462,8 @@ mod tests {
 
     #[test]
     fn spraying_from_many_subnets_locks_their_network() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         let from_subnet = |login: u64, subnet: u64| AttemptKeys {
             sources: [Some((key(subnet), 1)), Some((key(1 << 40), 4)), Some((key(1 << 41), 8))],
             ..attempt(login, subnet, 0)
@@ -470,7 +476,8 @@ mod tests {
 
     #[test]
     fn parallel_logins_behind_one_address_are_allowed() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         for login in 0..3 * SOURCE_FAILURES as u64 {
             assert_eq!(throttle.begin(attempt(login, 1, 0), now), Decision::Verify);
         }
@@ -483,7 +490,8 @@ mod tests {
 
     #[test]
     fn successful_logins_never_lock_source() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         for login in 0..10 * SOURCE_FAILURES as u64 {
             assert_eq!(throttle.begin(attempt(login, 1, 0), now), Decision::Verify);
             throttle.finish(attempt(login, 1, 0), Verification::Right, now);
@@ -492,7 +500,8 @@ mod tests {
 
     #[test]
     fn throttle_memory_stays_within_limit() {
-        let (mut throttle, start) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let start = Instant::now();
         for number in 0..500_000u64 {
             let now = start + Duration::from_millis(number * 3_600_000 / 500_000);
             fail(&mut throttle, attempt(number, number, 0), now);
@@ -517,7 +526,8 @@ mod tests {
 
     #[test]
     fn sources_rank_by_their_other_unsuccessful_attempts() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         let mut failures = |attempt, outcome, minutes: u32| {
             run(&mut throttle, attempt, outcome, now + minutes * MINUTE).failures
         };
@@ -537,7 +547,8 @@ mod tests {
 
     #[test]
     fn last_right_password_ranks_first_from_new_sources() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         let mut is_likely =
             |attempt, outcome| run(&mut throttle, attempt, outcome, now).likelihood == Likelihood::Likely;
         assert!(!is_likely(attempt(1, 1, 7), Verification::Right));
@@ -550,7 +561,8 @@ mod tests {
 
     #[test]
     fn evicted_attempts_allow_no_further_guesses() {
-        let (mut throttle, now) = (Throttle::new(), Instant::now());
+        let mut throttle = Throttle::new();
+        let now = Instant::now();
         run(&mut throttle, attempt(0, 1, 7), Verification::Right, now);
         for password in 0..LOGIN_FAILURES as u64 {
             run(&mut throttle, attempt(0, 2, password), Verification::Evicted, now);

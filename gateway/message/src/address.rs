@@ -53,7 +53,8 @@ pub fn parse(value: &[u8]) -> Vec<HeaderAddress<'static>> {
 /// Parses an address list. If `joins` is set, an encoded word is treated as one word, even if it contains
 /// special characters such as `,` or `@`.
 fn read(value: &[u8], joins: bool) -> Vec<HeaderAddress<'static>> {
-    let (item, list) = (Item::default(), Vec::new());
+    let item = Item::default();
+    let list = Vec::new();
     let mut parser = Parser { rest: value, joins, item, in_group: false, unbalanced: 0, list };
     while parser.list.len() < HEADER_ADDRESSES && parser.step() {}
     parser.finish_item();
@@ -239,7 +240,8 @@ impl Parser<'_> {
             let name = name.or(comment).map(Cow::Owned);
             self.list.push(HeaderAddress { name, route: None, mailbox: Some(mailbox), host: Some(host) });
         } else if !item.phrase.is_empty() {
-            let (mailbox, host) = (Some(Cow::Owned(item.phrase)), Some(Cow::Borrowed(&b""[..])));
+            let mailbox = Some(Cow::Owned(item.phrase));
+            let host = Some(Cow::Borrowed(&b""[..]));
             self.list.push(HeaderAddress { name: comment.map(Cow::Owned), route: None, mailbox, host });
         }
     }
@@ -283,7 +285,9 @@ fn angle_length(inner: &[u8], unbalanced: &mut usize) -> usize {
 /// Removes white space, comments and quoting. Also returns the position of the last unquoted `@` in the
 /// result.
 fn plain_addr_spec(mut rest: &[u8]) -> (Vec<u8>, Option<usize>) {
-    let (mut text, mut at_sign, mut unbalanced) = (Vec::with_capacity(rest.len()), None, 0);
+    let mut text = Vec::with_capacity(rest.len());
+    let mut at_sign = None;
+    let mut unbalanced = 0;
     while let Some((first, after)) = rest.split_first() {
         let token = match first {
             b'"' if unbalanced < UNBALANCED => quoted_string(rest),
@@ -363,7 +367,8 @@ pub(super) fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
 /// comment. Returns `None` if the comment is not closed.
 pub(super) fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut text = Vec::new();
-    let (mut depth, mut position) = (1usize, 1);
+    let mut depth = 1usize;
+    let mut position = 1;
     loop {
         match *octets.get(position)? {
             b')' if depth == 1 => return Some((text.trim_ascii().to_vec(), &octets[position + 1..])),

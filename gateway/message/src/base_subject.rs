@@ -25,7 +25,8 @@ impl BaseSubject {
                 other => spaced.push(other),
             }
         }
-        let (mut rest, mut is_reply) = (&spaced[..], false);
+        let mut rest = &spaced[..];
+        let mut is_reply = false;
         loop {
             // Step 2.
             rest = rest.trim_end_matches(' ');

@@ -39,7 +39,8 @@ impl HeaderChanges {
 /// Bcc and Resent-Bcc (RFC 5322 §3.6.3). Also removes an mbox separator (`From …`) in the first line.
 pub fn clean_up(message: &[u8], host: &str, now: Timestamp) -> HeaderChanges {
     let section = &message[..header::length(message)];
-    let (mut has_date, mut has_id) = (false, false);
+    let mut has_date = false;
+    let mut has_id = false;
     let mut kept = Vec::new();
     let mut from = 0;
     // `From : a@x` is a valid field (RFC 5322 §4.5), not an mbox separator.

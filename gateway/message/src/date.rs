@@ -7,7 +7,8 @@ use sterna_storage_types::calendar::{DateTime, Day};
 /// Formats a time in UTC: `Sun, 22 Nov 2026 02:38:00 +0000`.
 pub fn rfc5322(time: Timestamp) -> String {
     let DateTime { day, hour, minute, second } = DateTime::from_timestamp(time);
-    let (weekday, month) = (day.weekday_name(), day.month_name());
+    let weekday = day.weekday_name();
+    let month = day.month_name();
     format!("{weekday}, {} {month} {:04} {hour:02}:{minute:02}:{second:02} +0000", day.day, day.year)
 }
 

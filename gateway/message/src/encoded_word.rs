@@ -72,7 +72,8 @@ fn encoded_word(octets: &[u8]) -> Option<(Word<'_>, &[u8])> {
     let inner = octets.strip_prefix(b"=?")?;
     let inner = &inner[..inner.len().min(WORD_OCTETS)];
     let charset_end = memchr::memchr(b'?', inner)?;
-    let (charset, after) = (&inner[..charset_end], &inner[charset_end + 1..]);
+    let charset = &inner[..charset_end];
+    let after = &inner[charset_end + 1..];
     let [kind, b'?', text @ ..] = after else { return None };
     let end = memchr::memmem::find(text, b"?=")?;
     let decoded = match kind.to_ascii_lowercase() {

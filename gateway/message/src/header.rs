@@ -74,7 +74,8 @@ impl<'a> Iterator for Fields<'a> {
 
     fn next(&mut self) -> Option<Field<'a>> {
         while self.offset < self.section.len() {
-            let (start, rest) = (self.offset, &self.section[self.offset..]);
+            let start = self.offset;
+            let rest = &self.section[self.offset..];
             if matches!(rest, [b'\n', ..] | [b'\r', b'\n', ..]) {
                 return None;
             }

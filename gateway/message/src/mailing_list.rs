@@ -74,7 +74,8 @@ impl MailingList<'_> {
             return None;
         }
         let has_reply_to = header::fields(section).any(|field| field.is("Reply-To"));
-        let (mut adapted, mut copied) = (Vec::with_capacity(message.len() + 512), 0);
+        let mut adapted = Vec::with_capacity(message.len() + 512);
+        let mut copied = 0;
         for field in header::fields(section) {
             let is_from = is_author && field.is("From");
             if !is_from && !is_foreign(&field) {
@@ -98,7 +99,8 @@ impl MailingList<'_> {
             name.as_deref().filter(|name| !name.is_empty()).or(mailbox.as_deref()).unwrap_or_default();
         let list = if self.name.is_empty() { self.address.local_part() } else { self.name };
         let shown = [author, b" via ", list.as_bytes()].concat();
-        let (local, host) = (self.address.local_part().as_bytes(), self.address.domain().as_str().as_bytes());
+        let local = self.address.local_part().as_bytes();
+        let host = self.address.domain().as_str().as_bytes();
         seven_bit::write_field(b"From", &seven_bit::mailbox(Some(&shown), local, host), out);
         let value = from.value.strip_suffix(b"\r").unwrap_or(from.value);
         let names: &[&[u8]] =

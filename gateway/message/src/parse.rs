@@ -205,7 +205,8 @@ impl<'a> Parser<'a, '_> {
     fn delimiter_at(&self, start: usize) -> Option<Delimiter> {
         let rest = self.message[start..].strip_prefix(b"--")?;
         let end = memchr::memchr(b'\n', rest).map_or(rest.len(), |end| end + 1);
-        let (text, line) = (rest[..end].trim_ascii_end(), start..start + 2 + end);
+        let text = rest[..end].trim_ascii_end();
+        let line = start..start + 2 + end;
         let mut best: Option<(usize, Delimiter)> = None;
         for (level, open) in self.open.iter().enumerate().rev() {
             let boundary = open.boundary.as_ref();

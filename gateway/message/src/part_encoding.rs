@@ -30,7 +30,8 @@ pub(super) fn rewrite(
 ) -> Vec<u8> {
     let (structure, _) = parse::parse(message);
     let mut out = Vec::with_capacity(message.len() + message.len() / 2);
-    let (mut copied, mut signed_until) = (0, 0);
+    let mut copied = 0;
+    let mut signed_until = 0;
     let mut is_message = true;
     for part in structure.parts() {
         let [section, body] = [&part.header, &part.body].map(as_usize);
@@ -96,7 +97,9 @@ fn encode_body(
 
 /// Counts the octets that [`quoted_printable`] escapes, except for hyphens after soft line breaks.
 fn count_escapes(content: &[u8]) -> usize {
-    let (mut rest, mut starts_line, mut count) = (content, true, 0);
+    let mut rest = content;
+    let mut starts_line = true;
+    let mut count = 0;
     while let Some((octet, after)) = rest.split_first() {
         if let Some(next) = rest.strip_prefix(b"\r\n") {
             (rest, starts_line) = (next, true);
@@ -132,7 +135,8 @@ fn base64(content: &[u8]) -> Vec<u8> {
 /// Encodes as quoted-printable (RFC 2045 §6.7). Each CRLF stays a line end; a bare CR or LF is escaped.
 fn quoted_printable(content: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(content.len() + content.len() / 8);
-    let (mut rest, mut column) = (content, 0);
+    let mut rest = content;
+    let mut column = 0;
     while let Some((octet, after)) = rest.split_first() {
         if let Some(next) = rest.strip_prefix(b"\r\n") {
             out.extend_from_slice(b"\r\n");

@@ -58,7 +58,9 @@ pub fn received(facts: &Received<'_>) -> String {
         line.push_str(")\r\n\t");
         line.insert_str("Received: ".len(), "from ");
     }
-    let (by, with, id) = (facts.by, facts.with, facts.id);
+    let by = facts.by;
+    let with = facts.with;
+    let id = facts.id;
     // Writing to a String cannot fail.
     let _ = write!(line, "by {by} with {with} id {id}");
     if let Some(tls) = facts.tls {

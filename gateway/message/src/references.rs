@@ -31,7 +31,9 @@ pub fn message_ids(value: &[u8]) -> impl Iterator<Item = String> {
 /// Reads up to the closing bracket. Returns the identifier and the number of octets read. The identifier is
 /// empty if the bracket is missing.
 fn read_id(octets: &[u8]) -> (Vec<u8>, usize) {
-    let (mut id, mut quoted, mut escaped) = (Vec::new(), false, false);
+    let mut id = Vec::new();
+    let mut quoted = false;
+    let mut escaped = false;
     for (at, octet) in octets.iter().enumerate() {
         match octet {
             b' ' | b'\t' | b'\r' | b'\n' | 0 => {}

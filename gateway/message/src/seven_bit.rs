@@ -106,7 +106,8 @@ fn decoded(value: &[u8]) -> String {
 /// Encodes the non-ASCII words of a text. Consecutive non-ASCII words are encoded together, since decoders
 /// drop the space between two encoded words (RFC 2047 §6.2).
 fn text(text: &str) -> Vec<String> {
-    let (mut tokens, mut run) = (Vec::new(), String::new());
+    let mut tokens = Vec::new();
+    let mut run = String::new();
     for word in text.split(' ').filter(|word| !word.is_empty()) {
         if word.is_ascii() && !word.starts_with("=?") {
             tokens.extend(encoded_words(&std::mem::take(&mut run)));

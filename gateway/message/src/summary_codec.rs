@@ -96,8 +96,12 @@ fn read_envelope<'a>(reader: &mut Reader<'a>) -> Option<ImapEnvelope<'a>> {
     let present = reader.octet()?;
     let mut list =
         |bit: u8| if present >> bit & 1 == 1 { reader.list(read_address) } else { Some(Vec::new()) };
-    let (from, sender, reply_to) = (list(0)?, list(1)?, list(2)?);
-    let (to, cc, bcc) = (list(3)?, list(4)?, list(5)?);
+    let from = list(0)?;
+    let sender = list(1)?;
+    let reply_to = list(2)?;
+    let to = list(3)?;
+    let cc = list(4)?;
+    let bcc = list(5)?;
     Some(ImapEnvelope { date, subject, from, sender, reply_to, to, cc, bcc, in_reply_to, message_id })
 }
 
@@ -167,7 +171,8 @@ fn put_part(out: &mut Vec<u8>, part: &Part<'_>) {
 }
 
 fn read_part<'a>(reader: &mut Reader<'a>) -> Option<Part<'a>> {
-    let (media_type, media_subtype) = (reader.text()?, reader.text()?);
+    let media_type = reader.text()?;
+    let media_subtype = reader.text()?;
     let parameters = read_parameters(reader)?;
     let [id, description, md5, location] = read_texts(reader)?;
     let encoding = read_encoding(reader)?;
@@ -179,7 +184,8 @@ fn read_part<'a>(reader: &mut Reader<'a>) -> Option<Part<'a>> {
     let start = reader.number()?;
     let middle = start.checked_add(reader.number()?)?;
     let end = middle.checked_add(reader.number()?)?;
-    let (lines, descendants) = (reader.number()?, u32::try_from(reader.number()?).ok()?);
+    let lines = reader.number()?;
+    let descendants = u32::try_from(reader.number()?).ok()?;
     let kind = match reader.octet()? {
         0 => Kind::Text,
         1 => Kind::Leaf,
@@ -187,7 +193,8 @@ fn read_part<'a>(reader: &mut Reader<'a>) -> Option<Part<'a>> {
         3 => Kind::Message(Box::new(read_envelope(reader)?)),
         _ => return None,
     };
-    let (header, body) = (start..middle, middle..end);
+    let header = start..middle;
+    let body = middle..end;
     Some(Part {
         kind,
         media_type,

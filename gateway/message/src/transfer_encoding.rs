@@ -242,7 +242,8 @@ mod tests {
             for encoding in [Encoding::Base64, Encoding::QuotedPrintable, Encoding::SevenBit] {
                 let whole = decode_part(&encoding, &octets).expect("known");
                 let mut decoder = Decoder::new(&encoding).expect("known");
-                let (mut rest, mut out) = (&octets[..], Vec::new());
+                let mut rest = &octets[..];
+                let mut out = Vec::new();
                 for cut in cuts.iter().cycle() {
                     let (piece, after) = rest.split_at((*cut).min(rest.len()));
                     decoder.push(piece, &mut out);

@@ -26,7 +26,8 @@ impl BodyView {
         let is_leaf = |(_, part): &(usize, &Part<'_>)| matches!(part.kind, Kind::Text | Kind::Leaf);
         let leaves = parts.all().iter().enumerate().filter(is_leaf);
         let encoded: usize = leaves.clone().map(|(_, part)| part.octets() as usize).sum();
-        let (octets, count) = (PartView::text_capacity(encoded, SIEVE_BODY_OCTETS), leaves.clone().count());
+        let octets = PartView::text_capacity(encoded, SIEVE_BODY_OCTETS);
+        let count = leaves.clone().count();
         meter.hold(Held::Body, octets + count * size_of::<(usize, Range<usize>)>())?;
         let mut view = Self { text: String::with_capacity(octets), parts: Vec::with_capacity(count) };
         for (position, part) in leaves {

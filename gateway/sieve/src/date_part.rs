@@ -26,7 +26,8 @@ pub(super) fn date_part(time: Timestamp, zone: i32, part: &str) -> Option<String
     let Day { year, month, day: day_of_month } = day;
     let date = || format!("{year:04}-{month:02}-{day_of_month:02}");
     let clock = || format!("{hour:02}:{minute:02}:{second:02}");
-    let (sign, minutes) = (if zone < 0 { '-' } else { '+' }, zone.abs());
+    let sign = if zone < 0 { '-' } else { '+' };
+    let minutes = zone.abs();
     let offset = |separator: &str| format!("{sign}{:02}{separator}{:02}", minutes / 60, minutes % 60);
     Some(match part.to_ascii_lowercase().as_str() {
         "year" => format!("{year:04}"),
@@ -41,7 +42,8 @@ pub(super) fn date_part(time: Timestamp, zone: i32, part: &str) -> Option<String
         "iso8601" if zone == 0 => format!("{}T{}Z", date(), clock()),
         "iso8601" => format!("{}T{}{}", date(), clock(), offset(":")),
         "std11" => {
-            let (weekday, month) = (day.weekday_name(), day.month_name());
+            let weekday = day.weekday_name();
+            let month = day.month_name();
             format!("{weekday}, {day_of_month:02} {month} {year:04} {} {}", clock(), offset(""))
         }
         "zone" => offset(""),

@@ -87,7 +87,9 @@ impl<'m> HeaderView<'m> {
                     entries.push(text(&section[end..field.offset]));
                 }
                 end = field.offset + field.raw.len();
-                let (name, value, raw) = (field.name.into(), field.value.into(), field.raw.into());
+                let name = field.name.into();
+                let value = field.value.into();
+                let raw = field.raw.into();
                 entries.push(Entry { name, value, raw });
             }
             let rest =
@@ -111,7 +113,8 @@ impl<'m> HeaderView<'m> {
         match edit {
             HeaderEdit::Add { last, name, value } => {
                 let raw = format!("{name}: {value}\r\n").into_bytes();
-                let (name, value) = (name.clone().into_bytes(), value.clone().into_bytes());
+                let name = name.clone().into_bytes();
+                let value = value.clone().into_bytes();
                 let entry = Entry { name: name.into(), value: value.into(), raw: raw.into() };
                 self.entries.insert(if *last { self.entries.len() } else { 0 }, entry);
             }

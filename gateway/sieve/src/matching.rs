@@ -167,7 +167,8 @@ pub(super) fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> O
     // The last `*` so far: its index in `elements` and its index in `found`. After a mismatch, that `*` takes
     // one more character.
     let mut last_star: Option<(usize, usize)> = None;
-    let (mut at, mut element) = (0, 0);
+    let mut at = 0;
+    let mut element = 0;
     loop {
         match (elements.get(element), character(at)) {
             (Some(Element::Any), _) => {

@@ -32,7 +32,8 @@ impl<'m> PartView<'m> {
         for room in [USUAL_PARTS, MIME_PARTS + 1] {
             meter.work(message.len() / 8)?;
             meter.hold(Held::Parts, room * size_of::<Part<'_>>())?;
-            let (parts, charged) = (Cell::new(0), Cell::new(Ok(())));
+            let parts = Cell::new(0);
+            let charged = Cell::new(Ok(()));
             let admit = |section: &[u8]| {
                 parts.set(parts.get() + 1);
                 let work = meter.work(256 + section.len() / 2);
@@ -93,7 +94,8 @@ impl<'m> PartView<'m> {
         let encoded = self.message.get(part.body.start as usize..part.body.end as usize).unwrap_or_default();
         let name = part.parameter("charset").unwrap_or_default();
         let mut transfer = Decoder::new(&part.encoding).unwrap_or_else(Decoder::identity);
-        let (mut octets, mut decoder) = (Vec::new(), None);
+        let mut octets = Vec::new();
+        let mut decoder = None;
         meter.check(4096 + 12 * encoded.len().min(PIECE_OCTETS))?;
         let mut pieces = encoded.chunks(PIECE_OCTETS).peekable();
         while let Some(piece) = pieces.next() {

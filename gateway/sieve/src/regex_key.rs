@@ -199,7 +199,8 @@ mod tests {
         ];
         for pattern in patterns {
             for comparator in [Comparator::Octet, Comparator::AsciiCasemap] {
-                let (mut compiled, name) = (None, &pattern[..pattern.len().min(40)]);
+                let mut compiled = None;
+                let name = &pattern[..pattern.len().min(40)];
                 let used =
                     allocation_counter::measure(|| compiled = RegexKey::compile(pattern, comparator).ok());
                 assert!(

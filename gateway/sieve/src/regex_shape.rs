@@ -58,7 +58,9 @@ impl Reader<'_> {
     /// Reads the whole pattern, and returns its width.
     fn width(&mut self) -> usize {
         // The widths of the enclosing groups so far, of the current group, and of its last item.
-        let (mut outer, mut width, mut last) = (Vec::new(), 0_usize, 0_usize);
+        let mut outer = Vec::new();
+        let mut width = 0_usize;
+        let mut last = 0_usize;
         // The first character of the current run of literals. A search is at several places of such a run
         // only if that character recurs in it.
         let mut first: Option<char> = None;
@@ -116,7 +118,8 @@ impl Reader<'_> {
 
     /// Reads the rest of `{n,m}`, and returns the greater number.
     fn count(&mut self) -> usize {
-        let (mut greatest, mut number) = (1, 0_usize);
+        let mut greatest = 1;
+        let mut number = 0_usize;
         for character in self.rest.by_ref().take_while(|one| *one != '}') {
             match character.to_digit(10) {
                 Some(digit) => number = number.saturating_mul(10).saturating_add(digit as usize),
@@ -131,7 +134,10 @@ impl Reader<'_> {
     /// Reads the rest of a class in brackets.
     fn class(&mut self) {
         // Case is folded once for each pair of brackets, and for each operator between sets.
-        let (mut depth, mut folds, mut is_wide, mut previous) = (1_usize, 1, false, '[');
+        let mut depth = 1_usize;
+        let mut folds = 1;
+        let mut is_wide = false;
+        let mut previous = '[';
         self.rest.next_if_eq(&'^');
         self.rest.next_if_eq(&']');
         while depth > 0 {

@@ -67,7 +67,9 @@ impl Template {
 
     /// Finds the references to variables. Text that looks like a reference but is invalid stays as it is.
     pub(super) fn parse(source: String) -> Self {
-        let (mut pieces, mut literal, mut rest) = (Vec::new(), String::new(), source.as_str());
+        let mut pieces = Vec::new();
+        let mut literal = String::new();
+        let mut rest = source.as_str();
         while let Some(start) = rest.find("${") {
             literal.push_str(&rest[..start]);
             let inner = &rest[start + 2..];
@@ -101,7 +103,8 @@ impl Template {
 
 /// Replaces `${hex:…}` and `${unicode:…}`. Fails for a number that is not a Unicode character.
 pub(super) fn decode_characters(source: &str) -> Result<String, String> {
-    let (mut text, mut rest) = (Vec::with_capacity(source.len()), source);
+    let mut text = Vec::with_capacity(source.len());
+    let mut rest = source;
     while let Some(start) = rest.find("${") {
         text.extend_from_slice(&rest.as_bytes()[..start]);
         let inner = &rest[start + 2..];

@@ -66,7 +66,8 @@ pub async fn serve<P: Policy>(context: ServerContext, connection: Connection, po
     if let Some(mechanisms) = policy.mechanisms(&connection.stream) {
         session.offer_mechanisms(mechanisms);
     }
-    let (input, memory) = (BytesMut::new(), context.budget.empty_reservation());
+    let input = BytesMut::new();
+    let memory = context.budget.empty_reservation();
     let mut dialogue = ServerConnection { context, connection, policy, peer, session, input, memory };
     while let Flow::On = dialogue.step().await {}
     let goodbye = dialogue.connection.stream.shutdown();

@@ -146,7 +146,8 @@ fn envelope(message: &ReceivedMessage<()>) -> String {
 }
 
 fn unescaped(text: &str) -> Vec<u8> {
-    let (mut octets, mut rest) = (Vec::new(), text.chars());
+    let mut octets = Vec::new();
+    let mut rest = text.chars();
     while let Some(character) = rest.next() {
         match (character, character == '\\') {
             (_, true) => match rest.next() {
@@ -168,7 +169,9 @@ fn unescaped(text: &str) -> Vec<u8> {
 /// Runs a transcript, passing at most `piece` octets to the session at once.
 fn play(path: &Path, piece: usize) {
     let text = std::fs::read_to_string(path).expect("a readable transcript");
-    let (mut role, mut channel, mut memory) = (Role::Mx, ChannelSecurity::Plain, usize::MAX);
+    let mut role = Role::Mx;
+    let mut channel = ChannelSecurity::Plain;
+    let mut memory = usize::MAX;
     let mut player: Option<Player> = None;
     let mut pending = Vec::new();
     let mut message: Option<std::vec::IntoIter<String>> = None;

@@ -52,8 +52,10 @@ pub struct ReportedPolicy {
 
 impl ReportedPolicy {
     fn of(applied: &AppliedPolicy) -> Option<Self> {
-        let (domain, record) = (applied.domain.clone(), &applied.record);
-        let (is_dkim_strict, is_spf_strict) = (record.is_dkim_strict, record.is_spf_strict);
+        let domain = applied.domain.clone();
+        let record = &applied.record;
+        let is_dkim_strict = record.is_dkim_strict;
+        let is_spf_strict = record.is_spf_strict;
         record.wants_reports.then_some(Self { domain, is_dkim_strict, is_spf_strict })
     }
 }

@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn breaker_closes_after_test_message() {
-        let (breaker, start) = (CircuitBreaker::default(), Instant::now());
+        let breaker = CircuitBreaker::default();
+        let start = Instant::now();
         let failures: Vec<bool> = (0..FILTER_FAILURES + 1).map(|_| breaker.failed(start)).collect();
         assert_eq!(failures.iter().filter(|opens| **opens).count(), 1);
         assert_eq!(breaker.permit(start), Permit::Skip);

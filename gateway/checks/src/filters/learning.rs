@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn moves_to_and_from_junk_are_lessons() {
-        let (junk, trash) = (Some(SpecialUse::Junk), Some(SpecialUse::Trash));
+        let junk = Some(SpecialUse::Junk);
+        let trash = Some(SpecialUse::Trash);
         for (from, to, class) in [
             (None, junk, Some(Class::Spam)),
             (trash, junk, Some(Class::Spam)),

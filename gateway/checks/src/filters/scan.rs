@@ -126,7 +126,8 @@ impl Filter {
                 Some(result)
             }
             Err(error) => {
-                let (filter, id) = (self.protocol.name(), request.id);
+                let filter = self.protocol.name();
+                let id = request.id;
                 tracing::warn!(filter, id, %error, "message not scanned");
                 if self.breaker.failed(Instant::now()) {
                     tracing::warn!(filter, "filter unavailable, circuit breaker open");

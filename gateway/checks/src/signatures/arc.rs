@@ -126,7 +126,8 @@ fn verify_sets(
         if let Some(own) = covered.last_mut() {
             own.1 = &unsigned;
         }
-        let (seal, mut covered) = (&set.seal, covered.into_iter());
+        let seal = &set.seal;
+        let mut covered = covered.into_iter();
         let verified =
             key?.key.p.verify(&mut covered, &seal.value, Canonicalization::Relaxed, seal.algorithm);
         verified.map_err(|_| SignatureResult::Fail("seal broken"))?;

@@ -42,7 +42,8 @@ pub async fn verify(
     }
     let keys = join_all(parsed.into_iter().map(async |(offset, parsed)| match parsed {
         Ok(signature) => {
-            let (domain, selector) = (&signature.domain, &signature.selector);
+            let domain = &signature.domain;
+            let selector = &signature.selector;
             let key = public_key::fetch(resolver, domain, selector, signature.algorithm, deadline).await;
             let key = key.and_then(|key| check_identity(&signature, key));
             (offset, Ok(signature), key)

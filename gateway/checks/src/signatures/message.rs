@@ -76,7 +76,8 @@ impl<'a> SignedMessage<'a> {
     /// Returns the fields that a signature covers. Fields with the same name are taken from the bottom up
     /// (RFC 6376 §5.4.2).
     fn signed_fields(&self, names: &[String]) -> Vec<RawField<'a>> {
-        let (mut signed, mut used) = (Vec::new(), HashMap::new());
+        let mut signed = Vec::new();
+        let mut used = HashMap::new();
         for name in names {
             let fields = self.fields(name);
             let count: &mut usize = used.entry(name.as_str()).or_default();

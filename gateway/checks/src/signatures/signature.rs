@@ -85,7 +85,8 @@ impl Signature {
         let number = |name: &str| {
             tags.compact(name).map(|value| value.parse::<u64>().ok().ok_or(malformed)).transpose()
         };
-        let (signed_at, expires) = (number("t")?, number("x")?);
+        let signed_at = number("t")?;
+        let expires = number("x")?;
         if let Some(expires) = expires {
             if signed_at.is_some_and(|signed_at| signed_at > expires) {
                 return Err(malformed);

@@ -101,7 +101,10 @@ pub(crate) fn parse_any(text: &[u8]) {
     let _ = is_spf(text);
     let Ok(record) = Record::parse(text) else { return };
     let client = IpAddr::from([192, 0, 2, 1]);
-    let (sender, domain, helo_name, client_name) = ("a.b@x.test", "x.test", "mx", "unknown");
+    let sender = "a.b@x.test";
+    let domain = "x.test";
+    let helo_name = "mx";
+    let client_name = "unknown";
     let targets = record.directives.iter().filter_map(|directive| match &directive.mechanism {
         Mechanism::Include(target) | Mechanism::Exists(target) => Some(target),
         _ => None,

@@ -38,7 +38,8 @@ impl MacroString {
     /// Parses text that may contain macros. Returns `None` on a syntax error. The letters `c`, `r` and `t`
     /// count as syntax errors. They are allowed only in explanations, which this server never fetches.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let (mut parts, mut rest) = (Vec::new(), text);
+        let mut parts = Vec::new();
+        let mut rest = text;
         while let Some(percent) = rest.find('%') {
             parts.push(Part::Literal(rest[..percent].to_owned()));
             rest = &rest[percent + 1..];

@@ -79,7 +79,9 @@ impl Record {
             return Err(SyntaxError);
         }
         let text = std::str::from_utf8(text).map_err(|_| SyntaxError)?;
-        let (mut directives, mut redirect, mut has_explanation) = (Vec::new(), None, false);
+        let mut directives = Vec::new();
+        let mut redirect = None;
+        let mut has_explanation = false;
         for term in text.split(' ').filter(|term| !term.is_empty()) {
             let Some((name, value)) = modifier(term) else {
                 directives.push(directive(term).ok_or(SyntaxError)?);
@@ -120,7 +122,8 @@ fn directive(term: &str) -> Option<Directive> {
         _ => (Qualifier::Pass, term),
     };
     let end = rest.find([':', '/']).unwrap_or(rest.len());
-    let (name, argument) = (rest[..end].to_ascii_lowercase(), &rest[end..]);
+    let name = rest[..end].to_ascii_lowercase();
+    let argument = &rest[end..];
     let required = || MacroString::parse_domain(argument.strip_prefix(':')?);
     let mechanism = match name.as_str() {
         "all" if argument.is_empty() => Mechanism::All,
@@ -153,7 +156,8 @@ fn optional_domain(argument: &str) -> Option<Option<MacroString>> {
 /// Splits the prefix lengths off the end: `/24`, `//64` or `/24//64`.
 fn prefix_lengths(argument: &str) -> Option<(&str, PrefixLengths)> {
     let is_number = |text: &str| text.bytes().all(|one| one.is_ascii_digit());
-    let (mut rest, mut lengths) = (argument, PrefixLengths { v4: 32, v6: 128 });
+    let mut rest = argument;
+    let mut lengths = PrefixLengths { v4: 32, v6: 128 };
     if let Some((before, length)) = rest.rsplit_once("//")
         && is_number(length)
     {

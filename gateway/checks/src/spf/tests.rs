@@ -49,7 +49,8 @@ fn zones(scenario: &Value) -> TestNames {
 #[tokio::test]
 async fn openspf_suite_passes() {
     let suite: Vec<Value> = serde_json::from_str(SUITE).expect("the suite");
-    let (mut count, mut wrong) = (0, Vec::new());
+    let mut count = 0;
+    let mut wrong = Vec::new();
     for scenario in &suite {
         let resolver = zones(scenario).resolver().await;
         for (id, test) in scenario["tests"].as_object().expect("tests") {

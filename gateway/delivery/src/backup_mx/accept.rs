@@ -38,7 +38,8 @@ pub(super) struct Inner {
 impl BackupMx {
     /// Creates a backup MX. Hand-overs that continue after the SMTP reply run as tasks of `drain`.
     pub fn new(store: HoldingStore, primary: Primary, budget: Budget, drain: Drain) -> Self {
-        let (in_progress, held) = (HandOvers::default(), Notify::new());
+        let in_progress = HandOvers::default();
+        let held = Notify::new();
         Self { inner: Arc::new(Inner { store, primary, budget, drain, in_progress, held }) }
     }
 

@@ -30,7 +30,8 @@ pub async fn merge_queue(
     (here, queue): (&Primary, &Queue),
     is_dry_run: bool,
 ) -> Result<MergedQueue> {
-    let (mut merged, mut after) = (MergedQueue::default(), None);
+    let mut merged = MergedQueue::default();
+    let mut after = None;
     loop {
         let entries = former.queued(after, HAND_OVER_BATCH).await?;
         let Some(last) = entries.last() else { return Ok(merged) };

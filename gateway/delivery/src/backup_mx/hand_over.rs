@@ -70,7 +70,9 @@ impl BackupMx {
     /// Hands over all messages that the store holds now, and returns their number. Stops early if an error
     /// would also affect the remaining messages.
     pub(super) async fn hand_over_held(&self) -> Result<u64> {
-        let (mut after, mut count, mut postponed) = (None, 0, 0);
+        let mut after = None;
+        let mut count = 0;
+        let mut postponed = 0;
         loop {
             let page = self.inner.store.page(after, HAND_OVER_BATCH).await?;
             let Some(last) = page.last() else { return Ok(count) };

@@ -86,7 +86,8 @@ impl HoldingStore {
 
     /// Counts the messages that the primary region already has, and that are kept for the standbys.
     pub async fn count_kept(&self) -> Result<u64> {
-        let (mut count, mut after) = (0, None);
+        let mut count = 0;
+        let mut after = None;
         loop {
             let page = self.kept_page(after).await?;
             let Some(last) = page.last() else { return Ok(count) };

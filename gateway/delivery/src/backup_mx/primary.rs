@@ -184,7 +184,8 @@ impl Primary {
         return_path::rewrite(directory, database, &mut envelope, now).await?;
         let mut copies = journal::take_copies(directory, &mut envelope, now).await?;
         let payload = envelope.new_payload()?;
-        let (operation, standbys) = (operation(held.body), &self.inner.standbys);
+        let operation = operation(held.body);
+        let standbys = &self.inner.standbys;
         let mut id = held.id;
         loop {
             let entry = Entry::new(id, now, (staged.id, staged.size), payload.clone());

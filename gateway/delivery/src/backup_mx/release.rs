@@ -60,7 +60,8 @@ impl BackupMx {
     /// Checks each kept message once. A failure for one message does not stop the checks of the others.
     pub(super) async fn check_kept(&self) -> Result<()> {
         let Inner { store, primary, .. } = &*self.inner;
-        let (mut after, mut outcome) = (None, Ok(()));
+        let mut after = None;
+        let mut outcome = Ok(());
         loop {
             let page = store.kept_page(after).await?;
             let Some(last) = page.last() else { return outcome };

@@ -32,7 +32,8 @@ struct Region {
 
 impl Region {
     async fn new() -> Self {
-        let (folder, database) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let folder = tempfile::tempdir().expect("a folder");
+        let database = Database::new(MemoryEngine::new());
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let key = Secret::new([1; 32]);
         let bodies = BodyStore::open(database.clone(), objects, key, BodyStoreConfig::default());
@@ -44,7 +45,9 @@ impl Region {
     }
 
     fn stores(&self) -> PrimaryStores {
-        let (database, bodies, queue) = (self.database.clone(), self.bodies.clone(), self.queue.clone());
+        let database = self.database.clone();
+        let bodies = self.bodies.clone();
+        let queue = self.queue.clone();
         let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
         PrimaryStores { database, bodies, queue, mail, directory: self.directory.clone() }
     }
@@ -106,7 +109,9 @@ async fn until_handed_over(mx: &BackupMx) {
 
 #[tokio::test]
 async fn held_messages_reach_primary_in_order() {
-    let (here, primary, drain) = (Region::new().await, Region::new().await, Drain::new());
+    let here = Region::new().await;
+    let primary = Region::new().await;
+    let drain = Drain::new();
     let mx = backup_of(&here, &drain).await;
     let ids = [1, 2, 3].map(|second| QueueId::new(Timestamp::from_secs(1_800_000_000 + second)));
     for (id, text) in ids.into_iter().zip(["one", "two", "three"]) {
@@ -128,7 +133,9 @@ async fn held_messages_reach_primary_in_order() {
 
 #[tokio::test]
 async fn repeated_hand_over_adds_message_once() {
-    let (here, primary, drain) = (Region::new().await, Region::new().await, Drain::new());
+    let here = Region::new().await;
+    let primary = Region::new().await;
+    let drain = Drain::new();
     let mx = backup_of(&here, &drain).await;
     mx.primary().opened(primary.stores());
     let id = QueueId::new(Timestamp::from_secs(1_800_000_000));
@@ -148,7 +155,9 @@ async fn repeated_hand_over_adds_message_once() {
 
 #[tokio::test]
 async fn repeated_hand_over_adds_archive_copy_once() {
-    let (here, primary, drain) = (Region::new().await, Region::new().await, Drain::new());
+    let here = Region::new().await;
+    let primary = Region::new().await;
+    let drain = Drain::new();
     let mx = backup_of(&here, &drain).await;
     mx.primary().opened(primary.stores());
     let [archive, postmaster] = ["all@far.test", "postmaster@us.test"].map(|one| one.parse().expect("valid"));
@@ -200,7 +209,8 @@ fn some_id() -> QueueId {
 
 #[tokio::test]
 async fn message_is_kept_until_standby_has_it() {
-    let (here, primary) = (Region::new().await, Region::new().await);
+    let here = Region::new().await;
+    let primary = Region::new().await;
     let mx = keeping(&here, &primary, &[STANDBY]).await;
     accept(&mx, some_id(), "one").await;
     assert_eq!(settle(&mx).await, (1, 1));
@@ -217,14 +227,16 @@ async fn message_is_kept_until_standby_has_it() {
 
 #[tokio::test]
 async fn removed_standby_is_not_awaited() {
-    let (here, primary) = (Region::new().await, Region::new().await);
+    let here = Region::new().await;
+    let primary = Region::new().await;
     accept(&keeping(&here, &primary, &[STANDBY]).await, some_id(), "one").await;
     assert_eq!(settle(&keeping(&here, &primary, &[]).await).await, (0, 0));
 }
 
 #[tokio::test]
 async fn kept_message_outlives_its_operation_id() {
-    let (here, primary) = (Region::new().await, Region::new().await);
+    let here = Region::new().await;
+    let primary = Region::new().await;
     accept(&keeping(&here, &primary, &[STANDBY]).await, some_id(), "one").await;
     let later = primary.queue.now().plus(HAND_OVER_RETENTION * 2);
     assert!(primary.database.delete_expired_results(later).await.expect("trims") > 0);
@@ -236,7 +248,8 @@ async fn kept_message_outlives_its_operation_id() {
 
 #[tokio::test]
 async fn hand_over_of_earlier_release_is_not_repeated() {
-    let (here, primary) = (Region::new().await, Region::new().await);
+    let here = Region::new().await;
+    let primary = Region::new().await;
     let mx = keeping(&here, &primary, &[STANDBY]).await;
     let as_earlier_release = async |held: &sterna_storage_stores::queue::Entry| {
         let operation = OperationId::derived(&[b"hand over", &held.body.0]);

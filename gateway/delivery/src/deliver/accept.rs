@@ -242,7 +242,8 @@ impl Deliverer {
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
             let claim = self.inner.queue.initial_claim(entry);
-            let (inner, payer) = (self.inner.clone(), envelope.payer());
+            let inner = self.inner.clone();
+            let payer = envelope.payer();
             let message = QueuedMessage { claim, envelope, octets, memory };
             let attempt = async move { first_attempt::attempt(&inner.local, &inner.queue, message).await };
             self.spawn_for(payer, attempt);
@@ -293,8 +294,8 @@ mod tests {
 
     impl Fixture {
         async fn new() -> Self {
-            let (folder, database) =
-                (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+            let folder = tempfile::tempdir().expect("a folder");
+            let database = Database::new(MemoryEngine::new());
             let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
             let bodies =
                 BodyStore::open(database.clone(), objects, Secret::new([1; 32]), BodyStoreConfig::default());
@@ -353,7 +354,8 @@ mod tests {
 
     #[tokio::test]
     async fn messages_with_same_id_both_reach_inbox() {
-        let (fixture, id) = (Fixture::new().await, QueueId::new(Timestamp::now()));
+        let fixture = Fixture::new().await;
+        let id = QueueId::new(Timestamp::now());
         for text in ["Subject: one\r\n\r\n1\r\n", "Subject: two\r\n\r\n2\r\n"] {
             let ann = DeliveryTarget::Local { account: ANN, domain: DOMAIN };
             fixture.accept(id, ann, text).await.expect("accepted");
@@ -368,7 +370,8 @@ mod tests {
         let junk: MailboxName = "Junk".parse().expect("valid");
         let ann = DeliveryTarget::Local { account: ANN, domain: DOMAIN };
         for (action, in_junk) in [(Action::Junk, 1), (Action::Accept, 1), (Action::Junk, 2)] {
-            let (id, target) = (QueueId::new(Timestamp::now()), ann.clone());
+            let id = QueueId::new(Timestamp::now());
+            let target = ann.clone();
             fixture.accept_judged(id, target, "Subject: x\r\n\r\n", Some(action)).await.expect("accepted");
             let mailbox = fixture.mail.mailbox(ANN, &junk).await.expect("exists");
             assert_eq!(fixture.mail.status(ANN, mailbox.id).await.expect("reads").messages, in_junk);
@@ -397,7 +400,8 @@ mod tests {
 
     #[tokio::test]
     async fn queue_id_of_other_message_is_refused() {
-        let (fixture, id) = (Fixture::new().await, QueueId::new(Timestamp::now()));
+        let fixture = Fixture::new().await;
+        let id = QueueId::new(Timestamp::now());
         fixture.accept(id, DeliveryTarget::Remote, "Subject: one\r\n\r\n").await.expect("accepted");
         let first = fixture.queue.entry(id).await.expect("is there");
         let second = fixture.accept(id, DeliveryTarget::Remote, "Subject: two\r\n\r\n").await;

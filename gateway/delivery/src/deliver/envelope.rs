@@ -561,7 +561,8 @@ mod tests {
         let failed = |number: usize| {
             let address = format!("somebody.{number}@x.example").parse().expect("valid");
             let mut recipient = Recipient::new(address, DeliveryTarget::Remote, now);
-            let (status, text) = ("4.2.0".into(), "é".repeat(400));
+            let status = "4.2.0".into();
+            let text = "é".repeat(400);
             recipient.last_failure =
                 Some(LastFailure { at: now, status, text, host: Some("mx.x.example".into()) });
             recipient
@@ -604,7 +605,8 @@ mod tests {
 
     #[test]
     fn operation_ids_differ_by_message_and_account() {
-        let (one, other) = (QueueId([1; 10]), QueueId([2; 10]));
+        let one = QueueId([1; 10]);
+        let other = QueueId([2; 10]);
         assert_eq!(local_operation(one, AccountId(1)), local_operation(one, AccountId(1)));
         assert_ne!(local_operation(one, AccountId(1)), local_operation(one, AccountId(2)));
         assert_ne!(local_operation(one, AccountId(1)), local_operation(other, AccountId(1)));

@@ -81,7 +81,8 @@ impl ResolvedRecipient {
 /// Returns each account and each remote address once, in order. Each recipient takes its ORCPT and NOTIFY
 /// from the first RCPT that resolves to that recipient.
 pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
-    let (mut accounts, mut elsewhere) = (HashSet::new(), HashSet::new());
+    let mut accounts = HashSet::new();
+    let mut elsewhere = HashSet::new();
     let mut recipients = Vec::with_capacity(wanted.len());
     for one in wanted {
         let with_dsn_options = |recipient: Recipient| Recipient {

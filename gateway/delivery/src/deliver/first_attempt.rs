@@ -31,7 +31,8 @@ pub(super) struct QueuedMessage {
 /// Delivers to the local recipients, then ends the claim.
 pub(super) async fn attempt(local: &LocalDelivery, queue: &Queue, message: QueuedMessage) {
     let QueuedMessage { claim, mut envelope, octets, memory } = message;
-    let (id, all) = (claim.entry.id, 0..envelope.recipients.len());
+    let id = claim.entry.id;
+    let all = 0..envelope.recipients.len();
     let loaded = LocalMessage::new(octets, Some(&claim.entry), memory);
     let failures = local.deliver(id, &mut envelope, all, loaded).await;
     let retry_at = queue.now().plus(LOCAL_RETRY_FIRST);

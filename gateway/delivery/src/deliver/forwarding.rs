@@ -101,8 +101,8 @@ impl RestrictedForwards {
         for at in 0..envelope.recipients.len() {
             let recipient = &envelope.recipients[at];
             if self.holds(recipient) {
-                let (failure, now) =
-                    (RecipientFailure::permanent("5.7.1", JUNK_HELD, None), recipient.next_attempt);
+                let failure = RecipientFailure::permanent("5.7.1", JUNK_HELD, None);
+                let now = recipient.next_attempt;
                 envelope.record_failure(at, failure, now);
                 // Mark the recipient as unreported even if no DSN is due, so that the entry is not removed as
                 // done.

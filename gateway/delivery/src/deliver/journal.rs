@@ -101,7 +101,8 @@ async fn recipients(
     postmaster: &Address,
     now: Timestamp,
 ) -> Result<(Vec<Recipient>, Box<Routes>)> {
-    let (to, mut routes) = (SmtpAddress::from(archive), Routes::new(Route::new(DeliveryPath::Journal)));
+    let to = SmtpAddress::from(archive);
+    let mut routes = Routes::new(Route::new(DeliveryPath::Journal));
     let wanted = match directory.resolve(archive).await? {
         Resolution::Deliver { accounts, forwards, groups, .. } => {
             routes.invite(&groups, postmaster.domain());
@@ -115,7 +116,8 @@ async fn recipients(
 
 fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str) -> Envelope {
     let is_ascii = header.is_ascii() && to.iter().all(|recipient| recipient.address.is_ascii());
-    let (sender, origin) = (Some(SmtpAddress::from(postmaster)), message.origin.clone());
+    let sender = Some(SmtpAddress::from(postmaster));
+    let origin = message.origin.clone();
     Envelope {
         body: message.body,
         smtp_utf8: message.smtp_utf8 || !is_ascii,

@@ -109,7 +109,8 @@ impl LocalDelivery {
         }
         let results: Vec<(usize, Result<()>)> = match message.await {
             Ok(message) => {
-                let (message, about) = (&message, &*envelope);
+                let message = &message;
+                let about = &*envelope;
                 stream::iter(copies)
                     .map(|copy| async move {
                         let operation = local_operation(id, copy.account);

@@ -64,7 +64,8 @@ impl RedirectTarget {
         let kept = kept.into_iter().map(|at| &envelope.recipients[at]);
         let mut served: HashSet<SmtpAddress> =
             kept.filter(|one| one.state != RecipientState::Failed).map(|one| one.address.clone()).collect();
-        let (mut redirected, mut moved) = (Vec::new(), HashSet::new());
+        let mut redirected = Vec::new();
+        let mut moved = HashSet::new();
         for at in replaced {
             let recipient = &mut envelope.recipients[at];
             let Some(to) = self.address_for(&recipient.address) else { continue };

@@ -181,7 +181,8 @@ mod tests {
         routes.assign(script(1), &[1, 2]);
         routes.assign(script(2), &[2, 3]);
         let split = routes.split(0..3).into_iter().map(|(route, positions)| (route.counters(), positions));
-        let (sender, scripts) = (RecipientCounter::Sender, RecipientCounter::Scripts);
+        let sender = RecipientCounter::Sender;
+        let scripts = RecipientCounter::Scripts;
         let expected = [
             (vec![scripts(AccountId(1)), sender(AccountId(1))], vec![1]),
             (vec![scripts(AccountId(2))], vec![2]),

@@ -180,7 +180,8 @@ impl MxPolicy {
             return Ok(admission);
         }
         if self.role == Role::Mx {
-            let (recipients, acceptor) = (&self.mx.recipients, &self.mx.acceptor);
+            let recipients = &self.mx.recipients;
+            let acceptor = &self.mx.acceptor;
             let admitted = report_address::admit(recipients, acceptor, &transaction.recipients, candidate);
             if let Some(admission) = admitted.await? {
                 return Ok(admission);
@@ -292,14 +293,16 @@ impl MxPolicy {
     /// Judges a message from another server. Mail over LMTP is not judged, because the sending program has
     /// already checked it.
     async fn judge(&self, peer: &Peer, message: &mut PendingMessage) -> Result<(), Reply> {
-        let (judge, client) = (&self.mx.judge, peer.address.ip());
+        let judge = &self.mx.judge;
+        let client = peer.address.ip();
         if self.role != Role::Mx || !judge.applies_to(client) {
             return Ok(());
         }
         let received_field = message.received_field(self.mx.recipients.host().as_str(), peer);
         let octets = Bytes::from(std::mem::take(&mut message.octets));
         let recipients = message.transaction.recipient_mailboxes();
-        let (id, domains) = (message.id.to_string(), recipient_domains(&message.transaction));
+        let id = message.id.to_string();
+        let domains = recipient_domains(&message.transaction);
         let judged = judge.judge(MessageToCheck {
             id: &id,
             domains: &domains,

@@ -66,7 +66,8 @@ impl OutgoingFilter {
             Err(error) => tracing::debug!(%error, "cannot read the account's spam counter"),
         }
         let Some(found) = self.scan(peer, account, message).await? else { return Ok(()) };
-        let (id, login) = (message.id, &account.address);
+        let id = message.id;
+        let login = &account.address;
         tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
         metrics::outgoing_spam();
         // The message is refused whether or not the counter can be updated, so an error is ignored. If
@@ -93,10 +94,12 @@ impl OutgoingFilter {
         account: &Account,
         message: &mut PendingMessage,
     ) -> Result<Option<String>, Reply> {
-        let (received_field, id) = (message.received_field(&self.host, peer), message.id.to_string());
+        let received_field = message.received_field(&self.host, peer);
+        let id = message.id.to_string();
         let octets = Bytes::from(std::mem::take(&mut message.octets));
         let transaction = &message.transaction;
-        let (recipients, login) = (transaction.recipient_mailboxes(), account.address.to_string());
+        let recipients = transaction.recipient_mailboxes();
+        let login = account.address.to_string();
         let scans = self.filters.scan(ScanRequest {
             id: &id,
             client: peer.address.ip(),
@@ -141,7 +144,9 @@ fn printable(name: &str) -> String {
 
 /// Puts a hold on every queued message that the account has submitted.
 async fn hold_mail_of(deliverer: Deliverer, account: AccountId) {
-    let (queue, mut after, mut held) = (deliverer.queue(), None, 0_u32);
+    let queue = deliverer.queue();
+    let mut after = None;
+    let mut held = 0_u32;
     loop {
         let page = match queue.list(after, usize::MAX).await {
             Ok(page) => page,

@@ -149,7 +149,8 @@ mod tests {
 
     /// Checks a message against the limits, and counts it if it passes. Returns the refusal, if any.
     fn send(limits: &RateLimits, from: (&str, &str), is_confirmed: bool, at: i64) -> Option<String> {
-        let (client, sender) = (from.0.parse().expect("an address"), from.1.parse().ok());
+        let client = from.0.parse().expect("an address");
+        let sender = from.1.parse().ok();
         let source = Source { client, sender: &sender, now: Timestamp::from_secs(at) };
         let checked = limits.check(source).map(|()| limits.record(source, is_confirmed));
         checked.err().map(|reply| reply.to_string())
@@ -158,7 +159,9 @@ mod tests {
     #[test]
     fn each_limit_refuses_only_its_own_source() {
         let none = MessagesPerHour::default();
-        let (ann, bob, eve) = ("ann@a.example", "bob@a.example", "eve@b.example");
+        let ann = "ann@a.example";
+        let bob = "bob@a.example";
+        let eve = "eve@b.example";
         for (config, first, same, other, name) in [
             (
                 MessagesPerHour { client: 2, ..none },
@@ -222,7 +225,8 @@ mod tests {
     #[test]
     fn forger_does_not_use_up_senders_limit() {
         let limits = RateLimits::new(&MessagesPerHour { sender: 1, sender_domain: 1, ..Default::default() });
-        let (forger, genuine) = (("192.0.2.1", "ann@a.example"), ("198.51.100.1", "ann@a.example"));
+        let forger = ("192.0.2.1", "ann@a.example");
+        let genuine = ("198.51.100.1", "ann@a.example");
         assert_eq!(send(&limits, forger, false, HALF_PAST), None);
         assert!(send(&limits, forger, false, HALF_PAST).is_some());
         assert_eq!(send(&limits, genuine, true, HALF_PAST), None);

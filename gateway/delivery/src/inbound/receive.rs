@@ -93,7 +93,8 @@ impl PendingMessage {
             octets.splice(..0, *b"\r\n");
         }
         let received = Timestamp::now();
-        let (id, signatures) = (QueueId::new(received), String::new());
+        let id = QueueId::new(received);
+        let signatures = String::new();
         spans::record_message(id);
         Self {
             id,
@@ -497,8 +498,8 @@ mod tests {
         let tls = |requires_tls, message: &str| {
             sender_tls(&MailParameters { requires_tls, ..Default::default() }, message.as_bytes())
         };
-        let (field, body) =
-            ("Subject: x\r\nTLS-required:\r\n no\r\n\r\n", "Subject: x\r\n\r\nTLS-Required: No\r\n");
+        let field = "Subject: x\r\nTLS-required:\r\n no\r\n\r\n";
+        let body = "Subject: x\r\n\r\nTLS-Required: No\r\n";
         assert_eq!((tls(false, field), tls(true, field)), (SenderTls::Optional, SenderTls::Required));
         assert_eq!(tls(false, body), SenderTls::Unspecified);
         assert_eq!(tls(false, "TLS-Required: yes\r\n\r\n"), SenderTls::Unspecified);
@@ -513,7 +514,9 @@ mod tests {
             let recipients = [Recipient::new(recipient, DeliveryTarget::Remote, Timestamp::from_secs(0))];
             required_extensions(&declared, &sender, &recipients, &message.into()).await.expect("inspected")
         };
-        let (plain, ann, bob) = ("Subject: x\r\n\r\nhello", "ann@x.example", "bob@y.example");
+        let plain = "Subject: x\r\n\r\nhello";
+        let ann = "ann@x.example";
+        let bob = "bob@y.example";
         assert_eq!(asked(ann, bob, plain).await, (BodyKind::SevenBit, false));
         assert_eq!(asked(ann, bob, "Subject: x\r\n\r\ngrün").await, (BodyKind::EightBitMime, false));
         assert_eq!(asked(ann, bob, "Subject: grün\r\n\r\nhello").await, (BodyKind::EightBitMime, true));

@@ -103,7 +103,8 @@ impl RecipientResolver {
         let (QuotaSource::Store(mail), Acceptor::Deliverer(deliverer)) = (&self.quotas, acceptor) else {
             return None;
         };
-        let (directory, host) = (self.directory.clone(), self.host.clone());
+        let directory = self.directory.clone();
+        let host = self.host.clone();
         Some(MailFilter::new(directory, mail.clone(), deliverer.clone(), host))
     }
 

@@ -36,10 +36,12 @@ pub(super) async fn judge(
             FailureAction::Accept => (Action::Accept, 0),
             FailureAction::Junk | FailureAction::Refuse => (Action::Junk, policy.junk_score_tenths()),
         };
-        let (reason, virus_scan) = ("own-domain".to_owned(), VirusScan::NotScanned);
+        let reason = "own-domain".to_owned();
+        let virus_scan = VirusScan::NotScanned;
         Verdict { action, reason, score_tenths, is_sender_confirmed: true, virus_scan }
     };
-    let (common, mut domain_verdicts) = (verdict(policy), Vec::new());
+    let common = verdict(policy);
+    let mut domain_verdicts = Vec::new();
     for id in domains {
         let Some(domain) = directory.domain_by_id(*id).await? else { continue };
         let own = verdict(&policy.of_domain(&domain.policy));

@@ -294,7 +294,8 @@ impl SubmissionPolicy {
         mut message: PendingMessage,
         traced: &mut MessageTrace,
     ) -> Result<QueueId, Reply> {
-        let (directory, mail) = (self.shared.recipients.directory(), self.shared.recipients.mail());
+        let directory = self.shared.recipients.directory();
+        let mail = self.shared.recipients.mail();
         let author = check_header(Sender { directory, mail, account }, &message.octets).await?;
         message.sent_as = author.shared;
         message.check_hops()?;
@@ -329,7 +330,8 @@ impl SubmissionPolicy {
     /// Signs the message with the DKIM keys of the author's domain. `name` is the domain or domain alias in
     /// the author's address, and becomes the signing domain.
     async fn sign(&self, message: &mut PendingMessage, name: &DomainName) {
-        let (directory, signers) = (self.shared.recipients.directory(), &self.shared.signers);
+        let directory = self.shared.recipients.directory();
+        let signers = &self.shared.signers;
         let octets = Bytes::from(std::mem::take(&mut message.octets));
         message.signatures = signatures::sign(directory, signers, name, octets.clone()).await;
         // The signing task has dropped its clone of `octets`, so this does not copy the message.
@@ -391,6 +393,7 @@ fn apply_cleanup(message: &mut PendingMessage, host: &str) {
     }
     let pieces: Vec<&[u8]> = fix.pieces(octets).collect();
     let Some((rest, front)) = pieces.split_last() else { return };
-    let (front, replaced) = (front.concat(), octets.len() - rest.len());
+    let front = front.concat();
+    let replaced = octets.len() - rest.len();
     message.octets.splice(..replaced, front);
 }

@@ -44,8 +44,10 @@ impl PolicyServer {
         let trusting = VerifiedTls::trusting(roots).expect("cryptography");
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("loopback");
         let port = listener.local_addr().expect("bound").port();
-        let (answer, requests) = (Arc::new(Mutex::new(String::new())), Arc::new(Mutex::new(0)));
-        let (answers, counted) = (answer.clone(), requests.clone());
+        let answer = Arc::new(Mutex::new(String::new()));
+        let requests = Arc::new(Mutex::new(0));
+        let answers = answer.clone();
+        let counted = requests.clone();
         tokio::spawn(async move {
             let acceptor = TlsAcceptor::from(Arc::new(config));
             while let Ok((socket, _)) = listener.accept().await {
@@ -132,7 +134,8 @@ async fn invalid_policy_answers_are_ignored() {
             names.add("_mta-sts.a.test", "TXT", "v=STSv1; id=1");
             names.add("mta-sts.a.test", "A", "127.0.0.1");
             let cache = PolicyCache::new(Database::new(MemoryEngine::new()));
-            let (resolver, tls) = (names.resolver_with_loopback().await, server.trusting.clone());
+            let resolver = names.resolver_with_loopback().await;
+            let tls = server.trusting.clone();
             let policies = StsPolicies::new(resolver, cache, tls, server.port);
             assert_eq!(policies.policy(&domain()).await, None, "{status} {kind}");
         }

@@ -129,7 +129,8 @@ impl Concurrency {
     /// Waits for a permit to deliver to `destination`, unless too many deliveries wait already.
     pub(super) async fn permit(&self, destination: &str) -> Result<DeliveryPermit, Busy> {
         let destination = self.destination(destination);
-        let (running, total) = (Arc::clone(&destination.running), Arc::clone(&self.total));
+        let running = Arc::clone(&destination.running);
+        let total = Arc::clone(&self.total);
         let free =
             running.clone().try_acquire_owned().and_then(|one| Ok((one, total.clone().try_acquire_owned()?)));
         let (running, total) = match free {
@@ -201,7 +202,9 @@ mod tests {
     async fn slow_destinations_leave_places_for_others() {
         let limits = ConcurrencyLimits { connections: 100, per_destination: 1, waiting: 1000 };
         let deliveries = Concurrency::new(limits);
-        let (mut running, mut waiting, mut counts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut running = Vec::new();
+        let mut waiting = Vec::new();
+        let mut counts = Vec::new();
         for name in ["a", "b", "c", "d"] {
             running.push(deliveries.permit(name).await);
             let before = waiting.len();

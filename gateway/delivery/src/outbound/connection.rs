@@ -250,7 +250,8 @@ impl ClientConnection {
     /// Sends pending output and reads replies until the state machine needs something else.
     async fn step(&mut self) -> Result<Step, ConnectionError> {
         // The deadline applies to the whole reply, because a server could send it octet by octet.
-        let (mut replies, mut deadline) = (self.client.replies(), None);
+        let mut replies = self.client.replies();
+        let mut deadline = None;
         loop {
             let step = self.client.handle(&mut self.input);
             let output = self.client.take_output();

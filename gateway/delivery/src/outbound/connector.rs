@@ -108,7 +108,8 @@ impl Connector {
     ) -> Result<ClientConnection, ConnectionError> {
         match self.open(options.clone()).await {
             Err(ConnectionError::Tls(error)) if options.tls == TlsPolicy::Opportunistic => {
-                let (host, address) = (options.host, options.address);
+                let host = options.host;
+                let address = options.address;
                 tracing::info!(host, %address, %error, "TLS handshake failed, retrying without TLS");
                 self.hosts.tls_failed(address);
                 self.open(ConnectOptions { tls: TlsPolicy::Off, ..options }).await
@@ -120,7 +121,8 @@ impl Connector {
     /// Opens a connection. If the host is slow, only one delivery waits for the full timeouts of RFC 5321
     /// §4.5.3.2. All other deliveries go on to the next address, so that they do not delay other mail.
     async fn open(&self, options: ConnectOptions<'_>) -> Result<ClientConnection, ConnectionError> {
-        let (hosts, address) = (&self.hosts, options.address);
+        let hosts = &self.hosts;
+        let address = options.address;
         let mut opening = std::pin::pin!(ClientConnection::open(options));
         if let Ok(opened) = tokio::time::timeout(self.greeting_timeout, &mut opening).await {
             return opened;

@@ -114,7 +114,9 @@ impl DaneRoutes {
             };
             (host, rule)
         });
-        let (mut rules, mut hosts, mut failure) = (none(), Vec::new(), None);
+        let mut rules = none();
+        let mut hosts = Vec::new();
+        let mut failure = None;
         for (host, rule) in join_all(lookups).await {
             match rule {
                 Ok(own) => {

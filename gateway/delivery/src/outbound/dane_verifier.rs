@@ -138,7 +138,9 @@ mod tests {
             let params = CertificateParams::new([name.to_owned()]).expect("valid");
             params.signed_by(&key, &issuer).expect("signed").der().clone()
         };
-        let (mx, other, authority) = (signed("mx.test"), signed("other.test"), authority.der().clone());
+        let mx = signed("mx.test");
+        let other = signed("other.test");
+        let authority = authority.der().clone();
         let accepts = |record: &TLSA, certificate: &CertificateDer<'_>, chain: &[CertificateDer<'_>]| {
             let name = ServerName::try_from("mx.test").expect("a name");
             let verifier = DaneVerifier::new(vec![record.clone()], vec![name.clone()]);

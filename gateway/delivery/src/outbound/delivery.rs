@@ -252,7 +252,9 @@ impl<'r> DestinationAttempt<'r> {
             let claim_check = &*self.request.claim_check;
             let outcome =
                 connection.send_message(transaction, &message.content, claim_check, &mut self.time).await?;
-            let (mut has_taken, mut surplus, mut wants_tls) = (false, Vec::new(), false);
+            let mut has_taken = false;
+            let mut surplus = Vec::new();
+            let mut wants_tls = false;
             for (index, outcome) in std::mem::take(&mut wanted).into_iter().zip(outcome.recipients) {
                 has_taken |= matches!(outcome, RecipientReply::Accepted(_));
                 surplus.extend(is_recipient_limit(&outcome).then_some(index));

@@ -109,7 +109,8 @@ impl Providers {
 
     /// Returns a permit to deliver to the provider that `host` belongs to.
     pub(super) fn permit(&self, host: &str, urgency: Urgency) -> Result<ProviderPermit<'_>, Limited> {
-        let (now, name) = (Instant::now(), provider_of(host).to_ascii_lowercase());
+        let now = Instant::now();
+        let name = provider_of(host).to_ascii_lowercase();
         let mut limited = self.limited.lock();
         let Some(provider) = limited.get_mut(&name) else {
             return Ok(ProviderPermit { providers: self, name, counted_as: None });
@@ -163,7 +164,8 @@ impl ProviderPermit<'_> {
             let pause = pause.unwrap_or_else(|| provider.next_pause.next_delay());
             provider.paused_until = now + pause;
             provider.reply = crate::deliver::reply_excerpt(reply);
-            let (seconds, connections) = (pause.as_secs(), provider.allowed);
+            let seconds = pause.as_secs();
+            let connections = provider.allowed;
             tracing::warn!(
                 provider = self.name, %reply, seconds, connections,
                 "rate limited by provider, pausing deliveries"
@@ -236,7 +238,8 @@ mod tests {
     async fn provider_gets_less_and_slowly_more_again() {
         let providers = Providers::new(4, Vec::new());
         let permit = || providers.permit("mx1.big.example", Urgency::Personal);
-        let (first, second) = (permit().expect("free"), permit().expect("free"));
+        let first = permit().expect("free");
+        let second = permit().expect("free");
         assert_eq!(first.refused(&reply("550 5.1.1 No such user\r\n")), None);
         assert_eq!(first.refused(&reply("421 4.7.0 Too many connections\r\n")), Some(Request::Slow));
         // The second delivery is refused at the same time as the first.

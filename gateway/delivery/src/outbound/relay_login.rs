@@ -72,7 +72,8 @@ impl RelayLogin {
         }
         let until = now + backoff.next_delay();
         *failed = Some(FailedLogin { password, reason: reason.to_owned(), until, backoff });
-        let (login, file) = (&self.config.name, self.config.password_file.display());
+        let login = &self.config.name;
+        let file = self.config.password_file.display();
         tracing::warn!(login, password_file = %file, reason, "login at the relay host failed, mail deferred");
     }
 }

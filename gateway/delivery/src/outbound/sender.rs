@@ -79,7 +79,8 @@ impl Outbound {
         let connector =
             Connector { helo_name: config.host.clone(), greeting_timeout, hosts: HostStatus::new() };
         let slow = SlowDeliveries::new(config.connections, OUTBOUND_SLOW_AFTER);
-        let (connections, observer) = (ConnectionCache::new(idle), OnceLock::new());
+        let connections = ConnectionCache::new(idle);
+        let observer = OnceLock::new();
         let servers = Servers { connector, connections, slow, observer };
         let router = Router::new(resolver, &config)?;
         let providers = Providers::new(config.connections_per_destination, config.replies.clone());

@@ -29,8 +29,9 @@ impl<'r> ServerMessage<'r> {
         let has_all = (transaction.body == BodyKind::SevenBit || offers.eight_bit_mime)
             && (!transaction.smtp_utf8 || offers.smtp_utf8);
         if has_all {
-            let (content, body, smtp_utf8) =
-                (request.content.clone(), transaction.body, transaction.smtp_utf8);
+            let content = request.content.clone();
+            let body = transaction.body;
+            let smtp_utf8 = transaction.smtp_utf8;
             return Ok(Self { transaction, content, body, smtp_utf8 });
         }
         let content = request.content.to_seven_bit().await.map_err(ConnectionError::Storage)?;
@@ -46,7 +47,8 @@ impl<'r> ServerMessage<'r> {
         connection: &ClientConnection,
         label: &str,
     ) -> OutgoingTransaction {
-        let (transaction, offers) = (self.transaction, connection.extensions());
+        let transaction = self.transaction;
+        let offers = connection.extensions();
         let refusal = |status, text| RecipientFailure::permanent(status, text, Some(label.to_owned()));
         if !offers.allows_size(self.content.octets()) {
             results.fail_pending(&refusal("5.3.4", "the message exceeds the server's size limit"));

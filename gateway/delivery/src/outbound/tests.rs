@@ -89,7 +89,9 @@ async fn talk<S>(stream: &mut BufReader<S>, answers: &Answers, seen: &Seen, tls:
 where
     S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin,
 {
-    let (mut line, mut messages, mut recipients) = (String::new(), 0, 0);
+    let mut line = String::new();
+    let mut messages = 0;
+    let mut recipients = 0;
     loop {
         line.clear();
         if stream.read_line(&mut line).await.unwrap_or(0) == 0 || answers.messages == Some(messages) {
@@ -500,7 +502,8 @@ async fn backup_mx_is_reached_despite_dead_addresses() {
 async fn silent_server_delays_only_one_delivery() {
     let port = free_port().await;
     let zone = TestZone::start(&["x A 127.0.1.2"]).await;
-    let (idle, greeting_timeout) = (OUTBOUND_IDLE, Duration::from_millis(300));
+    let idle = OUTBOUND_IDLE;
+    let greeting_timeout = Duration::from_millis(300);
     let outbound =
         Outbound::with_times(resolver(&zone), config(port), idle, greeting_timeout).expect("cryptography");
     let (speak, mute) = watch::channel(true);
@@ -509,7 +512,8 @@ async fn silent_server_delays_only_one_delivery() {
         let outbound = outbound.clone();
         tokio::spawn(async move { run(&outbound, &[recipient]).await.remove(0) })
     });
-    let (mut deliveries, mut ended) = (futures::stream::FuturesUnordered::from_iter(deliveries), Vec::new());
+    let mut deliveries = futures::stream::FuturesUnordered::from_iter(deliveries);
+    let mut ended = Vec::new();
     while let Some(outcome) = deliveries.next().await {
         ended.push(outcome.expect("ends"));
         if ended.len() == 2 {

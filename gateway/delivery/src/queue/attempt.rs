@@ -127,7 +127,8 @@ impl Worker {
     /// Ends the claim on an entry that a newer release has written. A node with that release can then claim
     /// the entry.
     async fn leave_to_newer(&self, claim: &Claim) {
-        let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
+        let id = claim.entry.id;
+        let queue = &self.inner.parts.queue;
         tracing::warn!(%id, "queue entry was written by a newer release, leaving it to an upgraded node");
         let mut tries = EndBackoff::new(id, QUEUE_BACKOFF);
         loop {
@@ -146,7 +147,8 @@ impl Worker {
 
     /// Ends the claim and puts the entry on hold.
     async fn hold(&self, claim: &Claim, payload: &Bytes) {
-        let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
+        let id = claim.entry.id;
+        let queue = &self.inner.parts.queue;
         self.trace().record(steps::step("held").with("reason", "needs an administrator").of(id));
         let mut tries = EndBackoff::new(id, QUEUE_BACKOFF);
         loop {
@@ -167,7 +169,8 @@ impl Worker {
         positions: &[usize],
         servers: &MailboxServers,
     ) {
-        let (id, local) = (claim.entry.id, self.inner.parts.deliverer.local());
+        let id = claim.entry.id;
+        let local = self.inner.parts.deliverer.local();
         let message = self.load(&claim.entry);
         let failures = local.deliver(id, envelope, positions.iter().copied(), message).await;
         self.record_failures(id, envelope, servers, failures);
@@ -212,7 +215,8 @@ impl Worker {
         let jitter = f64::from(id.0[id.0.len() - 1]) / f64::from(u8::MAX);
         for (at, failure) in refused {
             let recipient = &envelope.recipients[at];
-            let (status, text) = (&failure.status, &failure.text);
+            let status = &failure.status;
+            let text = &failure.text;
             tracing::info!(%id, recipient = %recipient.address, status, text, "not delivered");
             metrics::not_delivered(&recipient.target, failure.is_temporary);
             let next_attempt = self.schedule_for(&envelope.sender, recipient, servers).next_attempt(
@@ -293,7 +297,8 @@ impl Worker {
         }
         let mut tries = EndBackoff::new(claim.entry.id, QUEUE_BACKOFF);
         loop {
-            let (id, body) = (claim.entry.id, claim.entry.body);
+            let id = claim.entry.id;
+            let body = claim.entry.body;
             let mut report = self.stage_report(id, Some(body), &envelope, &due).await;
             if tries.is_at_max() && matches!(report, Err(Error::Corrupt(_))) {
                 // The body has stayed corrupt over many retries, so the DSN is sent without the body.
@@ -342,7 +347,8 @@ impl Worker {
         next: Option<Timestamp>,
         report: Option<StagedReport>,
     ) -> Result<()> {
-        let (parts, payload) = (&self.inner.parts, envelope.payload());
+        let parts = &self.inner.parts;
+        let payload = envelope.payload();
         parts
             .database
             .run(async |tx| {

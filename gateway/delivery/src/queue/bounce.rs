@@ -106,7 +106,8 @@ impl Worker {
         }
         // `now` is from the wall clock, because people read it. `due_at` is from the queue's clock, because
         // it is used for scheduling.
-        let (now, due_at) = (Timestamp::now(), parts.queue.now());
+        let now = Timestamp::now();
+        let due_at = parts.queue.now();
         let facts =
             ReportContext { host: &parts.outbound.config().host, now, schedule: &self.inner.schedule };
         let Some(mut composed) = compose(envelope, due, &Bytes::from(message), &facts) else {
@@ -175,7 +176,8 @@ impl Worker {
 /// Returns the routes of a DSN to `sender`. A restricted group gets the DSN only if it is in the sender's domain
 /// and the sender is genuine: an account's address that was checked at submission, or a list's owners.
 fn report_routes(about: &Envelope, sender: &expand::ResolvedRecipient) -> Box<Routes> {
-    let (mut routes, is_of_list) = (Routes::new(Route::new(DeliveryPath::Dsn)), about.list_copy(0).is_some());
+    let mut routes = Routes::new(Route::new(DeliveryPath::Dsn));
+    let is_of_list = about.list_copy(0).is_some();
     if is_of_list {
         routes.usual.group = about.routes.as_ref().and_then(|routes| routes.usual.group);
     }
@@ -302,7 +304,8 @@ mod tests {
         let now = Timestamp::from_secs(1);
         let address = "b@target.test".parse().expect("valid");
         let mut recipient = Recipient::new(address, DeliveryTarget::Remote, now);
-        let (host, reply) = ("mx.target.test".into(), "250 target.test".into());
+        let host = "mx.target.test".into();
+        let reply = "250 target.test".into();
         recipient.state = RecipientState::Relayed { host, dsn: false, reply };
         let sender = Some("a@away.test".parse().expect("valid"));
         let mut envelope = Envelope::new(sender, vec![recipient], DomainId(1), Origin::here(now));

@@ -83,7 +83,8 @@ impl Worker {
         wanted.last().and_then(|(limits, _)| limits.first()).map(|limit| limit.counter).hash(&mut hasher);
         let _turn = self.inner.counting[hasher.finish() as usize % self.inner.counting.len()].lock().await;
         // Recipients that wait for the next day need no commit.
-        let (mut tx, mut has_any) = (parts.database.begin(), false);
+        let mut tx = parts.database.begin();
+        let mut has_any = false;
         for (limits, _) in &wanted {
             has_any = has_any || sending_limits::allowed(&mut tx, limits, 1).await? > 0;
         }

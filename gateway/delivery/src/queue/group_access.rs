@@ -28,7 +28,8 @@ impl Worker {
         }
         // An earlier release has queued the message, after its own checks.
         let Some(routes) = &envelope.routes else { return Ok(None) };
-        let (route, directory) = (routes.of(at), &self.inner.parts.directory);
+        let route = routes.of(at);
+        let directory = &self.inner.parts.directory;
         // A list sends its copies with a return path, so a bounce that it distributed could cause the next one.
         if group.is_list && envelope.sender.is_none() && route.path != DeliveryPath::Notify {
             return refused("5.7.1", "mailing lists accept no automatic replies");
@@ -40,7 +41,8 @@ impl Worker {
             Some(account) => directory.account(account).await?,
             None => None,
         };
-        let (account, is_invited) = (account.as_deref(), routes.invited.contains(&group.id));
+        let account = account.as_deref();
+        let is_invited = routes.invited.contains(&group.id);
         let is_allowed = match route.path.right() {
             Right::Author => {
                 is_invited

@@ -140,7 +140,8 @@ impl Worker {
         let position = u32::try_from(at).map_err(|_| Error::TooLarge("recipients".into()))?;
         let mut after = state.progress.into_iter().find(|(of, _)| *of == position).map(|(_, after)| after);
         let original = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(claim.entry.id);
-        let (database, group_key) = (&self.inner.parts.database, served::group_key(original, group));
+        let database = &self.inner.parts.database;
+        let group_key = served::group_key(original, group);
         if after.is_none() {
             if state.passed.contains(&group.address)
                 || served::is_served(&mut database.begin(), group_key).await?
@@ -160,8 +161,8 @@ impl Worker {
         while after.as_deref() != Some(ALL_MEMBERS) {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
             page.served.extend(after.is_none().then_some(group_key));
-            let (new, entries) =
-                (page.recipients.len(), self.member_entries(claim, envelope, &mailing, &mut page).await?);
+            let new = page.recipients.len();
+            let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
             let mut changed = envelope.clone();
             let progress = &mut changed.groups.get_or_insert_default().progress;
             progress.retain(|(of, _)| *of != position);
@@ -257,7 +258,8 @@ impl Worker {
         runs_scripts: bool,
     ) -> Result<Option<MemberEntry>> {
         let parts = &self.inner.parts;
-        let (id, octets) = (QueueId::new(Timestamp::now()), mailing.message.clone());
+        let id = QueueId::new(Timestamp::now());
+        let octets = mailing.message.clone();
         let mut message =
             PreparedMessage { id, envelope, octets, memory: None, sent: None, journal: Vec::new() };
         let filtered = match runs_scripts {
@@ -289,7 +291,8 @@ impl Worker {
         mailing: &Mailing<'_>,
         page: PageCommit<'_>,
     ) -> Result<bool> {
-        let (parts, payload) = (&self.inner.parts, page.original.payload());
+        let parts = &self.inner.parts;
+        let payload = page.original.payload();
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
             if !served::record(tx, page.served).await? {
                 return Ok(false);

@@ -20,7 +20,8 @@ impl Worker {
         envelope: &mut Envelope,
         mut due: Vec<usize>,
     ) -> Option<Vec<usize>> {
-        let (id, mut remote) = (claim.entry.id, Vec::new());
+        let id = claim.entry.id;
+        let mut remote = Vec::new();
         let servers = self.mailbox_servers(id, envelope).await;
         loop {
             let is_remote = |at: &usize| envelope.recipients[*at].target == DeliveryTarget::Remote;
@@ -61,7 +62,8 @@ impl Worker {
     ) -> Result<(Envelope, Vec<FollowUp>)> {
         let memory = Some(self.reserve_memory(claim.entry.body_size).await?);
         let reader = self.open_message(claim.entry.body).await?;
-        let (id, octets) = (claim.entry.id, reader.read_all(0..reader.len()).await?);
+        let id = claim.entry.id;
+        let octets = reader.read_all(0..reader.len()).await?;
         let mut message = PreparedMessage {
             id,
             envelope: envelope.clone(),

@@ -56,7 +56,8 @@ impl Worker {
                 Ok(domain) => {
                     let relay = domain.and_then(|domain| domain.relay.clone());
                     found.by_domain.extend(relay.map(|relay| {
-                        let (host, port) = (relay.host, relay.port);
+                        let host = relay.host;
+                        let port = relay.port;
                         (name.clone(), Destination::MailboxServer { domain: name.clone(), host, port })
                     }));
                 }

@@ -54,7 +54,8 @@ impl Worker {
         distribution: &Distribution<'_>,
         after: Option<&str>,
     ) -> Result<MemberPage> {
-        let (parts, group) = (&self.inner.parts, distribution.group);
+        let parts = &self.inner.parts;
+        let group = distribution.group;
         let (members, next) = self.members(envelope, group, after).await?;
         let mut page = MemberPage { next, ..MemberPage::default() };
         let (mut known, mut destinations, mut count): (Vec<Address>, _, _) = (Vec::new(), Vec::new(), 0);
@@ -87,7 +88,8 @@ impl Worker {
         if let Some(restriction) = restriction(envelope, group) {
             page.restricted.restrict(&SmtpAddress::from(&group.address), &mut destinations, restriction);
         }
-        let (mut seen, mut tx) = (HashSet::new(), parts.database.begin());
+        let mut seen = HashSet::new();
+        let mut tx = parts.database.begin();
         for (member, resolved) in known.into_iter().zip(destinations) {
             for recipient in expand::expand(&[resolved], parts.queue.now()) {
                 let key = served::recipient_key(distribution.original, &recipient);
@@ -140,7 +142,8 @@ impl Worker {
         group: &AddressGroup,
         member: &Address,
     ) -> Result<Option<ResolvedRecipient>> {
-        let (directory, address) = (&self.inner.parts.directory, SmtpAddress::from(member));
+        let directory = &self.inner.parts.directory;
+        let address = SmtpAddress::from(member);
         Ok(match directory.resolve(member).await? {
             Resolution::NotLocal { .. } => {
                 let external = ExternalForwards { addresses: vec![member.clone()], accounts: Vec::new() };

@@ -103,7 +103,8 @@ impl Worker {
         };
         let mut requests: Vec<(Vec<usize>, DeliveryRequest)> = Vec::with_capacity(groups.len());
         for group in groups {
-            let (positions, copy) = (group.positions.clone(), group.copy.clone());
+            let positions = group.positions.clone();
+            let copy = group.copy.clone();
             let mut request = self.request(claim, envelope, group, content.clone());
             if let (Some(copy), Some(message)) = (copy, &list_message) {
                 request = self.with_copy(request, &copy, message).await;
@@ -180,7 +181,8 @@ impl Worker {
                 Some(ListMessage { added_header: envelope.added_header.clone(), octets, _memory: memory })
             }
         };
-        let (head, budget) = (envelope.added_header.clone(), self.inner.parts.budget.clone());
+        let head = envelope.added_header.clone();
+        let budget = self.inner.parts.budget.clone();
         Ok((Content::stored(head, reader, budget), list_message))
     }
 
@@ -195,7 +197,8 @@ impl Worker {
         let front = format!("{}{}", copy.header, message.added_header);
         let signature = match copy.return_path.domain() {
             MailDomain::Name(name) => {
-                let (directory, signers) = (&self.inner.parts.directory, &self.inner.signers);
+                let directory = &self.inner.parts.directory;
+                let signers = &self.inner.signers;
                 signatures::sign_with_fields(directory, signers, name, front, message.octets.clone()).await
             }
             MailDomain::Literal(_) => String::new(),
@@ -236,9 +239,11 @@ impl Worker {
             envelope_id: envelope.envelope_id.clone(),
             recipients: group.positions.iter().map(recipient).collect(),
         };
-        let (queue, claim) = (self.inner.parts.queue.clone(), claim.clone());
+        let queue = self.inner.parts.queue.clone();
+        let claim = claim.clone();
         let claim_check = move || {
-            let (queue, claim) = (queue.clone(), claim.clone());
+            let queue = queue.clone();
+            let claim = claim.clone();
             async move { queue.check_claim(&claim).await.is_ok() }.boxed()
         };
         DeliveryRequest {

@@ -23,7 +23,9 @@ impl Worker {
         due: Vec<usize>,
         servers: &MailboxServers,
     ) -> (Vec<usize>, bool) {
-        let (mut positions, mut all_current, mut unknown) = (Vec::with_capacity(due.len()), true, Vec::new());
+        let mut positions = Vec::with_capacity(due.len());
+        let mut all_current = true;
+        let mut unknown = Vec::new();
         for index in due {
             let recipient = &envelope.recipients[index];
             let address =
@@ -66,7 +68,8 @@ impl Worker {
 /// Returns the failure for an unknown recipient. The failure is temporary, since the accounts of a new domain
 /// may be created a moment after the domain.
 fn no_such_user() -> RecipientFailure {
-    let (status, text) = ("4.1.1".to_owned(), storage_reply::NO_SUCH_USER.text().to_owned());
+    let status = "4.1.1".to_owned();
+    let text = storage_reply::NO_SUCH_USER.text().to_owned();
     RecipientFailure { is_temporary: true, status, text, host: None }
 }
 

@@ -103,7 +103,8 @@ mod tests {
 
     #[test]
     fn retries_are_never_earlier_than_configured() {
-        let (schedule, now) = (RetrySchedule::default(), Timestamp::from_secs(1_000_000));
+        let schedule = RetrySchedule::default();
+        let now = Timestamp::from_secs(1_000_000);
         for jitter in [0.0, 0.3, 1.0] {
             assert!(schedule.next_attempt(now, 1, jitter) >= now.plus(schedule.first_backoff), "{jitter}");
             assert!(schedule.next_attempt(now, 99, jitter) >= now.plus(schedule.max_backoff), "{jitter}");
@@ -114,7 +115,8 @@ mod tests {
     fn default_schedule_retries_about_forty_times() {
         let schedule = RetrySchedule::default();
         let received = Timestamp::from_secs(0);
-        let (mut now, mut attempts) = (received, 0);
+        let mut now = received;
+        let mut attempts = 0;
         while !schedule.is_expired(received, now) {
             attempts += 1;
             now = schedule.next_attempt(now, attempts, 0.5);

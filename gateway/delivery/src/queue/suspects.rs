@@ -50,7 +50,8 @@ impl Worker {
         if claim.blame >= FULL_BLAME {
             return self.hold_for_crashes(&claim, envelope).await;
         }
-        let (inner, is_remote) = (&self.inner, CancellationToken::new());
+        let inner = &self.inner;
+        let is_remote = CancellationToken::new();
         let wait = async {
             let _waiting = Waiting::new(&inner.waiting_suspects);
             tokio::time::sleep_until(inner.created + SUSPECTS_DELAY).await;
@@ -68,7 +69,8 @@ impl Worker {
                 None => return,
             },
         };
-        let (id, queue) = (claim.entry.id, &inner.parts.queue);
+        let id = claim.entry.id;
+        let queue = &inner.parts.queue;
         tracing::info!(%id, crashes = claim.crashes, "queue entry was active in a crash, running it alone");
         let blame = match self.runs_user_rules(&envelope).await {
             true => FULL_BLAME,
@@ -76,7 +78,9 @@ impl Worker {
         };
         if retry(&claim, || queue.set_blame(&claim, blame)).await {
             let is_done = CancellationToken::new();
-            let (worker, own_claim, done) = (self.clone(), claim.clone(), is_done.clone().drop_guard());
+            let worker = self.clone();
+            let own_claim = claim.clone();
+            let done = is_done.clone().drop_guard();
             // A task of its own, because this task must go on while the attempt computes.
             drain.spawn(async move {
                 worker.metered_attempt(own_claim, envelope, slot).await;
@@ -89,7 +93,8 @@ impl Worker {
 
     /// Raises the blame of a suspect that runs for long. Returns when the suspect must give up its turn.
     async fn watch(&self, claim: &Claim, blame: u8, is_remote: &CancellationToken) {
-        let (id, queue) = (claim.entry.id, &self.inner.parts.queue);
+        let id = claim.entry.id;
+        let queue = &self.inner.parts.queue;
         let remote_time = if claim.blame == 0 { SUSPECT_REMOTE_TIME } else { 4 * SUSPECT_REMOTE_TIME };
         let begun = Instant::now();
         let mut remote_since = None;
@@ -140,7 +145,8 @@ impl Worker {
                 );
             }
         }
-        let (id, payload) = (claim.entry.id, envelope.payload());
+        let id = claim.entry.id;
+        let payload = envelope.payload();
         let hold = || async {
             if self.inner.parts.queue.hold_for_crashes(claim, &payload).await? {
                 tracing::error!(%id, "queue entry was active in repeated crashes, holding it");

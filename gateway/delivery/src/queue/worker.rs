@@ -124,8 +124,10 @@ pub(super) struct Inner {
 impl Worker {
     /// Creates a worker. It processes nothing until [`Self::run`] is called.
     pub fn new(parts: WorkerParts, config: &WorkerConfig) -> Self {
-        let (schedule, signers) = (config.schedule(), SignerCache::default());
-        let (relay_schedule, report_schedule) = (schedule.for_mailbox_servers(), schedule.for_reports());
+        let schedule = config.schedule();
+        let signers = SignerCache::default();
+        let relay_schedule = schedule.for_mailbox_servers();
+        let report_schedule = schedule.for_reports();
         let inner = Inner {
             parts,
             schedule,
@@ -170,7 +172,8 @@ impl Worker {
             };
             let Some(claim) = claim else { return };
             let Ok(slot) = permits.clone().acquire_owned().await else { return };
-            let (worker, own_drain) = (self.clone(), drain.clone());
+            let worker = self.clone();
+            let own_drain = drain.clone();
             drain.spawn(async move { worker.process(claim, slot, &own_drain).await });
         }
     }
@@ -187,7 +190,9 @@ impl Worker {
             Ok(claims) if claims.is_empty() => self.wait(now).await,
             Ok(claims) => {
                 for claim in claims {
-                    let (worker, permits, own_drain) = (self.clone(), permits.clone(), drain.clone());
+                    let worker = self.clone();
+                    let permits = permits.clone();
+                    let own_drain = drain.clone();
                     drain.spawn(async move {
                         let Ok(slot) = permits.acquire_owned().await else { return };
                         worker.process(claim, slot, &own_drain).await;

@@ -143,8 +143,10 @@ impl ReportSender {
         author: &Arc<Domain>,
         due: &DueReport,
     ) -> std::result::Result<(), SendError> {
-        let (submitter, domain) = (author.name.as_str(), due.domain.as_str());
-        let (from, contact) = (format!("{ADDRESS}@{submitter}"), format!("postmaster@{submitter}"));
+        let submitter = author.name.as_str();
+        let domain = due.domain.as_str();
+        let from = format!("{ADDRESS}@{submitter}");
+        let contact = format!("postmaster@{submitter}");
         let context = ReportContext { submitter, contact: &contact, day: due.day, domain };
         // Do the DNS lookups first. Taking the observations removes them from the store, so a lookup that
         // failed afterwards would lose them.
@@ -155,7 +157,8 @@ impl ReportSender {
                 let Some(target) = target.filter(|_| !rows.is_empty()) else { return Ok(()) };
                 let report = compose::dmarc(&context, &target.record, rows);
                 for (to, max_octets) in target.addresses {
-                    let (mut message, address) = (Vec::new(), to.to_string());
+                    let mut message = Vec::new();
+                    let address = to.to_string();
                     report.write_rfc5322(submitter, &*from, [&*address].into_iter(), &mut message)?;
                     if max_octets == 0 || message.len() <= max_octets {
                         self.queue(author, &from, to, message).await?;
@@ -170,7 +173,8 @@ impl ReportSender {
                 }
                 let report = compose::tls(&context, rows);
                 for to in addresses {
-                    let (mut message, address) = (Vec::new(), to.to_string());
+                    let mut message = Vec::new();
+                    let address = to.to_string();
                     let to_all = [&*address].into_iter();
                     report.write_rfc5322(domain, submitter, &*from, to_all, &mut message)?;
                     self.queue(author, &from, to, message).await?;
@@ -204,7 +208,8 @@ impl ReportSender {
     }
 
     async fn queue(&self, author: &Arc<Domain>, from: &str, to: SmtpAddress, message: Vec<u8>) -> Result<()> {
-        let (message, address) = (Bytes::from(message), to.to_string());
+        let message = Bytes::from(message);
+        let address = to.to_string();
         let own = match to.address().filter(|_| is_report_address(to.local_part())) {
             Some(address) => self.directory.domain(address.domain()).await?,
             None => None,
@@ -254,7 +259,8 @@ mod tests {
 
     #[tokio::test]
     async fn observations_are_reported_once_after_their_day() {
-        let (folder, database) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let folder = tempfile::tempdir().expect("a folder");
+        let database = Database::new(MemoryEngine::new());
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let key = Secret::new([1; 32]);
         let bodies = BodyStore::open(database.clone(), objects, key, BodyStoreConfig::default()).await;

@@ -41,7 +41,12 @@ pub struct DmarcSource {
 
 impl DmarcSource {
     fn new(source: IpAddr) -> Self {
-        let (messages, passed, dkim, spf, quarantined, rejected) = (0, 0, 0, 0, 0, 0);
+        let messages = 0;
+        let passed = 0;
+        let dkim = 0;
+        let spf = 0;
+        let quarantined = 0;
+        let rejected = 0;
         Self { source, messages, passed, dkim, spf, quarantined, rejected, reporters: BTreeSet::new() }
     }
 }

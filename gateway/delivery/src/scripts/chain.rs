@@ -50,7 +50,8 @@ impl ActiveScripts {
     pub(super) fn in_order(&self) -> Vec<ActiveScript<'_>> {
         let of_domain = |script| ActiveScript { script, is_of_domain: true };
         let own = self.own.as_deref().map(|script| ActiveScript { script, is_of_domain: false });
-        let (before, after) = (self.domain.before.as_ref(), self.domain.after.as_ref());
+        let before = self.domain.before.as_ref();
+        let after = self.domain.after.as_ref();
         before.map(of_domain).into_iter().chain(own).chain(after.map(of_domain)).collect()
     }
 }

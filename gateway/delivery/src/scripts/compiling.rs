@@ -72,7 +72,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_uncached_script_needs_memory() {
-        let (budget, cache) = (Budget::new(1 << 20), ScriptCache::default());
+        let budget = Budget::new(1 << 20);
+        let cache = ScriptCache::default();
         let compiled = |text| budget.metered(Payer::Account(AccountId(1)), cache.compiled(text));
         assert!(matches!(compiled("keep;").await, Ok(Ok(_))));
         assert!(matches!(compiled("invalid;").await, Ok(Err(_))));
@@ -84,7 +85,8 @@ mod tests {
 
     #[tokio::test]
     async fn script_cache_stays_within_its_size() {
-        let (cache, mut octets) = (ScriptCache::default(), 0);
+        let cache = ScriptCache::default();
+        let mut octets = 0;
         for number in 0..20 {
             let text = format!("{} # {number}", "keep;".repeat(12_000));
             octets += cache.compiled(&text).await.expect("no budget").expect("valid").octets() as u64;

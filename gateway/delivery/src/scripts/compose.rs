@@ -41,7 +41,8 @@ impl AutomaticMessage<'_> {
             self.kind,
         );
         if let Some((id, references)) = self.in_reply_to {
-            let (id, references) = (one_line(id), one_line(references.unwrap_or_default()));
+            let id = one_line(id);
+            let references = one_line(references.unwrap_or_default());
             message.push_str(&format!(
                 "In-Reply-To: {id}\r\nReferences: {}\r\n",
                 format!("{references} {id}").trim()

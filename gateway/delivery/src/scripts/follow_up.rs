@@ -45,7 +45,8 @@ pub(super) enum Task {
 
 impl Received {
     pub(super) fn new(envelope: &Envelope, recipient: &Recipient, account: Arc<Account>) -> Self {
-        let (sender, at) = (envelope.sender.clone(), envelope.origin.received);
+        let sender = envelope.sender.clone();
+        let at = envelope.origin.received;
         Self { sender, recipient: recipient.address.clone(), account, at, submitter: envelope.origin.account }
     }
 }
@@ -53,7 +54,8 @@ impl Received {
 impl FollowUp {
     /// Returns the follow-up tasks that result from a script's outcome.
     pub(super) fn of(received: &Received, message: &PreparedMessage, outcome: &Outcome) -> Vec<Self> {
-        let (octets, is_junk) = (&message.octets, message.envelope.is_junk(received.account.domain));
+        let octets = &message.octets;
+        let is_junk = message.envelope.is_junk(received.account.domain);
         let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
         // Junk gets no answer. Its sender may be forged, and a real sender would learn that the address is in
         // use.
@@ -66,7 +68,8 @@ impl FollowUp {
     }
 
     pub(super) fn failure(received: Received, script: &FilterScript, error: &ScriptError) -> Self {
-        let (name, text) = (script.name.clone(), script.text.clone());
+        let name = script.name.clone();
+        let text = script.text.clone();
         Self { received, task: Task::ReportFailure { script: name, text, error: error.to_string() } }
     }
 }

@@ -90,7 +90,8 @@ impl MailFilter {
 
     /// Runs the scripts of the recipients at these positions, as long as the envelope has space.
     async fn run_round(&self, message: &mut PreparedMessage, mut waiting: VecDeque<usize>) -> Result<Round> {
-        let (mut round, mut space) = (Round::default(), None);
+        let mut round = Round::default();
+        let mut space = None;
         while let Some(at) = waiting.pop_front() {
             let DeliveryTarget::Local { account, domain } = message.envelope.recipients[at].target else {
                 continue;
@@ -128,7 +129,8 @@ impl MailFilter {
 
     async fn end_round(&self, envelope: &mut Envelope, round: Round) -> Result<Vec<FollowUp>> {
         self.reject(envelope, round.rejections).await?;
-        let (database, now) = (self.deliverer.database(), envelope.origin.received);
+        let database = self.deliverer.database();
+        let now = envelope.origin.received;
         return_path::rewrite(&self.directory, database, envelope, now).await?;
         Ok(round.follow_ups)
     }
@@ -145,11 +147,12 @@ impl MailFilter {
             return Ok(None);
         };
         let Some(account) = self.directory.account(id).await? else { return Ok(None) };
-        let (envelope, recipient) = (&message.envelope, &message.envelope.recipients[at]);
+        let envelope = &message.envelope;
+        let recipient = &message.envelope.recipients[at];
         let mailboxes = self.mail.mailboxes(id).await?;
         let folders: Vec<Folder> = mailboxes.iter().map(|mailbox| folder(id, mailbox)).collect();
-        let (sender, address) =
-            (envelope.sender.as_ref().map(ToString::to_string), recipient.address.to_string());
+        let sender = envelope.sender.as_ref().map(ToString::to_string);
+        let address = recipient.address.to_string();
         let verdict = envelope.verdict_for(account.domain);
         let added_header = envelope.added_header_in(account.domain);
         let facts = Facts {
@@ -196,7 +199,9 @@ impl MailFilter {
 
     /// Records a script's result in the log and in the message trace.
     fn record(&self, id: QueueId, account: &Account, script: ActiveScript<'_>, result: &ScriptResult) {
-        let (name, of_domain, address) = (&script.script.name, script.is_of_domain, &account.address);
+        let name = &script.script.name;
+        let of_domain = script.is_of_domain;
+        let address = &account.address;
         let named = |step: &str| {
             let domain = of_domain.then(|| address.domain().to_string());
             let step = steps::step(step).with("account", address.to_string()).with("script", name.clone());
@@ -229,10 +234,8 @@ impl MailFilter {
             let is_confirmed =
                 envelope.verdict_for(domain).is_some_and(|verdict| verdict.is_sender_confirmed);
             if envelope.origin.account.is_some() || is_confirmed {
-                let (now, failure) = (
-                    envelope.recipients[at].next_attempt,
-                    RecipientFailure::permanent("5.7.1", reason, None),
-                );
+                let now = envelope.recipients[at].next_attempt;
+                let failure = RecipientFailure::permanent("5.7.1", reason, None);
                 envelope.record_failure(at, failure, now);
                 continue;
             }

@@ -99,7 +99,8 @@ impl MailFilter {
             tracing::info!(account = %account.address, "no automatic reply: the message does not name the recipient");
             return Ok(());
         }
-        let (id, to) = (account.id.0.to_be_bytes(), sender.to_string().to_lowercase());
+        let id = account.id.0.to_be_bytes();
+        let to = sender.to_string().to_lowercase();
         // The string literal is part of stored ids, so it must not change.
         let operation = OperationId::derived(&[b"sieve vacation", &id, reply.key.as_bytes(), to.as_bytes()]);
         let seconds = reply.seconds.unwrap_or(REPLY_SECONDS).clamp(60, 90 * DAY_SECONDS);
@@ -223,8 +224,10 @@ impl MailFilter {
         to: &SmtpAddress,
         message: &AutomaticMessage<'_>,
     ) -> Result<()> {
-        let (author, octets) = (message.author, message.compose());
-        let (message, signers) = (bytes::Bytes::from(octets), dkim::SignerCache::default());
+        let author = message.author;
+        let octets = message.compose();
+        let message = bytes::Bytes::from(octets);
+        let signers = dkim::SignerCache::default();
         let signatures = signatures::sign(&self.directory, &signers, author.domain(), message.clone()).await;
         let mail = AutomaticMail {
             route: Route::for_account(path, received.account.id, received.submitter),

@@ -47,7 +47,8 @@ pub(super) struct Original {
 
 impl Original {
     pub(super) fn read(message: &[u8]) -> Self {
-        let (mut original, mut addresses_octets) = (Self::default(), ADDRESSES_OCTETS);
+        let mut original = Self::default();
+        let mut addresses_octets = ADDRESSES_OCTETS;
         for field in header::fields(message) {
             let start = |octets: usize| &field.value[..field.value.len().min(octets)];
             let text = || encoded_word::decode(&header::unfold(start(TEXT_OCTETS))).into_owned();

@@ -185,7 +185,8 @@ impl Plan<'_> {
             decision.forwards.extend(new);
             return Ok(Ok(()));
         };
-        let (id, account) = (self.message.id, &self.account.address);
+        let id = self.message.id;
+        let account = &self.account.address;
         tracing::warn!(%id, %account, reason = obstacle, "redirect not carried out, message kept");
         let step =
             forwarding::not_forwarded_because(&self.recipient.address, std::iter::once(shown), &obstacle);

@@ -72,7 +72,8 @@ impl Space {
         new: Vec<Recipient>,
         route: Route,
     ) {
-        let (mut recipients, before) = (Vec::new(), envelope.recipients.len());
+        let mut recipients = Vec::new();
+        let before = envelope.recipients.len();
         for recipient in new {
             let is_same = |known: &Recipient| match recipient.target {
                 DeliveryTarget::Local { .. } => known.target == recipient.target,

@@ -191,7 +191,8 @@ mod tests {
     fn return_path_leads_back_to_sender() {
         let secret = Secret::new(vec![7; 32]);
         let paths = at_day(&secret, 20_000);
-        let (bob, home) = ("Bob@example.net".parse().expect("valid"), "example.org".parse().expect("valid"));
+        let bob = "Bob@example.net".parse().expect("valid");
+        let home = "example.org".parse().expect("valid");
         let path = complete(&paths, &bob, &home);
         let local = path.local_part();
         assert!(local.starts_with("SRS0=") && local.ends_with("=example.net=Bob"), "{local}");

@@ -111,7 +111,9 @@ impl Trace {
 impl Inner {
     /// Removes and returns the next batch, which is empty if no steps are waiting.
     pub(super) fn next_batch(&self) -> Vec<TracedSteps> {
-        let (mut pending, mut batch, mut octets) = (self.pending.lock(), Vec::new(), 0);
+        let mut pending = self.pending.lock();
+        let mut batch = Vec::new();
+        let mut octets = 0;
         while octets < TRACE_BATCH_OCTETS
             && let Some(next) = pending.steps.pop_front()
         {

@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn flood_from_one_source_leaves_room_for_others() {
-        let (limit, now) = (RefusalLimit::new(), Instant::now());
+        let limit = RefusalLimit::new();
+        let now = Instant::now();
         let address = |text: &str| text.parse::<IpAddr>().expect("an address");
         let recorded = |count: u32, client: &str, now| {
             (0..count).filter(|_| limit.allow(address(client), now).is_some()).count()

@@ -106,7 +106,8 @@ mod tests {
             }
             _ => Ok(()),
         });
-        let (trace, stop) = (Trace::new(), CancellationToken::new());
+        let trace = Trace::new();
+        let stop = CancellationToken::new();
         trace.connect(TraceStore::new(Database::new(engine)));
         let running = tokio::spawn(trace.clone().run(stop.clone()));
         trace.record(TracedSteps {

@@ -17,7 +17,8 @@ impl Shared {
     /// Returns the priority of the attempt's password check.
     pub(super) async fn priority(&self, attempt: &LoginAttempt) -> CheckPriority {
         let (is_known, mut rank) = {
-            let (mut throttle, now) = (self.throttle.lock(), Instant::now());
+            let mut throttle = self.throttle.lock();
+            let now = Instant::now();
             (throttle.is_known(attempt.keys, now), throttle.rank(attempt.keys, now))
         };
         if is_known {
@@ -73,7 +74,8 @@ mod tests {
 
     impl Cluster {
         async fn new() -> Self {
-            let (folder, db) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+            let folder = tempfile::tempdir().expect("a folder");
+            let db = Database::new(MemoryEngine::new());
             let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
             let bodies =
                 BodyStore::open(db.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
@@ -105,7 +107,8 @@ mod tests {
 
         /// Logs in on a node, and shuts that node down. Returns the stored hint.
         async fn log_in(&self, stored_hints: bool) -> Option<u8> {
-            let (node, password) = (self.node(stored_hints).await, Secret::new("right".to_owned()));
+            let node = self.node(stored_hints).await;
+            let password = Secret::new("right".to_owned());
             let (ann, credential) =
                 node.verify("ann", &password, HOME, Protocol::Imap).await.expect("logs in");
             node.login_ended(Protocol::Imap, HOME, &Ok(Accepted::Account(ann.clone(), credential)));
@@ -149,7 +152,8 @@ mod tests {
 
     #[tokio::test]
     async fn hints_are_neither_stored_nor_used_by_default() {
-        let (cluster, stored_hints) = (Cluster::new().await, LoginConfig::default().stored_hints);
+        let cluster = Cluster::new().await;
+        let stored_hints = LoginConfig::default().stored_hints;
         assert_eq!(cluster.log_in(stored_hints).await, None);
         assert!(cluster.log_in(true).await.is_some());
         assert!(!is_favoured(&cluster.node(stored_hints).await, "ann", "right").await);

@@ -65,7 +65,8 @@ impl Authenticator {
 
     /// Repeats [`Self::check_scram_keys`] after changes of the directory, until the server shuts down.
     pub async fn follow_scram_keys(self, drain: Drain) {
-        let (mut changes, mut known) = (self.shared.directory.subscribe(), None);
+        let mut changes = self.shared.directory.subscribe();
+        let mut known = None;
         let follow = async {
             loop {
                 changes.borrow_and_update();
@@ -217,8 +218,11 @@ impl Shared {
         {
             return;
         }
-        let (shared, hash, prepared) = (self.clone(), hash.clone(), prepared.clone());
-        let (id, address) = (account.id, account.address.clone());
+        let shared = self.clone();
+        let hash = hash.clone();
+        let prepared = prepared.clone();
+        let id = account.id;
+        let address = account.address.clone();
         tokio::spawn(async move {
             let stored_hash = hash.expose().as_bytes();
             let Some(keys) = shared.scram_keys(&address, &prepared, stored_hash).await else { return };

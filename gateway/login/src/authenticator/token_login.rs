@@ -113,7 +113,8 @@ impl Authenticator {
         match candidates[..] {
             [provider] => Ok(provider),
             _ => {
-                let (login, providers) = (logged_login(login), candidates.len());
+                let login = logged_login(login);
+                let providers = candidates.len();
                 tracing::info!(
                     login,
                     providers,

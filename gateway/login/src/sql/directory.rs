@@ -87,7 +87,9 @@ impl SqlDirectory {
             ),
             None => None,
         };
-        let (tls, login, password) = (self.tls.as_ref(), &self.config.login, password.as_ref());
+        let tls = self.tls.as_ref();
+        let login = &self.config.login;
+        let password = password.as_ref();
         Ok(match server.kind {
             SqlKind::PostgreSql => {
                 Connection::Postgres(Postgres::connect(server, tls.map(|tls| &tls.0), login, password).await?)
@@ -136,7 +138,8 @@ mod tests {
             password_file: None,
             query: "SELECT {address}".into(),
         };
-        let (directory, began) = (SqlDirectory::new(config).expect("valid"), Instant::now());
+        let directory = SqlDirectory::new(config).expect("valid");
+        let began = Instant::now();
         let address = "ann@a.example".parse().expect("an address");
         let results = join_all((0..10 * SQL_CONNECTIONS).map(|_| directory.hash(&address))).await;
         assert!(results.iter().all(|result| matches!(result, Err(PasswordError::Unchecked))));

@@ -144,7 +144,8 @@ mod tests {
     /// Sends a document, and returns the outcome and the extracted text.
     async fn convert(program: &str, arguments: &[&str], octets: usize) -> (Conversion, Vec<u8>) {
         let pieces = stream::iter([Ok(Bytes::from(vec![b'a'; octets]))]);
-        let (mut text, deadline) = (Vec::new(), Instant::now() + Duration::from_millis(500));
+        let mut text = Vec::new();
+        let deadline = Instant::now() + Duration::from_millis(500);
         let collect = |piece: &[u8]| text.extend_from_slice(piece);
         let converter = DocumentConverter::new(program, arguments);
         let conversion = converter.convert(pieces, Decoder::identity(), deadline, collect).await;

@@ -9,7 +9,8 @@ use super::output::{DocumentError, TextOutput, unreadable};
 /// Writes the text of all pages that can be read. Fails if no page can be read.
 pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<(), DocumentError> {
     let document = guarded(|| open(document))?;
-    let (mut read, mut failure) = (0, None);
+    let mut read = 0;
+    let mut failure = None;
     for page in guarded(|| Ok(document.get_pages()))?.into_keys() {
         let mut text = String::new();
         let result = guarded(|| {

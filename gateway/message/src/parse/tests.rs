@@ -18,7 +18,8 @@ fn outline(message: &str) -> String {
         let text = |text: &[u8]| String::from_utf8_lossy(text).into_owned();
         let label =
             if structure.children(index).next().is_none() { format!(" {body:?}") } else { String::new() };
-        let (kind, subtype) = (text(&part.media_type), text(&part.media_subtype));
+        let kind = text(&part.media_type);
+        let subtype = text(&part.media_subtype);
         lines.push(format!("{}{kind}/{subtype}{label}", " ".repeat(depth)));
         let children: Vec<_> = structure.children(index).collect();
         pending.extend(children.into_iter().rev().map(|child| (child, depth + 1)));
@@ -248,7 +249,8 @@ fn write(node: &Node, out: &mut String, boundaries: &mut u32, expected: &mut Exp
 }
 
 fn written(node: &Node) -> (String, Expected) {
-    let (mut message, mut expected) = (String::new(), Vec::new());
+    let mut message = String::new();
+    let mut expected = Vec::new();
     write(node, &mut message, &mut 0, &mut expected);
     (message, expected)
 }

@@ -153,7 +153,8 @@ mod tests {
             text in "[a-cÄö \t\u{300}-\u{304}\u{308}\u{ad}가\u{1100}\u{1161}中が\u{3099}]{0,30}", cut in 0..30usize,
         ) {
             let (first, rest) = text.split_at(text.floor_char_boundary(cut.min(text.len())));
-            let (mut folding, mut out) = (Folding::default(), String::new());
+            let mut folding = Folding::default();
+            let mut out = String::new();
             folding.push(first, &mut out);
             folding.push(rest, &mut out);
             folding.finish(&mut out);

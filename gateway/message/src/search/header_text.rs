@@ -31,7 +31,8 @@ pub fn push_header(section: &[u8], out: &mut String) {
 /// Appends a field, folded for comparison. Each long run of base64 characters is replaced by a line break.
 fn push_without_codes(line: &str, out: &mut String) {
     let is_coded = |octet: &u8| octet.is_ascii_alphanumeric() || matches!(octet, b'+' | b'/' | b'=');
-    let (mut shown, mut at) = (0, 0);
+    let mut shown = 0;
+    let mut at = 0;
     let octets = line.as_bytes();
     while at < octets.len() {
         let run = octets[at..].iter().take_while(|octet| is_coded(octet)).count();

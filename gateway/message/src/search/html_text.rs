@@ -206,7 +206,8 @@ mod tests {
     use super::*;
 
     fn shown(pieces: &[&str]) -> String {
-        let (mut html, mut text) = (HtmlText::default(), String::new());
+        let mut html = HtmlText::default();
+        let mut text = String::new();
         for piece in pieces {
             html.push(piece, false, |shown| text.push_str(shown));
         }

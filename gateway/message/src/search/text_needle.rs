@@ -49,7 +49,8 @@ impl<'n> TextMatch<'n> {
         if self.is_found {
             return;
         }
-        let (text, finder) = (text.as_bytes(), &self.needle.finder);
+        let text = text.as_bytes();
+        let finder = &self.needle.finder;
         let kept = self.needle.folded.len() - 1;
         if !self.tail.is_empty() {
             self.tail.extend_from_slice(&text[..text.len().min(kept)]);

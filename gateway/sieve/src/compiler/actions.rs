@@ -155,7 +155,8 @@ fn change_flags(scope: &Scope, arguments: &mut Arguments<'_>, change: FlagChange
 fn vacation(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     const DAY: u64 = 24 * 60 * 60;
     scope.needs(arguments, &["vacation", "vacation-seconds"])?;
-    let (days, seconds) = (arguments.tagged_number("days")?, arguments.tagged_number("seconds")?);
+    let days = arguments.tagged_number("days")?;
+    let seconds = arguments.tagged_number("seconds")?;
     if seconds.is_some() {
         scope.needs(arguments, &["vacation-seconds"])?;
     }

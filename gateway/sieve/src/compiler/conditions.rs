@@ -178,7 +178,8 @@ fn field_element(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<FieldEl
 }
 
 fn address(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Test> {
-    let (part, source) = (address_part(scope, arguments)?, header_source(scope, arguments)?);
+    let part = address_part(scope, arguments)?;
+    let source = header_source(scope, arguments)?;
     let index = scope.index(arguments, &["index"])?;
     let matching = scope.matching_or_list(arguments)?;
     let names = texts(scope, arguments, "the field name")?;
@@ -285,7 +286,8 @@ fn duplicate(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Test> {
         (Some(header), None) => DuplicateId::Header(header),
         (None, None) => DuplicateId::Header(Template::constant("message-id")),
     };
-    let (seconds, last) = (arguments.tagged_number("seconds")?, arguments.tag("last"));
+    let seconds = arguments.tagged_number("seconds")?;
+    let last = arguments.tag("last");
     Ok(Test::Duplicate(Duplicate { handle, id, seconds, last }))
 }
 

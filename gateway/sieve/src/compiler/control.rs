@@ -104,7 +104,8 @@ fn leaves_block(command: &Command) -> bool {
 /// Checks `if` with its `elsif` and `else`.
 fn condition(scope: &mut Scope, nodes: &[Node]) -> Result<Command> {
     let mut branches = Vec::with_capacity(nodes.len());
-    let (mut has_else, mut is_decided) = (false, false);
+    let mut has_else = false;
+    let mut is_decided = false;
     for node in nodes {
         let arguments = Arguments::new(node);
         if has_else {
@@ -202,7 +203,8 @@ fn include(scope: &Scope, node: &Node) -> Result<Command> {
     let mut arguments = Arguments::new(node);
     scope.needs(&arguments, &["include"])?;
     let is_global = arguments.one_tag(&[("personal", false), ("global", true)])?.unwrap_or(false);
-    let (once, optional) = (arguments.tag("once"), arguments.tag("optional"));
+    let once = arguments.tag("once");
+    let optional = arguments.tag("optional");
     let name = arguments.string("the script")?.to_owned();
     arguments.finish()?;
     Ok(Command::Include(Include { is_global, once, optional, name }))

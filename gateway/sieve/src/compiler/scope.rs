@@ -181,7 +181,8 @@ impl Scope {
         match others.into_iter().find(|other| arguments.tag(other)) {
             Some(other) => Err(arguments.error(format!(":list excludes :{other}"))),
             None => {
-                let (match_type, comparator) = (MatchType::List, Comparator::AsciiCasemap);
+                let match_type = MatchType::List;
+                let comparator = Comparator::AsciiCasemap;
                 Ok(Matching { match_type, comparator, keys: Vec::new() })
             }
         }
@@ -198,7 +199,8 @@ impl Scope {
             }
             Some(other) => return Err(arguments.error(format!("unknown comparator {other:?}"))),
         };
-        let (value, count) = (arguments.tagged_string("value")?, arguments.tagged_string("count")?);
+        let value = arguments.tagged_string("value")?;
+        let count = arguments.tagged_string("count")?;
         let plain = arguments.one_tag(&[
             ("is", MatchType::Is),
             ("contains", MatchType::Contains),
@@ -253,7 +255,8 @@ impl Scope {
         arguments: &mut Arguments<'_>,
         any_of: &[&str],
     ) -> Result<Option<Index>, ScriptError> {
-        let (number, from_last) = (arguments.tagged_number("index")?, arguments.tag("last"));
+        let number = arguments.tagged_number("index")?;
+        let from_last = arguments.tag("last");
         if number.is_some() || from_last {
             self.needs(arguments, any_of)?;
         }

@@ -188,7 +188,8 @@ impl State<'_> {
         variable: Option<&Variable>,
         flags: &[Template],
     ) -> Step<()> {
-        let (mut current, mut changed) = (Vec::new(), Vec::new());
+        let mut current = Vec::new();
+        let mut changed = Vec::new();
         match variable {
             _ if change == FlagChange::Set => {}
             Some(variable) => {
@@ -244,7 +245,8 @@ impl State<'_> {
         let key = match &vacation.handle {
             Some(handle) => format!("handle {}", handle.source),
             None => {
-                let (subject, from) = (source(&vacation.subject), source(&vacation.from));
+                let subject = source(&vacation.subject);
+                let from = source(&vacation.from);
                 format!("{:?}", (subject, from, vacation.mime, &vacation.reason.source))
             }
         };
@@ -284,12 +286,14 @@ impl State<'_> {
     /// Replaces placeholders such as `$subject$` in the notification texts of old scripts. Inserted text is
     /// not searched for placeholders. The result has at most `SIEVE_STRING_OCTETS`.
     fn replace_marks(&self, message: &str) -> Step<String> {
-        let (from, subject) = (self.first_text("from")?, self.first_text("subject")?);
+        let from = self.first_text("from")?;
+        let subject = self.first_text("subject")?;
         self.meter.work(4 * message.len() + SIEVE_STRING_OCTETS)?;
         self.meter.scratch(6 * SIEVE_STRING_OCTETS)?;
         let marks =
             [("$env-from$", self.facts.sender), ("$from$", from.as_str()), ("$subject$", subject.as_str())];
-        let (mut text, mut rest) = (String::new(), message);
+        let mut text = String::new();
+        let mut rest = message;
         while !rest.is_empty() && text.len() < SIEVE_STRING_OCTETS {
             let found = marks.iter().copied().find(|&(mark, _)| rest.starts_with(mark));
             let character = &rest[..rest.chars().next().map_or(0, char::len_utf8)];
@@ -336,7 +340,8 @@ impl State<'_> {
     }
 
     fn add_header(&mut self, last: bool, name: &Template, value: &Template) -> Step<()> {
-        let (name, value) = (self.expand(name)?, self.expand(value)?);
+        let name = self.expand(name)?;
+        let value = self.expand(value)?;
         if is_protected(&name) {
             return Ok(());
         }

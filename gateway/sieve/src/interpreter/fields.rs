@@ -110,7 +110,8 @@ impl State<'_> {
         let text = |octets: &[u8]| String::from_utf8_lossy(octets).into_owned();
         let read = |entry: address::HeaderAddress<'_>| {
             // The entries that mark the start and the end of an address group have no host.
-            let (local, domain) = (text(entry.mailbox.as_deref()?), text(entry.host.as_deref()?));
+            let local = text(entry.mailbox.as_deref()?);
+            let domain = text(entry.host.as_deref()?);
             if domain.is_empty() {
                 return (part != AddressPart::Domain && part != AddressPart::Detail).then_some(local);
             }

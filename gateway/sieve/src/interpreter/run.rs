@@ -105,7 +105,8 @@ impl<'a> ChainRun<'a> {
                 return Ok(());
             }
             Err(Stop::Asks(question)) => {
-                let (script, work_octets) = (self.results.len(), state.meter.work_done());
+                let script = self.results.len();
+                let work_octets = state.meter.work_done();
                 return Err(PendingQuestion { question, script, work_octets });
             }
             Err(Stop::Located(error)) => error,

@@ -163,7 +163,8 @@ impl<'a> State<'a> {
         (self.outcome, self.flags) = (outcome, flags);
         (self.header, self.header_octets) = (HeaderView::default(), None);
         self.meter.hold_less(Held::Outcome, self.meter.held(Held::Outcome).saturating_sub(octets));
-        let (flags, edits) = (self.flags.clone(), self.outcome.edits.len());
+        let flags = self.flags.clone();
+        let edits = self.outcome.edits.len();
         let kept = Filing { destination: Destination::Keep, flags, edits };
         self.outcome.actions.push(Action::File(kept));
     }

@@ -18,9 +18,11 @@ fn fill(seed: &str) -> String {
 }
 
 fn parse(commands: &str) -> Result<Script, ScriptError> {
-    let (text, mut script) = (format!("{REQUIRE}{commands}"), None);
+    let text = format!("{REQUIRE}{commands}");
+    let mut script = None;
     let used = allocation_counter::measure(|| script = Some(Script::parse(&text)));
-    let (script, name) = (script.expect("has run"), &commands[..commands.len().min(60)]);
+    let script = script.expect("has run");
+    let name = &commands[..commands.len().min(60)];
     assert!(used.bytes_max as usize <= Script::parse_octets(&text), "{name}: {used:?}");
     let kept = script.as_ref().map_or(1024, Script::octets);
     assert!(used.bytes_current as usize <= kept, "{name}: {used:?} > {kept}");
@@ -30,7 +32,8 @@ fn parse(commands: &str) -> Result<Script, ScriptError> {
 /// Runs the commands with as little memory as they ask for, and checks each run. Returns the reason of the
 /// failure, or else the summary of the actions.
 fn run_counted(case: &mut Case, commands: &str) -> String {
-    let (scripts, mut reserved) = ([Ok(parse(commands).expect("valid"))], 64 * 1024);
+    let scripts = [Ok(parse(commands).expect("valid"))];
+    let mut reserved = 64 * 1024;
     loop {
         case.answers.memory_octets = Some(reserved);
         let mut ran = None;
@@ -58,7 +61,9 @@ fn run_counted(case: &mut Case, commands: &str) -> String {
 
 #[test]
 fn script_memory_is_limited() {
-    let (many, letters, words) = (list("${a}", 8000), fill("ab"), fill("a "));
+    let many = list("${a}", 8000);
+    let letters = fill("ab");
+    let words = fill("a ");
     let notify = r#"notify :message "${a}" "mailto:a@b.example";"#;
     let mut case = Case::new("Subject: x");
     for (commands, expected) in [

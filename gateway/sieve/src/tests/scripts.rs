@@ -63,7 +63,8 @@ fn vacation_text_keeps_dots_and_replies_once() {
         })
     };
     let auto = r#"require ["vacation", "variables"]; if header :matches "subject" "*" { vacation :subject "Re: ${1}" "x"; }"#;
-    let (one, other) = (key("Subject: a", auto).expect("replies"), key("Subject: b", auto).expect("replies"));
+    let one = key("Subject: a", auto).expect("replies");
+    let other = key("Subject: b", auto).expect("replies");
     assert_eq!((one.0 == other.0, one.1.as_deref()), (true, Some("Re: a")));
 }
 
@@ -224,7 +225,8 @@ fn old_scripts_notify_and_take_back() {
         ("mailto:ann@work.example", None, 3),
     ];
     assert_eq!(notices.collect::<Vec<_>>(), expected);
-    let (phone, work) = ("notify mailto:ann@phone.example", "notify mailto:ann@work.example");
+    let phone = "notify mailto:ann@phone.example";
+    let work = "notify mailto:ann@work.example";
     assert_eq!(case.run(&format!("{script} denotify;")), "keep");
     assert_eq!(case.run(&format!("{script} denotify :low;")), format!("{phone}, keep"));
     assert_eq!(case.run(&format!(r#"{script} denotify :matches "a*";"#)), format!("{work}, keep"));

@@ -35,7 +35,8 @@ impl ClientLogin {
     /// Starts a login, and returns it with its first command. Returns `None` if the server offers neither
     /// PLAIN nor LOGIN.
     pub(super) fn start(credentials: &ClientCredentials, offers: &Extensions) -> Option<(Self, String)> {
-        let (login, password) = (&credentials.login, credentials.password.expose());
+        let login = &credentials.login;
+        let password = credentials.password.expose();
         let line = |octets: &[u8]| format!("{}\r\n", encode_line(octets));
         let (command, responses) = if offers.auth_plain {
             let response = line(format!("\0{login}\0{password}").as_bytes());

@@ -31,7 +31,9 @@ fn play(
     mut requests: Vec<OutgoingTransaction>,
     server: &[&str],
 ) -> (String, Vec<Vec<u16>>, Option<ClientError>) {
-    let (mut sent, mut outcomes, mut input) = (Vec::new(), Vec::new(), BytesMut::new());
+    let mut sent = Vec::new();
+    let mut outcomes = Vec::new();
+    let mut input = BytesMut::new();
     let mut lines = server.iter();
     loop {
         let step = client.handle(&mut input);

@@ -73,7 +73,8 @@ impl<A> Session<A> {
     /// Called after the last octet of a message. Passes the message to the driver, unless the session has
     /// already refused it.
     pub(crate) fn message_ended(&mut self) -> Option<Step<A>> {
-        let (transaction, transfer) = (self.transaction.take(), self.transfer.take());
+        let transaction = self.transaction.take();
+        let transfer = self.transfer.take();
         let (Some(transaction), Some(mut transfer)) = (transaction, transfer) else {
             self.state = State::Commands;
             return self.reject(&replies::SENDER_FIRST);

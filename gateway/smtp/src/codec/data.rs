@@ -298,7 +298,8 @@ mod tests {
             let mut starts: Vec<usize> = splits.iter().map(|split| split % (message.len() + 1)).collect();
             starts.extend([0, message.len()]);
             starts.sort_unstable();
-            let (mut encoder, mut wire) = (DataEncoder::default(), Vec::new());
+            let mut encoder = DataEncoder::default();
+            let mut wire = Vec::new();
             for piece in starts.windows(2) {
                 encoder.encode(&message[piece[0]..piece[1]], &mut wire);
             }
@@ -309,7 +310,8 @@ mod tests {
 
         #[test]
         fn encoded_data_contains_no_bare_line_feeds(message in wire_like()) {
-            let (mut encoder, mut wire) = (DataEncoder::default(), Vec::new());
+            let mut encoder = DataEncoder::default();
+            let mut wire = Vec::new();
             encoder.encode(&message, &mut wire);
             encoder.finish(&mut wire);
             let (_, rest) = decode(LineEndings::RepairLf, &wire, &[]).expect("ended");

@@ -104,7 +104,10 @@ fn set_once<T>(slot: &mut Option<T>, value: T) -> Result<(), SyntaxError> {
 
 /// Parses the parameters after MAIL's path.
 pub fn mail_parameters(text: &str) -> Result<MailParameters, SyntaxError> {
-    let (mut size_octets, mut body, mut smtp_utf8, mut auth) = (None, None, None, None);
+    let mut size_octets = None;
+    let mut body = None;
+    let mut smtp_utf8 = None;
+    let mut auth = None;
     let mut requires_tls = None;
     let mut parameters = MailParameters::default();
     for (keyword, value) in pairs(text) {

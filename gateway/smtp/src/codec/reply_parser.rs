@@ -184,10 +184,12 @@ mod tests {
             wire in "(2[0-9]{2}[- ][ -~]{0,9}\r?\n|\\PC{0,9}){0,5}", split: prop::sample::Index,
         ) {
             let wire = wire.as_bytes();
-            let (mut whole, mut parser) = (BytesMut::from(wire), ReplyParser::default());
+            let mut whole = BytesMut::from(wire);
+            let mut parser = ReplyParser::default();
             let expected = parser.parse(&mut whole);
             let at = split.index(wire.len() + 1);
-            let (mut pieces, mut parser) = (BytesMut::from(&wire[..at]), ReplyParser::default());
+            let mut pieces = BytesMut::from(&wire[..at]);
+            let mut parser = ReplyParser::default();
             let mut given = parser.parse(&mut pieces);
             if given == Ok(None) {
                 pieces.extend_from_slice(&wire[at..]);

@@ -171,7 +171,8 @@ mod tests {
         let now = Instant::now();
         let mut transfer = MessageReceiver::new(DataDecoder::for_data(LineEndings::RepairLf), limit, now);
         transfer.granted(transfer.initial_memory(declared));
-        let (mut at, mut grants) = (0, 0);
+        let mut at = 0;
+        let mut grants = 0;
         loop {
             match transfer.receive(&message[at..message.len().min(at + 16 * 1024)], now) {
                 Consumed::Octets(octets) => at += octets,

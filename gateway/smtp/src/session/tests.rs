@@ -65,8 +65,11 @@ fn feed(session: &mut Session<()>, input: &mut BytesMut, output: &mut Vec<u8>, n
 
 fn answers(role: Role, wire: &[u8], pieces: &[usize]) -> Vec<u8> {
     let now = Instant::now();
-    let (mut session, mut input, mut output) = (session(role, true, now), BytesMut::new(), Vec::new());
-    let (mut at, mut sizes) = (0, pieces.iter().cycle());
+    let mut session = session(role, true, now);
+    let mut input = BytesMut::new();
+    let mut output = Vec::new();
+    let mut at = 0;
+    let mut sizes = pieces.iter().cycle();
     while at < wire.len() {
         let size = sizes.next().copied().unwrap_or(wire.len()).clamp(1, wire.len() - at);
         input.extend_from_slice(&wire[at..at + size]);
@@ -126,7 +129,8 @@ proptest! {
         pieces in proptest::collection::vec(1..60usize, 1..5),
     ) {
         let wire = fragments.concat();
-        let (whole, split) = (answers(role, &wire, &[]), answers(role, &wire, &pieces));
+        let whole = answers(role, &wire, &[]);
+        let split = answers(role, &wire, &pieces);
         prop_assert_eq!(String::from_utf8_lossy(&split), String::from_utf8_lossy(&whole));
     }
 }
@@ -135,7 +139,9 @@ proptest! {
 fn slow_command_hits_command_timeout() {
     let start = Instant::now();
     let mut session = session(Role::Mx, false, start);
-    let (mut input, mut output, mut now) = (BytesMut::new(), Vec::new(), start);
+    let mut input = BytesMut::new();
+    let mut output = Vec::new();
+    let mut now = start;
     while now < session.deadline() {
         input.extend_from_slice(b"E");
         assert!(feed(&mut session, &mut input, &mut output, now));
@@ -159,7 +165,8 @@ fn repeated_commands_without_mail_close_session() {
 fn surplus_recipients_are_rejected_then_close_session() {
     let now = Instant::now();
     let mut session = session(Role::Mx, false, now);
-    let (mut input, mut output) = (BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]), Vec::new());
+    let mut input = BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]);
+    let mut output = Vec::new();
     assert!(feed(&mut session, &mut input, &mut output, now));
     let max = session.config.recipients;
     input.extend_from_slice(b"RCPT TO:<x@y.example>\r\n".repeat(max).as_slice());
@@ -185,7 +192,8 @@ fn recipient_octets_per_transaction_are_limited() {
     let now = Instant::now();
     let mut session = session(Role::Mx, false, now);
     session.config = Arc::new(Config { recipients: 10_000, ..(*session.config).clone() });
-    let (mut input, mut output) = (BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]), Vec::new());
+    let mut input = BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]);
+    let mut output = Vec::new();
     assert!(feed(&mut session, &mut input, &mut output, now));
     let long = format!("RCPT TO:<{}@y.example> ORCPT=rfc822;{}\r\n", "x".repeat(300), "y".repeat(400));
     let mut taken = 0;
@@ -206,7 +214,8 @@ fn recipient_octets_per_transaction_are_limited() {
 fn octets_of_expanded_recipients_are_limited() {
     let now = Instant::now();
     let mut session = session(Role::Mx, false, now);
-    let (mut input, mut output) = (BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]), Vec::new());
+    let mut input = BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]);
+    let mut output = Vec::new();
     assert!(feed(&mut session, &mut input, &mut output, now));
     // The first recipient is accepted however large its expansion is, because the client cannot split a
     // single recipient across transactions.
@@ -230,7 +239,8 @@ fn octets_of_expanded_recipients_are_limited() {
 fn rejected_chunk_is_read_to_its_end() {
     let mut now = Instant::now();
     let mut session = session(Role::Mx, false, now);
-    let (mut input, mut output) = (BytesMut::from(&b"EHLO a\r\nBDAT 8000 LAST\r\n"[..]), Vec::new());
+    let mut input = BytesMut::from(&b"EHLO a\r\nBDAT 8000 LAST\r\n"[..]);
+    let mut output = Vec::new();
     for _ in 0..8 {
         assert!(feed(&mut session, &mut input, &mut output, now));
         assert!(now < session.deadline(), "{:?}", session.deadline());
@@ -244,9 +254,11 @@ fn rejected_chunk_is_read_to_its_end() {
 #[test]
 fn empty_chunks_do_not_extend_message_timeout() {
     let start = Instant::now();
-    let (mut session, mut now) = (session(Role::Mx, false, start), start);
+    let mut session = session(Role::Mx, false, start);
+    let mut now = start;
     let begin = &b"EHLO a\r\nMAIL FROM:<>\r\nRCPT TO:<x@y.example>\r\nBDAT 3\r\nabc"[..];
-    let (mut input, mut output) = (BytesMut::from(begin), Vec::new());
+    let mut input = BytesMut::from(begin);
+    let mut output = Vec::new();
     while now < session.deadline() {
         assert!(feed(&mut session, &mut input, &mut output, now));
         input.extend_from_slice(b"BDAT 0\r\n");
@@ -260,9 +272,11 @@ fn endless_message_closes_session() {
     let now = Instant::now();
     let mut session = session(Role::Mx, false, now);
     let begin = &b"EHLO a\r\nMAIL FROM:<>\r\nRCPT TO:<x@y.example>\r\nDATA\r\n"[..];
-    let (mut input, mut output) = (BytesMut::from(begin), Vec::new());
+    let mut input = BytesMut::from(begin);
+    let mut output = Vec::new();
     assert!(feed(&mut session, &mut input, &mut output, now));
-    let (line, mut sent) = (b"and so on, and so on, and so on\r\n".repeat(100), 0);
+    let line = b"and so on, and so on, and so on\r\n".repeat(100);
+    let mut sent = 0;
     loop {
         input.extend_from_slice(&line);
         sent += line.len() as u64;
@@ -278,8 +292,8 @@ fn endless_message_closes_session() {
 #[test]
 fn repeated_unknown_recipients_close_session() {
     let now = Instant::now();
-    let (mut session, mut input) =
-        (session(Role::Mx, false, now), BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]));
+    let mut session = session(Role::Mx, false, now);
+    let mut input = BytesMut::from(&b"EHLO a\r\nMAIL FROM:<>\r\n"[..]);
     let mut output = Vec::new();
     assert!(feed(&mut session, &mut input, &mut output, now));
     let mut refused = 0;

@@ -205,7 +205,9 @@ pub(super) fn read_choice(Packet { command, mut data }: Packet) -> io::Result<u3
     if command != b'O' || data.len() < 12 {
         return Err(invalid(&data));
     }
-    let (version, _actions, options) = (data.get_u32(), data.get_u32(), data.get_u32());
+    let version = data.get_u32();
+    let _actions = data.get_u32();
+    let options = data.get_u32();
     if version < 2 || options & !OPTIONS != 0 {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,

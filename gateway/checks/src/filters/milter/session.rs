@@ -434,7 +434,8 @@ mod tests {
         let address = FilterAddress::Tcp(listener.local_addr().expect("bound").to_string());
         tokio::spawn(serve(listener, stage, [answer]));
         let milters = Milters::new(&[FilterConfig { address, timeout_seconds: 60, unavailable: None }]);
-        let (breaker, start) = (&milters.0[0].breaker, Instant::now());
+        let breaker = &milters.0[0].breaker;
+        let start = Instant::now();
         for _ in 0..FILTER_FAILURES {
             breaker.failed(start - FILTER_TEST_INTERVAL);
         }

@@ -28,7 +28,8 @@ fn certificate_for(hosts: &[&str]) -> (ServerTls, VerifiedTls) {
     parameters.distinguished_name.push(rcgen::DnType::CommonName, hosts[0]);
     let key = rcgen::KeyPair::generate().expect("a key");
     let made = parameters.self_signed(&key).expect("self-signed");
-    let (chain, key) = (made.pem(), key.serialize_pem());
+    let chain = made.pem();
+    let key = key.serialize_pem();
     let tls = ServerTls::from_pem(chain.as_bytes(), key.as_bytes()).expect("TLS");
     let mut roots = RootCertStore::empty();
     roots.add(made.der().clone()).expect("a certificate");

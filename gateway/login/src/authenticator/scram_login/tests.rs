@@ -163,7 +163,8 @@ async fn wrong_proofs_lock_login_like_wrong_passwords() {
 
 #[tokio::test]
 async fn unknown_accounts_have_stable_salts() {
-    let (fixture, other_node) = (Fixture::new().await, Fixture::new().await);
+    let fixture = Fixture::new().await;
+    let other_node = Fixture::new().await;
     for login in ["ann", "nobody", "x@b.example"] {
         assert_eq!(fixture.salt(login).await, other_node.salt(login).await, "{login}");
     }
@@ -178,7 +179,8 @@ async fn app_passwords_work_with_scram() {
     let account = fixture.account().await;
     let password = app_password::generate();
     let id = app_password::hash(&password).expect("valid");
-    let (name, created) = ("Phone".to_owned(), Timestamp::now());
+    let name = "Phone".to_owned();
+    let created = Timestamp::now();
     let old = AppPassword {
         id,
         name,
@@ -221,7 +223,8 @@ async fn scram_respects_restrictions_of_app_passwords() {
         let restrictions = Restrictions { protocols: vec![protocol.into()], expires: None };
         let id = app_password::id(&password, &restrictions).expect("valid");
         let scram = fixture.authenticator.app_password_keys(&ann(), &password, id).await;
-        let (name, created) = (protocol.to_owned(), Timestamp::now());
+        let name = protocol.to_owned();
+        let created = Timestamp::now();
         let new = AppPassword { id, name, created, last_used: None, scram, restrictions };
         fixture.directory.put_app_password(fixture.account().await.id, &new).await.expect("stored");
         assert!(fixture.is_offered().await);

@@ -61,16 +61,19 @@ impl Provider {
         let key = PrivatePkcs8KeyDer::from(own.signing_key.serialize_der());
         let tls = ServerConfig::builder().with_no_client_auth();
         let tls = tls.with_single_cert(vec![own.cert.der().clone()], key.into()).expect("a valid key");
-        let (tls, state) = (TlsAcceptor::from(Arc::new(tls)), Arc::<Mutex<State>>::default());
+        let tls = TlsAcceptor::from(Arc::new(tls));
+        let state = Arc::<Mutex<State>>::default();
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let issuer = format!("https://{}", listener.local_addr().expect("bound"));
         let provider = Self { state: state.clone(), issuer: issuer.clone(), folder };
-        let (keys, check) = (format!("{issuer}/keys"), format!("{issuer}/check"));
+        let keys = format!("{issuer}/keys");
+        let check = format!("{issuer}/check");
         let discovery = json!({"issuer": issuer, "jwks_uri": keys, "introspection_endpoint": check});
         provider.answer(DISCOVERY, document(&discovery));
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (stream, state) = (tls.accept(stream).await.expect("a handshake"), state.clone());
+                let stream = tls.accept(stream).await.expect("a handshake");
+                let state = state.clone();
                 let service = service_fn(move |request| respond(state.clone(), request));
                 let server = hyper::server::conn::http1::Builder::new();
                 tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
@@ -213,7 +216,8 @@ async fn only_active_access_tokens_log_in() {
 
 #[tokio::test]
 async fn token_reaches_only_provider_of_its_login() {
-    let (other, own) = (Provider::start().await, Provider::start().await);
+    let other = Provider::start().await;
+    let own = Provider::start().await;
     let authenticator = authenticator(vec![other.config("b.example"), own.config("a.example")]).await;
     own.confirm(&json!({}));
     for login in ["", "ann@c.example"] {
