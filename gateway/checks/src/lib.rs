@@ -2,6 +2,7 @@
 //!
 //! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
 //! [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
+//! [`filters`] has the clients of the programs that scan mail.
 
 pub mod blocklist;
 pub mod decision;

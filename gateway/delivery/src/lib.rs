@@ -1,5 +1,9 @@
 //! The way of a message: receiving, running scripts, storing, queueing and sending, with the reports and the
 //! trace of these steps, and the backup MX.
+//!
+//! Reading order: [`inbound`] (the MX and submission roles), [`scripts`], [`deliver`] (acceptance and local
+//! delivery), [`queue`], [`outbound`] and [`mta_sts`] (delivery to other servers), [`reports`], [`trace`],
+//! [`backup_mx`].
 
 pub mod backup_mx;
 pub mod deliver;

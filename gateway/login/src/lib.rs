@@ -1,5 +1,5 @@
 //! Authentication for all protocols: SASL, password hashing, throttling, and a cache of successful logins.
-//! SMTP submission uses this module, and so do IMAP, POP3 and HTTP in the layer above, so that failures are
+//! SMTP submission uses this crate, and so do IMAP, POP3 and HTTP in the layer above, so that failures are
 //! counted across protocols.
 //!
 //! Reading order: [`sasl`] (turns client lines into credentials), `throttle` (limits on failed logins),

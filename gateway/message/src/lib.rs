@@ -1,5 +1,5 @@
 //! Parses and writes messages: MIME structure, summary, Received fields, clean-up at submission, DSNs. Works
-//! on octets in memory, without I/O.
+//! on octets in memory. Only [`documents`] does I/O: it extracts the text of attachments in a child process.
 
 // Modules for the header and its fields.
 pub mod address;

@@ -1,4 +1,4 @@
-//! Sieve (RFC 5228): users' rules for incoming mail. This module does no I/O. A [`Script`] gets [`Facts`] and
+//! Sieve (RFC 5228): users' rules for incoming mail. This crate does no I/O. A [`Script`] gets [`Facts`] and
 //! returns an [`Outcome`]; the caller does the lookups that the script needs, and carries out the actions.
 //!
 //! `lexer`, `syntax` and `compiler` turn text into a checked `program`; `interpreter` runs it, and
