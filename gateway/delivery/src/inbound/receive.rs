@@ -144,7 +144,7 @@ impl PendingMessage {
         let follow_ups = stages.run_scripts(&mut message, filter.as_ref()).await?;
         stages.add_sent_copy(&mut message, sent_as).await?;
         stages.add_journal_copies(&mut message, journal).await?;
-        let id = stages.store(message, submitter).await?;
+        let id = stages.store(message, submitter).boxed().await?;
         // From here on the caller may reply 250: the message is durable, and no later stage can refuse it.
         if let Some(filter) = filter {
             filter.follow_up(follow_ups).boxed().await;
