@@ -160,12 +160,12 @@ impl Dialogue {
                     self.session.recipient_checked(candidate, verdict.map(|data| (0, data)));
                 }
                 Step::AcceptMessage(received) => {
-                    self.check_message(&received.message, text);
+                    self.check_message(&received.octets, text);
                     let envelope = format!(
                         "{:?} {:?} {}",
                         received.transaction, received.transaction.client_helo, received.protocol
                     );
-                    self.events.push(Event::Message { envelope, octets: received.message });
+                    self.events.push(Event::Message { envelope, octets: received.octets });
                     let taken = Reply::new(250, EnhancedCode(2, 0, 0), "taken");
                     let answer = self.verdict(556).err().unwrap_or(taken);
                     self.session.message_answered(&[answer]);
