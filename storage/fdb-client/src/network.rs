@@ -72,7 +72,8 @@ pub fn start(library: Option<&Path>) -> Result<(), StartError> {
     match &*state {
         State::Running { library: loaded, .. } if loaded == library => return Ok(()),
         State::Running { library: loaded, .. } => {
-            let (loaded, asked) = (loaded.display().to_string(), library.display().to_string());
+            let loaded = loaded.display().to_string();
+            let asked = library.display().to_string();
             return Err(StartError::OtherLibraryLoaded { loaded, asked });
         }
         State::Stopped(reason) => return Err(StartError::Refused(reason.clone())),

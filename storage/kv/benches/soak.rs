@@ -42,7 +42,8 @@ async fn write(db: Database, each: Duration, end: Instant, latencies: Arc<Mutex<
 
 async fn range(db: &Database) -> Duration {
     let first = rand::random::<u64>() % KEYS;
-    let (range, begin) = (KeyRange::new(key(first), b"N".to_vec()), Instant::now());
+    let range = KeyRange::new(key(first), b"N".to_vec());
+    let begin = Instant::now();
     let options = RangeOptions { limit: Some(1_000), snapshot: true, reverse: false };
     db.begin().range(range, options).collect().await.unwrap();
     begin.elapsed()
@@ -67,7 +68,8 @@ async fn main() {
     let folder = tempfile::tempdir_in(folder).unwrap();
     let config = LocalConfig { path: folder.path().join("kv"), ..LocalConfig::default() };
     let db = Database::new(LocalEngine::open(config).await.unwrap());
-    let (latencies, begin) = (Arc::<Mutex<Vec<Duration>>>::default(), Instant::now());
+    let latencies = Arc::<Mutex<Vec<Duration>>>::default();
+    let begin = Instant::now();
     let end = begin + Duration::from_secs(60 * minutes);
     let each = Duration::from_secs_f64(TASKS as f64 / rate as f64);
     let tasks: Vec<_> =

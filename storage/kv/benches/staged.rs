@@ -41,7 +41,8 @@ async fn fill(db: &Database, bodies: u64) {
 
 /// Commits new bodies until `end`. Returns the longest commit latency.
 async fn write(db: Database, writer: u64, end: Instant) -> Duration {
-    let (mut longest, mut number) = (Duration::ZERO, 0u64);
+    let mut longest = Duration::ZERO;
+    let mut number = 0u64;
     while Instant::now() < end {
         let begin = Instant::now();
         let put = async |tx: &mut Transaction| {

@@ -54,11 +54,14 @@ fn bare_file(folder: &Path, time: Duration) -> Result<f64> {
 }
 
 async fn commits(database: &Database, time: Duration) -> Result<()> {
-    let (stop, begun) = (Arc::new(AtomicBool::new(false)), Instant::now());
+    let stop = Arc::new(AtomicBool::new(false));
+    let begun = Instant::now();
     let total = Arc::new(AtomicU64::new(0));
     let tasks: Vec<_> = (0..TASKS)
         .map(|task| {
-            let (database, stop, total) = (database.clone(), stop.clone(), total.clone());
+            let database = database.clone();
+            let stop = stop.clone();
+            let total = total.clone();
             tokio::spawn(async move {
                 let mut latencies = Vec::new();
                 for number in 0.. {

@@ -66,7 +66,8 @@ impl Database {
     /// Creates a handle of an engine that other nodes use too. `formats` says which data formats all those
     /// nodes can read.
     pub fn shared(engine: Arc<dyn Engine>, formats: CommonFormat) -> Self {
-        let (clock, commits) = (LazyClock::new(engine.clone()), Arc::new(CommitActivity::new()));
+        let clock = LazyClock::new(engine.clone());
+        let commits = Arc::new(CommitActivity::new());
         Self { engine, clock, commits, formats }
     }
 
@@ -97,7 +98,8 @@ impl Database {
 
     /// Begins a transaction without automatic retries. Most callers want [`Database::run`].
     pub fn begin(&self) -> Transaction {
-        let (clock, commits) = (self.clock.clone(), self.commits.clone());
+        let clock = self.clock.clone();
+        let commits = self.commits.clone();
         Transaction::new(self.engine.clone(), clock, commits, self.formats.clone())
     }
 

@@ -177,7 +177,8 @@ mod tests {
     #[tokio::test]
     async fn trimming_removes_exactly_expired_operations() {
         let database = Database::new(MemoryEngine::new());
-        let (begun, hour) = (now(&database).await, Duration::from_secs(3600));
+        let begun = now(&database).await;
+        let hour = Duration::from_secs(3600);
         for hours in 1..=3 {
             for _ in 0..RANGE_CHUNK_PAIRS {
                 let kept =

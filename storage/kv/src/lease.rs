@@ -104,7 +104,8 @@ mod tests {
     async fn lease_passes_on_when_holder_stops_renewing() {
         let db = Database::new(MemoryEngine::new());
         let lease = |node, exclusive| Lease::new(db.clone(), KEY, node, exclusive);
-        let (mut one, mut two) = (lease(Some(1), false), lease(None, false));
+        let mut one = lease(Some(1), false);
+        let mut two = lease(None, false);
         let start = Instant::now();
         let after = |secs| start + Duration::from_secs(secs);
         assert!(one.acquire(|| start).await.expect("commits"));

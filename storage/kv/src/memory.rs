@@ -201,7 +201,8 @@ impl Engine for MemoryEngine {
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {
-        let (store, registered) = (self.store.clone(), self.watches.register(key.clone()));
+        let store = self.store.clone();
+        let registered = self.watches.register(key.clone());
         Box::pin(async move {
             let registered = registered?;
             let mut changed = std::pin::pin!(registered.changed());

@@ -84,8 +84,8 @@ impl<'t> RangeReader<'t> {
     /// Returns the next key and its value, from either the engine or the overlay. The value is `None` if the
     /// key is deleted.
     fn merge_one(&mut self) -> Result<Option<(Bytes, Option<Bytes>)>> {
-        let (mut begin, mut end) =
-            (Bound::Included(&self.range.begin[..]), Bound::Excluded(&self.range.end[..]));
+        let mut begin = Bound::Included(&self.range.begin[..]);
+        let mut end = Bound::Excluded(&self.range.end[..]);
         match &self.last_key {
             Some(passed) if self.options.reverse => end = Bound::Excluded(passed),
             Some(passed) => begin = Bound::Excluded(passed),

@@ -43,7 +43,8 @@ impl Transaction {
         commits: Arc<CommitActivity>,
         formats: CommonFormat,
     ) -> Self {
-        let (overlay, commit) = (Overlay::default(), CommitRequest::default());
+        let overlay = Overlay::default();
+        let commit = CommitRequest::default();
         Self { engine, clock, commits, formats, overlay, commit, started: None, octets: 0, first_error: None }
     }
 
@@ -146,7 +147,8 @@ impl Transaction {
     /// Sets a versionstamped key: the commit replaces the key's ten octets at `offset` by the versionstamp.
     /// This transaction does not see the key.
     pub fn set_versionstamped_key(&mut self, key: impl Into<Bytes>, offset: usize, value: impl Into<Bytes>) {
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
+        let value = value.into();
         self.write(Mutation::SetVersionstampedKey { key, offset, value });
     }
 
@@ -158,7 +160,8 @@ impl Transaction {
         value: impl Into<Bytes>,
         offset: usize,
     ) {
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
+        let value = value.into();
         self.write(Mutation::SetVersionstampedValue { key, value, offset });
     }
 

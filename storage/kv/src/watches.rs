@@ -170,7 +170,8 @@ mod tests {
     fn overlapping_drops_leave_no_watched_key() {
         let watches = Arc::new(WatchRegistry::default());
         let register = || watches.register(Bytes::from_static(b"key")).expect("fits");
-        let (first, second) = (register(), register());
+        let first = register();
+        let second = register();
         // Simulates a thread that has run `drop` but has not yet released the guard's fields.
         let _unreleased = first.changed.clone();
         drop(first);

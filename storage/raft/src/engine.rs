@@ -45,8 +45,8 @@ impl Group {
     ) -> Option<AppliedProgress> {
         let mut progress = self.state.progress.subscribe();
         let has_others = self.remote.knows_voters();
-        let patience = if has_others { LAG_TIMEOUT } else { READ_TIMEOUT };
-        let reached = tokio::time::timeout(patience, progress.wait_for(is_enough)).await;
+        let timeouts = if has_others { LAG_TIMEOUT } else { READ_TIMEOUT };
+        let reached = tokio::time::timeout(timeouts, progress.wait_for(is_enough)).await;
         let reached = reached.ok().and_then(|reached| reached.ok().map(|progress| *progress));
         let lags_until = (reached.is_none() && has_others).then(|| Instant::now() + LAG_REDIRECT_TIME);
         *self.redirect_until.lock() = lags_until;
@@ -160,7 +160,8 @@ impl Engine for Group {
         if !self.is_serving() {
             return self.remote.watch(key, at);
         }
-        let (state, mut is_over) = (self.state.clone(), self.state.has_stopped.subscribe());
+        let state = self.state.clone();
+        let mut is_over = self.state.has_stopped.subscribe();
         let watch = watch_key(&self.state.watches, move || state.store(), key, at);
         Box::pin(async move {
             tokio::select! {

@@ -170,8 +170,10 @@ impl Drop for Group {
     fn drop(&mut self) {
         let Some(ending) = self.ending.lock().take() else { return };
         self.state.inbox.close();
-        let (raft, tasks) = (self.raft.clone(), std::mem::take(&mut *self.tasks.lock()));
-        let (runtime, pipeline) = (self.runtime.clone(), self.pipeline.lock().take());
+        let raft = self.raft.clone();
+        let tasks = std::mem::take(&mut *self.tasks.lock());
+        let runtime = self.runtime.clone();
+        let pipeline = self.pipeline.lock().take();
         let ended = spawn("raft-end", move || {
             runtime.block_on(shut_down(&raft));
             tasks.into_iter().for_each(|task| task.abort());

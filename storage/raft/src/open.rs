@@ -71,15 +71,17 @@ impl Group {
         transport: Arc<dyn Transport>,
         opened: &OpenedGroup,
     ) -> Result<Arc<Self>> {
-        let (identity, state, log) = (opened.identity.clone(), opened.state.clone(), opened.log.clone());
+        let identity = opened.identity.clone();
+        let state = opened.state.clone();
+        let log = opened.log.clone();
         let exchange = Arc::new(GroupClient {
             transport,
             group: config.name.clone(),
             node: config.node,
             incarnation: identity.incarnation,
         });
-        let (machine, sending) =
-            (StateMachine::new(state.clone(), log.clone()), Arc::<SnapshotTransfers>::default());
+        let machine = StateMachine::new(state.clone(), log.clone());
+        let sending = Arc::<SnapshotTransfers>::default();
         let links = PeerFactory { exchange: exchange.clone(), sending: sending.clone() };
         let raft = Raft::new(config.node.0, config.consensus()?, links, log.clone(), machine).await;
         let raft = raft.map_err(|error| Error::Corrupt(format!("group {}: {error}", config.name).into()))?;

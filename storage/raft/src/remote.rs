@@ -139,8 +139,8 @@ impl Engine for RemoteEngine {
             }
             let call = Request::Watch(Get { at, key });
             loop {
-                let patience = WATCH_POLL_TIMEOUT + READ_TIMEOUT;
-                match route.call_any(&call, patience).await {
+                let timeouts = WATCH_POLL_TIMEOUT + READ_TIMEOUT;
+                match route.call_any(&call, timeouts).await {
                     Ok(Response::Watched(false)) => {}
                     Ok(_) => return Ok(()),
                     Err(_) => {

@@ -152,7 +152,8 @@ impl Wire for Vote {
     }
 
     fn take(input: &mut Reader) -> Result<Self> {
-        let (term, voted_for) = (u64::take(input)?, u64::take(input)?);
+        let term = u64::take(input)?;
+        let voted_for = u64::take(input)?;
         Ok(Self::from_leader_id(LeaderId { term, voted_for }, bool::take(input)?))
     }
 }

@@ -86,17 +86,21 @@ async fn main() {
         };
         db.run(create).await.unwrap();
     }
-    let (tracker, stop) = (TaskTracker::new(), CancellationToken::new());
+    let tracker = TaskTracker::new();
+    let stop = CancellationToken::new();
     bodies.spawn_workers(&tracker, stop.clone());
     store.spawn_workers(&tracker, stop.clone());
 
-    let (before, all_before, begin) = (written(), all_written(), Instant::now());
+    let before = written();
+    let all_before = all_written();
+    let begin = Instant::now();
     let work = (0..tasks as u64).map(|task| deliver(&store, &bodies, task, messages / tasks, octets));
     futures::future::join_all(work).await;
     let took = begin.elapsed();
     bodies.pack_once().await.unwrap();
     // Wait until packing, flushing and compaction have finished and the disk is quiet.
-    let (mut last, mut quiet) = (all_written(), Instant::now());
+    let mut last = all_written();
+    let mut quiet = Instant::now();
     while quiet.elapsed() < Duration::from_secs(15) {
         tokio::time::sleep(Duration::from_millis(500)).await;
         let now = all_written();

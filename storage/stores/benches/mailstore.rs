@@ -16,7 +16,8 @@ use sterna_storage_stores::mailstore::{
     Delivery, FlagChange, MailStore, MailStoreConfig, MailboxName, MailboxTarget, NewMessage, Quota,
 };
 use sterna_storage_types::{
-    AccountId, DomainId, Flags, MailboxId, OperationId, Secret, SystemFlag, Timestamp, Uid, UidSet,
+    AccountId, DomainId, Flags, MailboxId, MailboxKey, OperationId, Secret, SystemFlag, Timestamp, Uid,
+    UidSet,
 };
 
 const DOMAIN: DomainId = DomainId(1);
@@ -35,13 +36,13 @@ async fn timed<T>(what: &str, count: usize, work: impl Future<Output = T>) -> T 
     value
 }
 
-struct House {
+struct Fixture {
     db: Database,
     bodies: BodyStore,
     store: MailStore,
 }
 
-impl House {
+impl Fixture {
     async fn new(path: &std::path::Path) -> Self {
         let config = LocalConfig { path: path.join("kv"), ..LocalConfig::default() };
         let db = Database::new(LocalEngine::open(config).await.unwrap());
@@ -133,17 +134,17 @@ fn resident_megabytes() -> u64 {
     line.split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
 }
 
-async fn memory(house: &House, millions: usize) {
+async fn memory(fixture: &Fixture, millions: usize) {
     const MAILBOXES: u64 = 1_000;
     let each = 1_000 * millions;
     println!("fresh: {} MB", resident_megabytes());
-    let messages = vec![house.message(4_000).await; each];
+    let messages = vec![fixture.message(4_000).await; each];
     let mut mailboxes = Vec::new();
     let begin = Instant::now();
     for number in 0..MAILBOXES {
         let name: MailboxName = format!("box{number}").parse().unwrap();
-        let mailbox = house.store.create_mailbox(ACCOUNT, &name, None).await.unwrap().id;
-        house.store.append(ACCOUNT, mailbox, messages.clone(), Quota::default()).await.unwrap();
+        let mailbox = fixture.store.create_mailbox(ACCOUNT, &name, None).await.unwrap().id;
+        fixture.store.append(ACCOUNT, mailbox, messages.clone(), Quota::default()).await.unwrap();
         mailboxes.push(mailbox);
     }
     report("append", MAILBOXES as usize * each, begin.elapsed());
@@ -151,14 +152,14 @@ async fn memory(house: &House, millions: usize) {
     let begin = Instant::now();
     let mut open = Vec::new();
     for mailbox in &mailboxes {
-        open.push(house.store.open(ACCOUNT, *mailbox).await.unwrap());
+        open.push(fixture.store.open(ACCOUNT, *mailbox).await.unwrap());
     }
     report("open all", open.len(), begin.elapsed());
     println!("with all open: {} MB", resident_megabytes());
     drop(open);
-    timed("deliver, one at a time", 200, house.deliver(1, 1, 200)).await;
-    timed("list the mailboxes", MAILBOXES as usize, house.store.mailboxes(ACCOUNT)).await.unwrap();
-    house.store.run_due_tasks(Timestamp::now()).await.unwrap();
+    timed("deliver, one at a time", 200, fixture.deliver(1, 1, 200)).await;
+    timed("list the mailboxes", MAILBOXES as usize, fixture.store.mailboxes(ACCOUNT)).await.unwrap();
+    fixture.store.run_due_tasks(Timestamp::now()).await.unwrap();
     // Wait until old versions of the engine's key-value tree have expired.
     tokio::time::sleep(Duration::from_secs(20)).await;
     println!("idle: {} MB", resident_megabytes());
@@ -167,36 +168,37 @@ async fn memory(house: &House, millions: usize) {
 #[tokio::main(worker_threads = 2)]
 async fn main() {
     let folder = tempfile::tempdir().unwrap();
-    let house = House::new(folder.path()).await;
+    let fixture = Fixture::new(folder.path()).await;
     let mut arguments = std::env::args().skip_while(|argument| argument != "memory").skip(1);
     let is_memory = std::env::args().any(|argument| argument == "memory");
     let millions = arguments.find_map(|argument| argument.parse().ok()).unwrap_or(1);
     match is_memory {
-        true => memory(&house, millions).await,
-        false => speed(&house, folder.path()).await,
+        true => memory(&fixture, millions).await,
+        false => speed(&fixture, folder.path()).await,
     }
-    house.db.close().await;
+    fixture.db.close().await;
 }
 
-async fn speed(house: &House, folder: &std::path::Path) {
-    let message = house.message(4_000).await;
-    timed("deliver, one at a time", 200, house.deliver(1, 1, 200)).await;
-    timed("deliver, 64 tasks, one mailbox", 6_400, house.deliver(1, 64, 100)).await;
-    timed("deliver, 64 tasks, 64 mailboxes", 6_400, house.deliver(64, 64, 100)).await;
+async fn speed(fixture: &Fixture, folder: &std::path::Path) {
+    let message = fixture.message(4_000).await;
+    timed("deliver, one at a time", 200, fixture.deliver(1, 1, 200)).await;
+    timed("deliver, 64 tasks, one mailbox", 6_400, fixture.deliver(1, 64, 100)).await;
+    timed("deliver, 64 tasks, 64 mailboxes", 6_400, fixture.deliver(64, 64, 100)).await;
 
-    house.read_inbox(folder, "staged").await;
-    timed("pack", 13_000, house.bodies.pack_once()).await.unwrap();
-    house.read_inbox(folder, "packed").await;
+    fixture.read_inbox(folder, "staged").await;
+    timed("pack", 13_000, fixture.bodies.pack_once()).await.unwrap();
+    fixture.read_inbox(folder, "packed").await;
 
-    let archive = house.mailbox("Archive").await;
+    let archive = fixture.mailbox("Archive").await;
     let messages = vec![message; MESSAGES];
-    let append = house.store.append(ACCOUNT, archive, messages, Quota::default());
+    let append = fixture.store.append(ACCOUNT, archive, messages, Quota::default());
     timed("append at once (bulk insert)", MESSAGES, append).await.unwrap();
-    let cold = House::store(&house.db, &house.bodies);
+    let cold = Fixture::store(&fixture.db, &fixture.bodies);
     timed("open, cold, from message records", MESSAGES, cold.open(ACCOUNT, archive)).await.unwrap();
-    timed("write checkpoints", 1, house.store.run_due_tasks(Timestamp::now())).await.unwrap();
-    let view =
-        timed("open, cold, from the checkpoint", MESSAGES, house.store.open(ACCOUNT, archive)).await.unwrap();
+    timed("write checkpoints", 1, fixture.store.run_due_tasks(Timestamp::now())).await.unwrap();
+    let view = timed("open, cold, from the checkpoint", MESSAGES, fixture.store.open(ACCOUNT, archive))
+        .await
+        .unwrap();
 
     let begin = Instant::now();
     let snapshot = view.snapshot();
@@ -208,28 +210,35 @@ async fn speed(house: &House, folder: &std::path::Path) {
     ten_thousand.insert_range(first..=snapshot.by_sequence(10_000).unwrap().uid);
     for flag in [SystemFlag::Seen, SystemFlag::Flagged, SystemFlag::Deleted] {
         let change = FlagChange::Add(Flags::system(&[flag]));
-        let store = house.store.store_flags(ACCOUNT, archive, &ten_thousand, &change, None);
+        let store = fixture.store.store_flags(ACCOUNT, archive, &ten_thousand, &change, None);
         let stored = timed("store", 10_000, store).await.unwrap();
         assert_eq!(stored.changed.len(), 10_000);
     }
-    timed("expunge", 10_000, house.store.expunge(ACCOUNT, archive, None)).await.unwrap();
+    timed("expunge", 10_000, fixture.store.expunge(ACCOUNT, archive, None)).await.unwrap();
 
     // Simulates a day's use: every hundredth message is changed by a separate command.
     for number in 0..500 {
         let uid = view.snapshot().by_sequence(1 + number * 100).unwrap().uid;
         let change = FlagChange::Add(Flags::system(&[SystemFlag::Seen]));
-        house.store.store_flags(ACCOUNT, archive, &[uid].into_iter().collect(), &change, None).await.unwrap();
+        fixture
+            .store
+            .store_flags(ACCOUNT, archive, &[uid].into_iter().collect(), &change, None)
+            .await
+            .unwrap();
     }
-    let cold = House::store(&house.db, &house.bodies);
+    let cold = Fixture::store(&fixture.db, &fixture.bodies);
     timed("open, cold, 504 commits later", 90_000, cold.open(ACCOUNT, archive)).await.unwrap();
 
     let begin = Instant::now();
     let changes = snapshot.diff(&view.snapshot());
     report("differences", changes.expunged.len(), begin.elapsed());
 
-    let between = (archive, house.mailbox("Trash").await);
+    let trash = fixture.mailbox("Trash").await;
     let all = UidSet::all();
-    let copy = house.store.copy(ACCOUNT, between, &all, Quota::default());
+    let copy =
+        fixture.store.copy(MailboxKey { account: ACCOUNT, mailbox: archive }, trash, &all, Quota::default());
     timed("copy at once (bulk insert)", MESSAGES - 10_000, copy).await.unwrap();
-    timed("move", MESSAGES - 10_000, house.store.move_messages(ACCOUNT, between, &all)).await.unwrap();
+    timed("move", MESSAGES - 10_000, fixture.store.move_messages(ACCOUNT, archive, trash, &all))
+        .await
+        .unwrap();
 }

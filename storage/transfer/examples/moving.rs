@@ -42,20 +42,22 @@ async fn fill(home: &InstallationDatabases, pairs: u64) {
 async fn main() {
     let pairs = std::env::args().nth(1).map_or(300_000, |pairs| pairs.parse().unwrap());
     let folder = tempfile::tempdir().unwrap();
-    let (source, target) = (open(folder.path(), "source").await, open(folder.path(), "target").await);
+    let source = open(folder.path(), "source").await;
+    let target = open(folder.path(), "target").await;
     fill(&source, pairs).await;
     let (mut mover, _) = MetadataMigration::begin(Some(source.clone()), target.clone()).await.unwrap();
     for (number, what) in [(1, "copying"), (2, "comparing")] {
-        let (begun, octets) = (Instant::now(), AtomicU64::new(0));
-        let watcher = |stand: &PassProgress| octets.store(stand.octets, Ordering::Relaxed);
+        let begun = Instant::now();
+        let octets = AtomicU64::new(0);
+        let watcher = |progress: &PassProgress| octets.store(progress.octets, Ordering::Relaxed);
         let pass = mover.pass(number, &watcher).await.unwrap().unwrap();
         let seconds = begun.elapsed().as_secs_f64();
         println!(
             "{what}: {} pairs, {} written, {:.1} s, {:.0} pairs/s, {:.1} MB/s",
-            pass.stand.pairs,
-            pass.stand.set,
+            pass.progress.pairs,
+            pass.progress.set,
             seconds,
-            pass.stand.pairs as f64 / seconds,
+            pass.progress.pairs as f64 / seconds,
             octets.into_inner() as f64 / 1e6 / seconds
         );
     }

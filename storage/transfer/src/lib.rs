@@ -5,3 +5,4 @@ pub mod backup;
 pub mod fuzzing;
 pub mod migrate;
 pub mod standby;
+mod upload_records;

@@ -47,9 +47,11 @@ impl Day {
     /// Returns the number of days since 1970-01-01.
     pub fn to_epoch_days(self) -> i64 {
         // Years start in March, so that a leap day is the last day of its year.
-        let (year, month) = (i64::from(self.year), i64::from(self.month));
+        let year = i64::from(self.year);
+        let month = i64::from(self.month);
         let shifted = if month <= 2 { year - 1 } else { year };
-        let (era, year_of_era) = (shifted.div_euclid(400), shifted.rem_euclid(400));
+        let era = shifted.div_euclid(400);
+        let year_of_era = shifted.rem_euclid(400);
         let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + i64::from(self.day) - 1;
         let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
         era * 146_097 + day_of_era - 719_468
@@ -93,7 +95,9 @@ impl DateTime {
     /// Returns the day and time of day, without fractions of a second.
     pub fn from_timestamp(time: Timestamp) -> Self {
         let second = time.as_secs().rem_euclid(SECONDS_PER_DAY);
-        let (hour, minute, second) = ((second / 3600) as u8, (second / 60 % 60) as u8, (second % 60) as u8);
+        let hour = (second / 3600) as u8;
+        let minute = (second / 60 % 60) as u8;
+        let second = (second % 60) as u8;
         Self { day: Day::from_timestamp(time), hour, minute, second }
     }
 }

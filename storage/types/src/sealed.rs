@@ -34,7 +34,8 @@ mod tests {
 
     #[test]
     fn sealed_secret_opens_only_with_key_and_context() {
-        let (key, other) = (Secret::new([1; 32]), Secret::new([2; 32]));
+        let key = Secret::new([1; 32]);
+        let other = Secret::new([2; 32]);
         let sealed = seal(&key, b"one", b"secret");
         assert_eq!(open(&key, b"one", &sealed).expect("opens").expose(), b"secret");
         assert!(open(&other, b"one", &sealed).is_none() && open(&key, b"two", &sealed).is_none());

@@ -32,8 +32,10 @@ impl UidSet {
 
     /// Adds a range. Its ends may be in either order.
     pub fn insert_range(&mut self, range: RangeInclusive<Uid>) {
-        let (start, end) = (range.start().get(), range.end().get());
-        let (mut low, mut high) = (start.min(end), start.max(end));
+        let start = range.start().get();
+        let end = range.end().get();
+        let mut low = start.min(end);
+        let mut high = start.max(end);
         if let Some(last) = self.ranges.last_mut()
             && low >= last.0
             && low <= last.1.saturating_add(1)
@@ -59,7 +61,8 @@ impl UidSet {
 
     /// Returns the UIDs that are in both sets.
     pub fn intersection(&self, other: &Self) -> Self {
-        let (mut ours, mut theirs) = (&self.ranges[..], &other.ranges[..]);
+        let mut ours = &self.ranges[..];
+        let mut theirs = &other.ranges[..];
         let mut ranges = Vec::new();
         while let ([first, after @ ..], [second, after_second @ ..]) = (ours, theirs) {
             let common = (first.0.max(second.0), first.1.min(second.1));

@@ -65,7 +65,7 @@ async fn fill(database: &Database, queue: &Queue, total: usize) -> Result<()> {
         let entries = (first..(first + BATCH).min(total)).map(|number| {
             // Each entry gets its own millisecond, because ids created in the same millisecond could collide.
             let accepted = Timestamp::from_millis(now.as_millis() - (total - number) as i64);
-            let entry = Entry::new(QueueId::new(accepted), now, (BodyId::random(), 4096), payload.clone());
+            let entry = Entry::new(QueueId::new(accepted), now, BodyId::random(), 4096, payload.clone());
             let later = Duration::from_secs(3600 + (number % 10_000) as u64);
             Entry { due: if number % DUE_SHARE == 0 { now } else { now.plus(later) }, ..entry }
         });

@@ -61,7 +61,7 @@ impl HoldingStore {
     pub(super) async fn put(&self, id: QueueId, envelope: &Envelope, message: &Bytes) -> Result<Entry> {
         let payload = envelope.new_payload()?;
         let staged = self.bodies.write(HOLDING_KEY, message).await?;
-        let entry = Entry::new(id, self.queue.now(), (staged.id, staged.size), payload);
+        let entry = Entry::new(id, self.queue.now(), staged.id, staged.size, payload);
         let put = self.database.run_once(OperationId::derived(&[b"hold", &id.0]), async |tx| {
             staged.commit_into(tx, Owner::Queue(id)).await?;
             self.queue.put(tx, &entry)?;

@@ -188,7 +188,7 @@ impl Primary {
         let standbys = &self.inner.standbys;
         let mut id = held.id;
         loop {
-            let entry = Entry::new(id, now, (staged.id, staged.size), payload.clone());
+            let entry = Entry::new(id, now, staged.id, staged.size, payload.clone());
             let archived = copies.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<_>>>()?;
             let add = async |tx: &mut Transaction| {
                 reserve_queue_id(tx, &entry).await?;

@@ -204,7 +204,7 @@ impl Deliverer {
             envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
         let handoff = if has_local { None } else { self.inner.handoff.reserve() };
         let is_claimed = has_local || handoff.is_some();
-        let entry = Entry::new(id, self.now(), (staged.id, staged.size), envelope.new_payload()?);
+        let entry = Entry::new(id, self.now(), staged.id, staged.size, envelope.new_payload()?);
         let copies = journal.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<Entry>>>()?;
         // Timestamp the trace step before the commit. Otherwise the steps of the queue worker could get
         // earlier timestamps than this step.

@@ -34,7 +34,8 @@ impl JournalCopy {
         Ok(Entry::new(
             self.id,
             message.created,
-            (message.body, message.body_size),
+            message.body,
+            message.body_size,
             self.envelope.new_payload()?,
         ))
     }

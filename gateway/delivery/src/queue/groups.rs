@@ -278,7 +278,7 @@ impl Worker {
             Some(staged) => (staged.id, staged.size),
             None => (claim.entry.body, claim.entry.body_size),
         };
-        let entry = Entry::new(id, parts.queue.now(), body, message.envelope.new_payload()?);
+        let entry = Entry::new(id, parts.queue.now(), body, body_size, message.envelope.new_payload()?);
         Ok(Some(MemberEntry { entry, envelope: message.envelope, follow_ups }))
     }
 

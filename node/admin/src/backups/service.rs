@@ -7,7 +7,7 @@ use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
 use sterna_storage_transfer::backup::{
     AccountRestore, BackupLease, BackupProgress, BackupRun, BackupSource, BackupState, BackupSummary,
-    BackupTarget, BackupVerification, RestoreTotals, RestoreWish,
+    BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{Error, Result, Secret, Timestamp};
@@ -147,7 +147,7 @@ impl BackupService {
     pub(crate) async fn restore(
         &self,
         at: Option<Timestamp>,
-        wish: RestoreWish,
+        wish: RestoreSelection,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(Timestamp, RestoreTotals)> {
         // Two concurrent restores could each add the same message.

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use sterna_storage_stores::mailstore::{AclEntry, Grantee, Rights, RightsChange};
+use sterna_storage_stores::mailstore::{AclChange, AclEntry, Grantee, Rights, RightsChange};
 use sterna_storage_types::{AccountId, Address};
 
 use super::access::{FoundMailbox, Permitted};
@@ -69,7 +69,7 @@ async fn change_entry(
             false => Err(StatusResponse::no("CANNOT", "The owner always has all rights").into()),
         };
     }
-    context.imap.store.change_acl(account, &found.path.name, (grantee, is_negative), change).await?;
+    context.imap.store.change_acl(account, &found.path.name, AclChange { grantee, is_negative, rights: change }).await?;
     // The change may affect the user's own rights on the open mailbox.
     context.update_rights().await
 }

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use sterna_gateway_message::offload::{self, OFFLOAD_FROM_OCTETS};
 use sterna_node_mailbox::pacer::long_work_if;
-use sterna_storage_stores::mailstore::{BodySource, NewMessage, Rights, SpecialUse};
+use sterna_storage_stores::mailstore::{BodySource, NewMessage, Replacement, Rights, SpecialUse};
 use sterna_storage_types::{FlagMask, MailboxKey, Timestamp, Uid};
 
 use super::access::try_create;
@@ -142,7 +142,7 @@ pub(crate) async fn run(
     let appended = match (replaces, messages.pop()) {
         (Some(uid), Some(message)) => {
             let open = context.session.selected().mailbox;
-            store.replace(account, (open, uid), (mailbox, message), limits).await?
+            store.replace(account, Replacement { from: open, uid, to: mailbox, message }, limits).await?
         }
         (_, last) => {
             messages.extend(last);

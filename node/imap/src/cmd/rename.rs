@@ -18,8 +18,7 @@ pub(super) async fn run(context: &mut CommandContext<'_>, from: Permitted, to: P
     }
     // `rename_mailbox_for` also checks the rights on the mailboxes below this one.
     let account = from.account;
-    let names = (&from.name, &to.name);
-    context.imap.store.rename_mailbox_for(context.user(), account, names).await?;
+    context.imap.store.rename_mailbox_for(context.user(), account, &from.name, &to.name).await?;
     if let Some(selected) = &mut context.session.selected
         && selected.path.account == account
         && !from.name.is_inbox()

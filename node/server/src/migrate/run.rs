@@ -223,11 +223,11 @@ impl MigrationRun<'_> {
         let (from, to) = (objects.source.clone(), objects.target.clone());
         let relocation = ObjectMigration::new(from, to, self.mover.progress_db().clone(), whose);
         relocation.prepare(is_new).await.map_err(into_anyhow)?;
-        let all = relocation.stock(Side::Source).await.map_err(into_anyhow)?;
+        let all = relocation.totals(Side::Source).await.map_err(into_anyhow)?;
         let watcher = self.watcher;
         relocation.run(&|done| watcher(MigrationProgress::Objects(*done, all))).await.map_err(into_anyhow)?;
-        let there = relocation.stock(Side::Source).await.map_err(into_anyhow)?;
-        let here = relocation.stock(Side::Target).await.map_err(into_anyhow)?;
+        let there = relocation.totals(Side::Source).await.map_err(into_anyhow)?;
+        let here = relocation.totals(Side::Target).await.map_err(into_anyhow)?;
         // The totals may differ during a pre-copy, because running servers add and delete objects.
         if !self.journey.precopy && there != here {
             bail!(

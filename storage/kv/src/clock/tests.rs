@@ -86,7 +86,8 @@ impl World {
             shown: None,
         };
         let nodes = [999, 1_000, FASTEST].map(node).into();
-        let (start, passed) = (Instant::now(), Duration::ZERO);
+        let start = Instant::now();
+        let passed = Duration::ZERO;
         Self { engine: FaultyEngine::new(0), start, passed, nodes, founded: None, stored: None }
     }
 
@@ -111,7 +112,8 @@ impl World {
         };
         let node = &mut self.nodes[at];
         node.is_suspended = false;
-        let (wall, monotonic) = (node.wall, self.start + node.counted);
+        let wall = node.wall;
+        let monotonic = self.start + node.counted;
         if let Step::Doubt(_, done) = step {
             self.engine.script_commits([CommitFault::Unknown { done }], 0);
         }
@@ -167,7 +169,8 @@ async fn opened(engine: &Arc<MemoryEngine>, start: Instant) -> Clock {
 
 #[tokio::test]
 async fn store_clock_stops_when_not_persisted() {
-    let (engine, start) = (MemoryEngine::new(), Instant::now());
+    let engine = MemoryEngine::new();
+    let start = Instant::now();
     let clock = opened(&engine, start).await;
     let shown_after = |time: Duration| clock.inner.known.lock().time_at(start + time);
     let founded = shown_after(Duration::ZERO);
@@ -185,8 +188,10 @@ async fn store_clock_stops_when_not_persisted() {
 
 #[tokio::test]
 async fn stopped_clock_reads_time_from_store() {
-    let (engine, start) = (MemoryEngine::new(), Instant::now());
-    let (one, other) = (opened(&engine, start).await, opened(&engine, start).await);
+    let engine = MemoryEngine::new();
+    let start = Instant::now();
+    let one = opened(&engine, start).await;
+    let other = opened(&engine, start).await;
     let founded = other.current(|| start).await.expect("served from memory");
     for minute in 1..=10 {
         one.current(|| start + seconds(60 * minute)).await.expect("syncs");

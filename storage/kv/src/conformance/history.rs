@@ -60,7 +60,8 @@ pub async fn check_together(engines: &[Arc<dyn Engine>], seed: u64) -> Result<us
             tokio::spawn(run_task(Database::new(engine.clone()), newest.clone(), seed << 8 | task))
         })
         .collect();
-    let (mut history, mut unknown) = (Vec::new(), Vec::new());
+    let mut history = Vec::new();
+    let mut unknown = Vec::new();
     for task in tasks {
         let ran = task.await.map_err(|error| error.to_string())??;
         history.extend(ran.done);
@@ -157,7 +158,8 @@ async fn one_step(tx: &mut Transaction, random: &mut StdRng, unique: &str) -> Re
     let key = |random: &mut StdRng| Bytes::from(vec![b'a' + random.random_range(0..KEYS)]);
     let counter = |random: &mut StdRng| Bytes::from(vec![b'n', b'a' + random.random_range(0..2)]);
     let range = |random: &mut StdRng| {
-        let (one, other) = (key(random), key(random));
+        let one = key(random);
+        let other = key(random);
         KeyRange::new(one.clone().min(other.clone()), one.max(other))
     };
     Ok(match random.random_range(0..10) {
@@ -172,7 +174,8 @@ async fn one_step(tx: &mut Transaction, random: &mut StdRng, unique: &str) -> Re
             Step::Snapshot(key, seen)
         }
         4 => {
-            let (range, reverse) = (range(random), random.random_bool(0.5));
+            let range = range(random);
+            let reverse = random.random_bool(0.5);
             let options = RangeOptions { reverse, ..RangeOptions::default() };
             let seen = tx.range(range.clone(), options).collect().await?;
             Step::Range(range, reverse, seen)
@@ -194,7 +197,8 @@ async fn one_step(tx: &mut Transaction, random: &mut StdRng, unique: &str) -> Re
             Step::ClearRange(range)
         }
         _ => {
-            let (key, delta) = (counter(random), random.random_range(-3..9));
+            let key = counter(random);
+            let delta = random.random_range(-3..9);
             tx.add(key.clone(), delta);
             Step::Add(key, delta)
         }

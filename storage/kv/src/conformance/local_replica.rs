@@ -22,7 +22,8 @@ pub(super) async fn are_states_that_were(database: Database) {
     let Some(copy) = database.local_replica() else { return };
     let begun = Arc::new(AtomicU64::new(0));
     let writing = tokio::spawn(write_all(database, begun.clone()));
-    let (mut last, started) = (0, Instant::now());
+    let mut last = 0;
+    let started = Instant::now();
     while last < CHANGES {
         assert!(started.elapsed() < PATIENCE, "the replica is stuck at change {last}");
         let together = of_one_moment(&all(copy.as_ref(), KEYS.len(), false).await);

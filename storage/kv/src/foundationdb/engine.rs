@@ -59,7 +59,9 @@ impl FoundationDbEngine {
             (error, None) => error,
         };
         let database = connect().map_err(|error| of_file(map_error(error)))?;
-        let (watched, commits, stop) = (Arc::default(), TaskTracker::new(), CancellationToken::new());
+        let watched = Arc::default();
+        let commits = TaskTracker::new();
+        let stop = CancellationToken::new();
         let engine = Arc::new(Self { database: Arc::new(database), prefix, watched, commits, stop });
         engine.read_version().await.map_err(of_file)?;
         sterna_fdb_client::stop_before_exit_functions_of_library();
@@ -133,7 +135,8 @@ impl FoundationDbEngine {
 
     /// Creates a native watch. It becomes active when the transaction that created it has committed.
     fn native_watch(&self, key: &[u8], at: Version) -> BoxFuture<'static, Result<()>> {
-        let (stop, key) = (self.stop.clone(), self.prefix.key(key));
+        let stop = self.stop.clone();
+        let key = self.prefix.key(key);
         let made = self.database.create_trx().map_err(map_error).and_then(|transaction| {
             transaction.set_read_version(native(at)?);
             let changed = transaction.watch(&key);

@@ -37,8 +37,8 @@ pub(super) async fn read<T, F>(mut ask: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = Result<FdbResult<T>>>,
 {
-    let patience = FOUNDATIONDB_READ_TIMEOUT;
-    let mut backoff = Backoff::new(Duration::from_millis(5), patience / 10);
+    let timeouts = FOUNDATIONDB_READ_TIMEOUT;
+    let mut backoff = Backoff::new(Duration::from_millis(5), timeouts / 10);
     let mut lagging = None;
     let answer = async {
         loop {
@@ -49,8 +49,8 @@ where
             tokio::time::sleep(backoff.next_delay()).await;
         }
     };
-    let answer = tokio::time::timeout(patience, answer).await;
-    answer.unwrap_or_else(|_| Err(lagging.map_or_else(|| silent(patience), map_error)))
+    let answer = tokio::time::timeout(timeouts, answer).await;
+    answer.unwrap_or_else(|_| Err(lagging.map_or_else(|| silent(timeouts), map_error)))
 }
 
 /// Whether a storage server has not received the version of the transaction yet.
@@ -67,8 +67,8 @@ pub(super) async fn commit<T>(answer: impl Future<Output = Result<T, FdbError>>)
     }
 }
 
-fn silent(patience: Duration) -> Error {
-    Error::Unavailable(format!("no response from FoundationDB within {} s", patience.as_secs()).into())
+fn silent(timeouts: Duration) -> Error {
+    Error::Unavailable(format!("no response from FoundationDB within {} s", timeouts.as_secs()).into())
 }
 
 /// Whether this error proves that the commit did not happen.

@@ -61,7 +61,8 @@ mod tests {
 
     #[test]
     fn prefixes_with_common_beginning_share_no_keys() {
-        let (short, long) = (KeyPrefix::new("mail").expect("valid"), KeyPrefix::new("mail2").expect("valid"));
+        let short = KeyPrefix::new("mail").expect("valid");
+        let long = KeyPrefix::new("mail2").expect("valid");
         assert_eq!(&short.key(b"A")[..], b"\x02mail\0A");
         let all = KeyRange::new(short.key(b""), short.key(b"\xff"));
         assert!(all.contains(&short.key(b"2")) && !all.contains(&long.key(b"A")));

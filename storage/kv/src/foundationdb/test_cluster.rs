@@ -53,7 +53,8 @@ impl Cluster {
     pub fn say(&self, settings: &str) {
         let unique = self.folder.path().file_name().expect("a name").to_string_lossy().replace('.', "");
         let text = format!("# double: {settings}\ntest:{unique}@127.0.0.1:4500\n");
-        let (new, file) = (self.folder.path().join("new"), self.folder.path().join("fdb.cluster"));
+        let new = self.folder.path().join("new");
+        let file = self.folder.path().join("fdb.cluster");
         std::fs::write(&new, text).and_then(|()| std::fs::rename(new, file)).expect("written");
     }
 

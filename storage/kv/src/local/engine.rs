@@ -102,15 +102,16 @@ impl LocalEngine {
         let on_fatal = log.on_fatal.clone();
         let log = Arc::new(Log::open(wal::Config { first_required: first_needed, ..log })?);
         let store = Arc::new(LsmStore::new(tree, log, on_fatal, config.memtable_octets));
-        let (inbox, watches) = (Arc::<CommitQueue<AppendResult>>::default(), Arc::<WatchRegistry>::default());
+        let inbox = Arc::<CommitQueue<AppendResult>>::default();
+        let watches = Arc::<WatchRegistry>::default();
         let care = WorkerConfig {
             life: config.transaction_life,
             value_scan_interval: config.value_look,
             replays: true,
         };
         let keeper = Arc::new(TreeWorkers::start(store.clone(), inbox.clone(), care)?);
-        let bell = keeper.bell.clone();
-        let wake = Box::new(move || bell.wake_flush());
+        let signal = keeper.signal.clone();
+        let wake = Box::new(move || signal.wake_flush());
         let pipeline = CommitPipeline::new(inbox.clone(), store, watches.clone(), wake);
         let pipeline = Arc::new(Mutex::new(Some(spawn("kv-commit", move || pipeline.run())?)));
         let parts = Inner { keeper, inbox, watches, pipeline };
@@ -121,7 +122,7 @@ impl LocalEngine {
     #[cfg(test)]
     pub(super) fn seal(&self) {
         self.parts.keeper.store.rotate_now();
-        self.parts.keeper.bell.wake_flush();
+        self.parts.keeper.signal.wake_flush();
     }
 
     #[cfg(test)]

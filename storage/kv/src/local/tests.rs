@@ -90,7 +90,8 @@ async fn acknowledged_commits_survive_close_and_drop() {
 /// key must get `DiskFull`. A conflict would be wrong, because no retry could resolve it.
 #[tokio::test(flavor = "multi_thread")]
 async fn commit_rejected_by_full_disk_causes_no_conflict() {
-    let (folder, disk) = (tempfile::tempdir().expect("a folder"), SimulatedDisk::default());
+    let folder = tempfile::tempdir().expect("a folder");
+    let disk = SimulatedDisk::default();
     let log = wal::Config {
         segment_octets: 8 * 1024,
         files: Arc::new(disk.clone()),
@@ -104,7 +105,8 @@ async fn commit_rejected_by_full_disk_causes_no_conflict() {
     };
     assert_eq!(database.run(count).await.expect("commits"), 1);
     disk.set_free_space(Some(0));
-    let (mut committed, mut refused) = (1, 0);
+    let mut committed = 1;
+    let mut refused = 0;
     while refused < 3 {
         match database.run(count).await {
             Ok(count) => committed = count,
@@ -174,7 +176,8 @@ async fn wait_until(condition: impl Fn() -> bool) {
 #[tokio::test(flavor = "multi_thread")]
 async fn unreferenced_log_files_are_deleted() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (transaction_life, value_look) = (Duration::from_millis(500), Duration::from_millis(100));
+    let transaction_life = Duration::from_millis(500);
+    let value_look = Duration::from_millis(100);
     let config =
         LocalConfig { memtable_octets: 8 * 1024, transaction_life, value_look, ..config(folder.path()) };
     let (engine, database) = open(&config).await;

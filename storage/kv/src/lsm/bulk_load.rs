@@ -40,10 +40,9 @@ impl BulkLoader {
 
     /// Writes the applied position (index and term of the last log entry) and one key-value pair that is
     /// internal to the engine. The tree is durable when this returns.
-    pub fn finish(mut self, index: u64, term: u64, internal_pair: (&[u8], &[u8])) -> Result<()> {
+    pub fn finish(mut self, index: u64, term: u64, key: &[u8], value: &[u8]) -> Result<()> {
         let applied = AppliedPosition { index, term, version: self.version, ..AppliedPosition::default() };
         let number = item_seqno(self.version);
-        let (key, value) = internal_pair;
         self.tree.insert(key, &values::inline(value)[..], number);
         self.tree.insert(values::APPLIED, encode_applied(&applied), number);
         self.flush()

@@ -93,7 +93,8 @@ pub enum ResolverState {
 
 impl<E> Default for CommitQueue<E> {
     fn default() -> Self {
-        let (commits, events) = (VecDeque::new(), VecDeque::new());
+        let commits = VecDeque::new();
+        let events = VecDeque::new();
         let waiting =
             CommitQueueState { commits, octets: 0, events, trouble: [None, None], is_closing: false };
         Self { state: Mutex::new(waiting), filled: Condvar::new() }

@@ -19,10 +19,11 @@ const TABLE_OCTETS: u64 = 32 * 1024 * 1024;
 
 /// Compacts when woken and periodically, until shutdown. Retries failures with backoff, because each attempt
 /// writes a lot of data.
-pub(crate) fn compact<E>(store: &LsmStore, inbox: &CommitQueue<E>, bell: &WorkerSignal) {
+pub(crate) fn compact<E>(store: &LsmStore, inbox: &CommitQueue<E>, signal: &WorkerSignal) {
     let strategy = Arc::new(lsm_tree::compaction::Leveled::default().with_table_target_size(TABLE_OCTETS));
-    let (mut next, mut backoff) = (Instant::now(), Backoff::new(TICK, BACKOFF_MAX));
-    while bell.wait(|rung| &mut rung.compact) {
+    let mut next = Instant::now();
+    let mut backoff = Backoff::new(TICK, BACKOFF_MAX);
+    while signal.wait(|rung| &mut rung.compact) {
         if Instant::now() < next {
             continue;
         }
@@ -40,7 +41,8 @@ pub(crate) fn compact<E>(store: &LsmStore, inbox: &CommitQueue<E>, bell: &Worker
 
 fn compact_some(store: &LsmStore, strategy: &Arc<lsm_tree::compaction::Leveled>) -> Result<()> {
     for _ in 0..COMPACTION_STEPS {
-        let (before, tables) = (store.tree.current_version().id(), store.table_files()?);
+        let before = store.tree.current_version().id();
+        let tables = store.table_files()?;
         store.reset_seqno();
         if let Err(error) = store.tree.compact(strategy.clone(), store.watermark()) {
             let error = store.maintenance_failed(error);

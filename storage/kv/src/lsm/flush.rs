@@ -20,7 +20,7 @@ const RETAINED_MEMTABLE_OCTETS: u64 = 48 * 1024 * 1024;
 pub(super) struct FlushWorker<E> {
     pub(super) store: Arc<LsmStore>,
     pub(super) inbox: Arc<CommitQueue<E>>,
-    pub(super) bell: Arc<WorkerSignal>,
+    pub(super) signal: Arc<WorkerSignal>,
     pub(super) life: Duration,
     // Timestamped samples of the newest version, oldest first.
     pub(super) version_times: VecDeque<(Instant, u64)>,
@@ -32,7 +32,7 @@ pub(super) struct FlushWorker<E> {
 impl<E> FlushWorker<E> {
     /// Runs until closed: expires old versions, flushes memtables, purges the log.
     pub(super) fn run(mut self) {
-        while self.bell.wait(|rung| &mut rung.flush) {
+        while self.signal.wait(|rung| &mut rung.flush) {
             self.expire_versions();
             let flushed = self.flush_sealed();
             let purged = if flushed.is_ok() { self.purge() } else { Ok(()) };
@@ -51,7 +51,8 @@ impl<E> FlushWorker<E> {
 
     /// Raises the oldest readable version, and frees the data that belongs only to older versions.
     fn expire_versions(&mut self) {
-        let (now, visible) = (Instant::now(), self.store.latest_version());
+        let now = Instant::now();
+        let visible = self.store.latest_version();
         if self.version_times.back().is_none_or(|(_, version)| *version < visible) {
             self.version_times.push_back((now, visible));
         }
@@ -87,7 +88,7 @@ impl<E> FlushWorker<E> {
         drop(lock);
         self.persisted = sealed;
         self.store.set_persisted(persisted);
-        self.bell.wake_compaction();
+        self.signal.wake_compaction();
         Ok(())
     }
 
@@ -98,7 +99,8 @@ impl<E> FlushWorker<E> {
         self.values.begin_pass();
         // No segment is deleted during a full scan. Segments are still checked for live values, so that they
         // can be deleted as soon as the full scan ends.
-        let (has_full_scan, mut may_go) = (self.store.has_full_scan(), BTreeSet::new());
+        let has_full_scan = self.store.has_full_scan();
+        let mut may_go = BTreeSet::new();
         for (segment, next) in segments.iter().zip(segments.iter().skip(1)) {
             if next.first_index > purgeable + 1 {
                 break;

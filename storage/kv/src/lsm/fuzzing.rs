@@ -71,7 +71,9 @@ fn value(octets: &Bytes) -> Result<()> {
 fn key(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| {
         let mut reader = KeyReader::new(octets, 1)?;
-        let (text, part, number) = (reader.text()?, reader.octets()?, reader.u64()?);
+        let text = reader.text()?;
+        let part = reader.octets()?;
+        let number = reader.u64()?;
         Ok(KeyWriter::new(1).text(&text).octets(&part).u64(number).finish())
     })
 }

@@ -96,7 +96,8 @@ impl LsmStore {
         let held = ScanGuard(self.clone());
         let at = self.latest_version();
         let whole = KeyRange::new(Bytes::new(), Bytes::from_static(&[subspace::ENGINE]));
-        let (reserve_octets, read) = (0, 0);
+        let reserve_octets = 0;
+        let read = 0;
         Ok(FullScan { pairs: self.pairs(at, &whole)?, version: Version(at), held, reserve_octets, read })
     }
 

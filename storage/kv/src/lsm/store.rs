@@ -89,7 +89,9 @@ pub struct AppliedPosition {
 
 /// A log entry to apply.
 pub struct EntryToApply<'e> {
+    /// Index of the entry in the log.
     pub index: u64,
+    /// Raft term of the entry.
     pub term: u64,
     /// The write batch, as encoded by [`super::write_batch::WriteBatchBuilder`].
     pub batch: &'e Bytes,
@@ -149,8 +151,10 @@ impl LsmStore {
     /// Creates a store from an open tree and its log.
     pub fn new(opened: OpenedTree, log: Arc<Log>, on_fatal: OnFatal, memtable_octets: u64) -> Self {
         let OpenedTree { tree, counter, applied } = opened;
-        let (visible, floor) = (AtomicU64::new(applied.version), RwLock::new(applied.version));
-        let (purgeable, copies) = (AtomicU64::new(u64::MAX), AtomicUsize::new(0));
+        let visible = AtomicU64::new(applied.version);
+        let floor = RwLock::new(applied.version);
+        let purgeable = AtomicU64::new(u64::MAX);
+        let copies = AtomicUsize::new(0);
         let persisted = Mutex::new((applied.index, applied.term));
         let applied = Mutex::new(applied);
         let store = Self {

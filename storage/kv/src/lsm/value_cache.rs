@@ -148,7 +148,8 @@ mod tests {
             (0..4u8, 0..4usize, proptest::collection::vec((0..4u8, 0..4u64), 0..6)),
             1..40,
         )) {
-            let (cache, mut writes) = (ValueCache::with_slots(2), Vec::new());
+            let cache = ValueCache::with_slots(2);
+            let mut writes = Vec::new();
             for (version, (key, kind, reads)) in (1..).zip(steps) {
                 let length = [None, Some(1), Some(2), Some(VALUE_CACHE_PAIR_OCTETS)][kind];
                 let value = length.map(|length| Bytes::from(vec![version as u8; length]));

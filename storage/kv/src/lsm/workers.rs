@@ -20,7 +20,7 @@ pub struct TreeWorkers {
     /// The store that the threads maintain.
     pub store: Arc<LsmStore>,
     /// Wakes the threads.
-    pub bell: Arc<WorkerSignal>,
+    pub signal: Arc<WorkerSignal>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -43,12 +43,12 @@ impl TreeWorkers {
         inbox: Arc<CommitQueue<E>>,
         care: WorkerConfig,
     ) -> Result<Self> {
-        let bell = Arc::<WorkerSignal>::default();
+        let signal = Arc::<WorkerSignal>::default();
         let mut flusher = FlushWorker {
             persisted: store.applied().index,
             store: store.clone(),
             inbox: inbox.clone(),
-            bell: bell.clone(),
+            signal: signal.clone(),
             life: care.life,
             version_times: VecDeque::new(),
             values: ValueGc::new(store.clone(), inbox.clone(), care.value_scan_interval),
@@ -57,17 +57,19 @@ impl TreeWorkers {
             store.replay(|| flusher.flush_while_replaying())?;
         }
         flusher.version_times.push_back((Instant::now(), store.latest_version()));
-        let (compacted, compaction_inbox, compaction_bell) = (store.clone(), inbox, bell.clone());
+        let compacted = store.clone();
+        let compaction_inbox = inbox;
+        let compaction_bell = signal.clone();
         let threads = vec![
             spawn("kv-upkeep", move || flusher.run())?,
             spawn("kv-compact", move || compact(&compacted, &compaction_inbox, &compaction_bell))?,
         ];
-        Ok(Self { store, bell, threads: Mutex::new(threads) })
+        Ok(Self { store, signal, threads: Mutex::new(threads) })
     }
 
     /// Stops the threads, and blocks until they have ended.
     pub fn stop(&self) {
-        self.bell.close();
+        self.signal.close();
         self.threads.lock().drain(..).for_each(join);
     }
 }

@@ -99,7 +99,8 @@ mod tests {
         fn scanned_and_sorted_keys_agree_with_list(
             steps in proptest::collection::vec((0..12u8, 0..12u8, 1..4u8, 0..40u64, 0..80usize), 1..40),
         ) {
-            let (mut keys, mut list) = (WrittenKeys::default(), Vec::new());
+            let mut keys = WrittenKeys::default();
+            let mut list = Vec::new();
             for (version, (written, begin, length, since, times)) in (1..).zip(steps) {
                 keys.push(version, &[written]);
                 list.push((version, written));

@@ -67,7 +67,9 @@ impl SimulatedDisk {
     pub fn kill_process(&self) -> Self {
         let mut state = self.0.lock();
         state.is_dead = true;
-        let (folders, files, removed) = (state.folders.clone(), state.files.clone(), state.removed.clone());
+        let folders = state.folders.clone();
+        let files = state.files.clone();
+        let removed = state.removed.clone();
         Self(Arc::new(Mutex::new(State { folders, files, removed, ..State::default() })))
     }
 

@@ -81,7 +81,8 @@ impl Change {
             Self::Write(offset, written) => (*offset, offset + written.len()),
             Self::Length(length) => (*length, octets.len()),
         };
-        let (offset, end) = (offset.min(octets.len()), end.min(octets.len()));
+        let offset = offset.min(octets.len());
+        let end = end.min(octets.len());
         Before { length: octets.len(), offset, octets: octets[offset..end.max(offset)].to_vec() }
     }
 

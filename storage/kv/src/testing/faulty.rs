@@ -17,7 +17,7 @@ use crate::{Committed, Engine, KeyRange, MemoryEngine, Version, Watch};
 /// An engine in memory that injects faults.
 pub struct FaultyEngine {
     engine: Arc<MemoryEngine>,
-    whims: Mutex<FaultPlan>,
+    plan: Mutex<FaultPlan>,
 }
 
 struct FaultPlan {
@@ -51,51 +51,52 @@ pub enum CommitFault {
 impl FaultyEngine {
     /// Creates an engine without faults.
     pub fn new(seed: u64) -> Arc<Self> {
-        let (random, next) = (StdRng::seed_from_u64(seed), VecDeque::new());
-        let whims =
+        let random = StdRng::seed_from_u64(seed);
+        let next = VecDeque::new();
+        let plan =
             FaultPlan { random, turns: 0, unknown_percent: 0, lost_percent: 0, next, away: 0, failing: 0 };
-        Arc::new(Self { engine: MemoryEngine::new(), whims: Mutex::new(whims) })
+        Arc::new(Self { engine: MemoryEngine::new(), plan: Mutex::new(plan) })
     }
 
     /// From now on each call yields up to `turns` times.
     pub fn set_max_yields(&self, turns: u32) {
-        self.whims.lock().turns = turns;
+        self.plan.lock().turns = turns;
     }
 
     /// From now on `in_a_hundred` percent of all commits end with `CommitUnknown`, and `lost_in_a_hundred`
     /// percent of these commits are not carried out.
     pub fn set_unknown_rate(&self, in_a_hundred: u32, lost_in_a_hundred: u32) {
-        let mut whims = self.whims.lock();
-        (whims.unknown_percent, whims.lost_percent) = (in_a_hundred, lost_in_a_hundred);
+        let mut plan = self.plan.lock();
+        (plan.unknown_percent, plan.lost_percent) = (in_a_hundred, lost_in_a_hundred);
     }
 
     /// Scripts the outcomes of the next commits. After each scripted commit, the next `away` transactions
     /// fail with `Unavailable`. Also ends any current outage.
     pub fn script_commits(&self, ends: impl IntoIterator<Item = CommitFault>, away: u32) {
-        let mut whims = self.whims.lock();
-        whims.next = ends.into_iter().collect();
-        (whims.away, whims.failing) = (away, 0);
+        let mut plan = self.plan.lock();
+        plan.next = ends.into_iter().collect();
+        (plan.away, plan.failing) = (away, 0);
     }
 
     /// Returns how many scripted outcomes are left.
     pub fn ends_left(&self) -> usize {
-        self.whims.lock().next.len()
+        self.plan.lock().next.len()
     }
 
     fn check(&self) -> Result<()> {
-        let mut whims = self.whims.lock();
-        if whims.failing == 0 {
+        let mut plan = self.plan.lock();
+        if plan.failing == 0 {
             return Ok(());
         }
-        whims.failing -= 1;
+        plan.failing -= 1;
         Err(Error::Unavailable("the engine".into()))
     }
 
     async fn pause(&self) {
         let turns = {
-            let mut whims = self.whims.lock();
-            let most = whims.turns;
-            whims.random.random_range(0..=most)
+            let mut plan = self.plan.lock();
+            let most = plan.turns;
+            plan.random.random_range(0..=most)
         };
         for _ in 0..turns {
             tokio::task::yield_now().await;
@@ -103,14 +104,14 @@ impl FaultyEngine {
     }
 
     fn end(&self) -> CommitFault {
-        let mut whims = self.whims.lock();
-        if let Some(end) = whims.next.pop_front() {
-            whims.failing = whims.away;
+        let mut plan = self.plan.lock();
+        if let Some(end) = plan.next.pop_front() {
+            plan.failing = plan.away;
             return end;
         }
-        let [first, second]: [u32; 2] = std::array::from_fn(|_| whims.random.random_range(0..100));
-        if first < whims.unknown_percent {
-            CommitFault::Unknown { done: second >= whims.lost_percent }
+        let [first, second]: [u32; 2] = std::array::from_fn(|_| plan.random.random_range(0..100));
+        if first < plan.unknown_percent {
+            CommitFault::Unknown { done: second >= plan.lost_percent }
         } else {
             CommitFault::Told
         }

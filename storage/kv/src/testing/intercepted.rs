@@ -70,7 +70,8 @@ impl InterceptedEngine {
     /// Copies the current state and uses the copy as this node's local replica. The copy does not change
     /// afterwards.
     pub async fn freeze_replica(&self) -> Result<()> {
-        let (all, now) = (KeyRange::new("\0", vec![subspace::ENGINE]), self.engine.read_version().await?);
+        let all = KeyRange::new("\0", vec![subspace::ENGINE]);
+        let now = self.engine.read_version().await?;
         let limit = ChunkLimit { pairs: usize::MAX, octets: usize::MAX, reverse: false };
         let pairs = self.engine.range(now, all, limit).await?.pairs;
         *self.copy.lock() = Some(Arc::new(FrozenReplica(pairs.into_iter().collect())));

@@ -43,7 +43,8 @@ impl Config {
             tracing::error!(%error, "sync of the log failed, its state on disk is unknown: aborting");
             std::process::abort();
         });
-        let (files, segment_octets) = (Arc::new(OsFileSystem), LOG_SEGMENT_OCTETS);
+        let files = Arc::new(OsFileSystem);
+        let segment_octets = LOG_SEGMENT_OCTETS;
         Self { folder, segment_octets, first_required: 1, files, on_fatal }
     }
 }
@@ -93,7 +94,8 @@ impl Log {
             has_failed: false,
         };
         let writer = Arc::new(Mutex::new(Some(writer)));
-        let (shared, jobs) = (writer.clone(), queue.clone());
+        let shared = writer.clone();
+        let jobs = queue.clone();
         let thread =
             std::thread::Builder::new().name("log".into()).spawn(move || writer::run(&shared, &jobs))?;
         Ok(Self { folder, files, queue, segments, writer, thread: Mutex::new(Some(thread)) })

@@ -30,7 +30,8 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
     for (at, first_index) in firsts.iter().copied().enumerate() {
         let file = files.open(&segment::path(folder, first_index), false)?;
         if at < live_from {
-            let (offsets, end) = (Vec::new(), file.length()?);
+            let offsets = Vec::new();
+            let end = file.length()?;
             segments.list.push(Segment { first_index, file, offsets, end, is_retained: true });
             continue;
         }

@@ -61,12 +61,12 @@ impl WriteQueue {
 
     /// Waits for jobs and returns all of them. Returns an empty list if the timeout expires, or the queue
     /// is closed.
-    pub(super) fn take_all(&self, patience: Option<Duration>) -> VecDeque<Job> {
+    pub(super) fn take_all(&self, timeouts: Option<Duration>) -> VecDeque<Job> {
         let mut waiting = self.state.lock();
         while waiting.jobs.is_empty() && !waiting.closed {
-            match patience {
+            match timeouts {
                 None => self.filled.wait(&mut waiting),
-                Some(patience) if self.filled.wait_for(&mut waiting, patience).timed_out() => break,
+                Some(timeouts) if self.filled.wait_for(&mut waiting, timeouts).timed_out() => break,
                 Some(_) => {}
             }
         }

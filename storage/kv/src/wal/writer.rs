@@ -186,7 +186,8 @@ impl Writer {
             return Err(unavailable(&error));
         }
         current.end += octets;
-        let (segment, end) = (current.first_index, current.end);
+        let segment = current.first_index;
+        let end = current.end;
         let mut segments = self.segments.write();
         segments.last_index = last.index;
         segments.last_term = last.term;
@@ -267,7 +268,9 @@ impl Writer {
         }
         let allocated = self.segment_octets.max(last.end);
         file_system::zero_tail(&*last.file, last.end, allocated)?;
-        let (first_index, file, end) = (last.first_index, last.file.clone(), last.end);
+        let first_index = last.first_index;
+        let file = last.file.clone();
+        let end = last.end;
         segments.last_term = segments.term_of(index).map_err(io::Error::other)?;
         Ok(Some(ActiveSegment { first_index, file, end, synced: end, allocated, needs_sync_marker: true }))
     }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::DataFormat;
 use sterna_storage_types::{DomainName, Error, Secret, Timestamp};
@@ -118,7 +119,7 @@ impl JoinSecret {
     /// Returns the secret as text, as operators type it.
     pub fn expose(&self) -> Zeroizing<String> {
         let mut text = Zeroizing::new(String::with_capacity(2 * TOKEN_OCTETS));
-        hex(self.0.expose(), &mut *text).expect("writing to a string cannot fail");
+        HEXLOWER.encode_write(self.0.expose(), &mut *text).expect("writing to a string cannot fail");
         text
     }
 
@@ -236,7 +237,7 @@ impl fmt::Display for NodeAddress {
 
 impl fmt::Display for ClusterId {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        hex(&self.0, out)
+        HEXLOWER.encode_write(&self.0, out)
     }
 }
 
@@ -261,7 +262,7 @@ const FINGERPRINT_KIND: &str = "sha256:";
 impl fmt::Display for Fingerprint {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(FINGERPRINT_KIND)?;
-        hex(&self.0, out)
+        HEXLOWER.encode_write(&self.0, out)
     }
 }
 
@@ -282,24 +283,12 @@ impl FromStr for Fingerprint {
     }
 }
 
-fn hex(octets: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
-    octets.iter().try_for_each(|octet| write!(out, "{octet:02x}"))
-}
-
 /// Decodes hexadecimal text. Accepts only lower-case digits, so that each value has one spelling.
 fn unhex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let digit = |octet: u8| match octet {
-        b'0'..=b'9' => Some(octet - b'0'),
-        b'a'..=b'f' => Some(octet - b'a' + 10),
-        _ => None,
-    };
-    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-    if pairs.len() != N || !rest.is_empty() {
+    if text.len() != 2 * N {
         return None;
     }
     let mut octets = [0; N];
-    for (octet, [high, low]) in octets.iter_mut().zip(pairs) {
-        *octet = digit(*high)? << 4 | digit(*low)?;
-    }
+    HEXLOWER.decode_mut(text.as_bytes(), &mut octets).ok()?;
     Some(octets)
 }

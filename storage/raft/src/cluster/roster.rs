@@ -180,7 +180,8 @@ impl Roster {
     /// Checks that [`Roster::add_node`] would accept this token and key, without adding a node. Fails with
     /// `Invalid` if they would be rejected.
     pub async fn check_token(&self, token: &JoinSecret, key: &Fingerprint, now: Timestamp) -> Result<()> {
-        let (hash, operation) = (token.hash(), admission_operation(token, key));
+        let hash = token.hash();
+        let operation = admission_operation(token, key);
         let check = async |tx: &mut Transaction| match idempotency::load_result::<u64>(tx, operation).await? {
             Some(_) => Ok(()),
             None => good_token(tx, &records::token_key(&hash), now).await.map(drop),
@@ -198,7 +199,8 @@ impl Roster {
             consume_token(tx, &hash, now).await?;
             let NewNode { token: _, address, key, certified_until } = admission.clone();
             // The node reports its actual data format when it starts.
-            let (data_format, is_frontend) = (DataFormat::FIRST, false);
+            let data_format = DataFormat::FIRST;
+            let is_frontend = false;
             put_new(tx, TrustedNode { address, key, certified_until, data_format, is_frontend }, now).await
         };
         self.database.run_once(operation, admit).await.map(NodeId)

@@ -109,7 +109,8 @@ async fn trusted_node_keeps_number_of_its_key() {
 }
 
 fn trusted(key: &[u8], is_frontend: bool) -> TrustedNode {
-    let (address, key) = (address("two.example:8426"), Fingerprint::of(key));
+    let address = address("two.example:8426");
+    let key = Fingerprint::of(key);
     TrustedNode { address, key, certified_until: NOW, data_format: DataFormat::CURRENT, is_frontend }
 }
 

@@ -96,7 +96,8 @@ impl Wire for Mutation {
         let key = take_key(input)?;
         // The versionstamp replaces ten octets at `offset`. All ten must be inside the key or the value.
         let stamped = |input: &mut Reader, within: Option<usize>| {
-            let (offset, value) = (u64::take(input)?, Bytes::take(input)?);
+            let offset = u64::take(input)?;
+            let value = Bytes::take(input)?;
             let room = within.unwrap_or(value.len()) as u64;
             match offset.checked_add(10) {
                 Some(end) if end <= room => Ok((offset as usize, value)),

@@ -16,7 +16,8 @@ const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
 /// writes, or its LSM tree is stalled by errors. The task ends when the group does.
 pub(crate) async fn check_leader_health(group: Weak<Group>) {
     let mut ticks = tokio::time::interval(RAFT_HEALTH_INTERVAL);
-    let (mut synced, mut well_at) = (0, Instant::now());
+    let mut synced = 0;
+    let mut well_at = Instant::now();
     loop {
         ticks.tick().await;
         let Some(here) = group.upgrade() else { return };

@@ -360,7 +360,8 @@ impl Group {
         if !self.raft.metrics().borrow_watched().membership_config.voter_ids().any(|voter| voter == to) {
             return Err(Error::NotFound(format!("voter {to}").into()).into());
         }
-        let (begin, silence) = (Instant::now(), self.config.timing.election_max * 2);
+        let begin = Instant::now();
+        let silence = self.config.timing.election_max * 2;
         let mut attempt = begin;
         while self.current_leader() != Some(NodeId(to)) {
             // If the node's connections were interrupted just before the call, it may still answer the next

@@ -35,7 +35,8 @@ impl SurvivorData {
     pub fn begin(&self) -> Result<Transaction> {
         let store = self.0.state.store();
         let mut tx = read_replica(Arc::new(PersistedTree(store.clone()))).begin();
-        let (mut next, end) = (store.applied().index, self.0.log.last().map_or(0, |last| last.index + 1));
+        let mut next = store.applied().index;
+        let end = self.0.log.last().map_or(0, |last| last.index + 1);
         while next < end {
             let entries = self.0.log.read(next, end, WRITE_BATCH_OCTETS)?;
             let Some(last) = entries.last() else { break };
@@ -56,7 +57,8 @@ impl SurvivorData {
     /// as a read-only database. Afterwards the node must never take part in its group again.
     pub async fn apply_log(&self) -> Result<Database> {
         let OfflineGroup { log, machine, state, .. } = &self.0;
-        let (mut next, end) = (state.store().applied().index, log.last().map_or(0, |last| last.index + 1));
+        let mut next = state.store().applied().index;
+        let end = log.last().map_or(0, |last| last.index + 1);
         while next < end {
             let entries = log.read(next, end, WRITE_BATCH_OCTETS)?;
             let Some(last) = entries.last() else { break };

@@ -39,7 +39,7 @@ impl GroupClient {
         &self,
         target: Target,
         call: &Request,
-        patience: impl Into<CallTimeouts>,
+        timeouts: impl Into<CallTimeouts>,
     ) -> Result<Response, CallError> {
         let Target { node: to, incarnation } = target;
         let envelope = GroupRequest {
@@ -52,7 +52,7 @@ impl GroupClient {
         if request.len() > CALL_OCTETS {
             return Err(CallError::NotSent(to, format!("request too large: {} octets", request.len())));
         }
-        let answer = self.transport.call(to, call.lane(), request, patience.into()).await?;
+        let answer = self.transport.call(to, call.channel(), request, timeouts.into()).await?;
         Response::decode(&answer).map_err(|error| CallError::NoResponse(to, error.to_string()))
     }
 }

@@ -71,7 +71,7 @@ wire_variants!(Request {
 
 impl Request {
     /// Returns the channel that carries this request.
-    pub(crate) fn lane(&self) -> Channel {
+    pub(crate) fn channel(&self) -> Channel {
         match self {
             Self::Append(append) if !append.entries.is_empty() => Channel::Log,
             // `Introduce` uses the `Votes` channel because it also goes to nodes that do not know the sender

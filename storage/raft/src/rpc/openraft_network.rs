@@ -48,23 +48,24 @@ impl RaftNetworkFactory<Types> for PeerFactory {
     type Network = Peer;
 
     async fn new_client(&mut self, target: u64, voter: &MemberInfo) -> Peer {
-        let (exchange, sending) = (self.exchange.clone(), self.sending.clone());
+        let exchange = self.exchange.clone();
+        let sending = self.sending.clone();
         Peer { exchange, sending, to: Target { node: NodeId(target), incarnation: voter.incarnation } }
     }
 }
 
 impl Peer {
     /// Calls the member. An error that the member returns becomes `Unreachable`.
-    pub(crate) async fn ask(&self, call: Request, patience: Duration) -> Result<Response, RPCError<Types>> {
-        match self.call(call, patience).await? {
+    pub(crate) async fn ask(&self, call: Request, timeouts: Duration) -> Result<Response, RPCError<Types>> {
+        match self.call(call, timeouts).await? {
             Response::Failed(error) => Err(unreachable(error.to_string())),
             answer => Ok(answer),
         }
     }
 
     /// Calls the member. An error that the member returns is passed on as `Response::Failed`.
-    pub(crate) async fn call(&self, call: Request, patience: Duration) -> Result<Response, RPCError<Types>> {
-        match self.exchange.call(self.to, &call, patience).await {
+    pub(crate) async fn call(&self, call: Request, timeouts: Duration) -> Result<Response, RPCError<Types>> {
+        match self.exchange.call(self.to, &call, timeouts).await {
             Ok(Response::Stranger(())) => {
                 let text = format!("node {} rejected the request: incarnation mismatch", self.to.node);
                 Err(unreachable(text))
@@ -96,11 +97,11 @@ impl RaftNetworkV2<Types> for Peer {
         // both the transfer and the sync.
         let octets: u64 = request.entries.iter().map(|entry| octets_of(entry) as u64).sum();
         let on_their_way = Duration::from_secs(octets / RAFT_MIN_OCTETS_PER_SECOND);
-        let patience = match request.entries.is_empty() {
+        let timeouts = match request.entries.is_empty() {
             true => option.hard_ttl(),
             false => RAFT_APPEND_TIMEOUT + on_their_way,
         };
-        match self.ask(Request::Append(request), patience).await? {
+        match self.ask(Request::Append(request), timeouts).await? {
             Response::Appended(appended) => Ok(appended),
             _ => Err(unexpected()),
         }

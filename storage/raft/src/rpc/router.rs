@@ -110,17 +110,17 @@ impl Router {
     }
 
     /// Calls the leader.
-    pub(crate) async fn call_leader(&self, call: &Request, patience: Duration) -> Result<Response> {
-        self.call_with_retry(call, patience, self.likely_leader(), true).await
+    pub(crate) async fn call_leader(&self, call: &Request, timeouts: Duration) -> Result<Response> {
+        self.call_with_retry(call, timeouts, self.likely_leader(), true).await
     }
 
     /// Calls any voter; keeps using the same voter as long as it responds.
-    pub(crate) async fn call_any(&self, call: &Request, patience: Duration) -> Result<Response> {
+    pub(crate) async fn call_any(&self, call: &Request, timeouts: Duration) -> Result<Response> {
         let first = {
             let known = self.known.lock();
             known.answered.filter(|node| known.voters.contains(node) && !known.has_failed(*node))
         };
-        self.call_with_retry(call, patience, first, false).await
+        self.call_with_retry(call, timeouts, first, false).await
     }
 
     /// Returns the leader according to this node's replica, and falls back to the router's cached leader.
@@ -134,7 +134,7 @@ impl Router {
     async fn call_with_retry(
         &self,
         call: &Request,
-        patience: Duration,
+        timeouts: Duration,
         first: Option<NodeId>,
         is_leader_meant: bool,
     ) -> Result<Response> {
@@ -142,8 +142,9 @@ impl Router {
             Request::Commit(_) | Request::Manage(_) => Resend::IfNotSent,
             _ => Resend::Always,
         };
-        let deadline = Instant::now() + patience;
-        let (mut next, mut asked) = (first, Vec::new());
+        let deadline = Instant::now() + timeouts;
+        let mut next = first;
+        let mut asked = Vec::new();
         let mut trouble = String::from("no voter is known");
         for turn in 0.. {
             let left = deadline.saturating_duration_since(Instant::now());
@@ -200,14 +201,14 @@ impl Router {
         known.leader
     }
 
-    async fn ask(&self, to: NodeId, call: &Request, patience: CallTimeouts) -> Result<Response, CallError> {
+    async fn ask(&self, to: NodeId, call: &Request, timeouts: CallTimeouts) -> Result<Response, CallError> {
         let here = self.local.get().and_then(Weak::upgrade).filter(|_| to == self.exchange.node);
         match here {
             Some(member) => {
-                let answered = tokio::time::timeout(patience.answer, member.answer(call.clone())).await;
+                let answered = tokio::time::timeout(timeouts.answer, member.answer(call.clone())).await;
                 answered.map_err(|_| CallError::NoResponse(to, "timeout".into()))
             }
-            None => self.exchange.call(Target::any_folder(to), call, patience).await,
+            None => self.exchange.call(Target::any_folder(to), call, timeouts).await,
         }
     }
 
@@ -231,6 +232,7 @@ fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts
 
 /// Returns the backoff before the next attempt, with jitter, so that clients do not retry all at once.
 fn backoff(turn: usize) -> Duration {
-    let (first, max) = (Duration::from_millis(10), Duration::from_millis(160));
+    let first = Duration::from_millis(10);
+    let max = Duration::from_millis(160);
     Backoff::new(first, max).with_jitter(0.5).after(turn as u32).next_delay()
 }

@@ -96,13 +96,13 @@ impl GroupRegistry {
         self.octets.try_acquire_many(octets).map_err(|_| overloaded())
     }
 
-    async fn answer_octets(&self, from: NodeId, lane: Channel, request: &Bytes) -> Result<Response> {
+    async fn answer_octets(&self, from: NodeId, channel: Channel, request: &Bytes) -> Result<Response> {
         // The other channels need no memory limit, because their senders send one request at a time.
-        let is_long = lane == Channel::Transactions && request.len() > SHORT_OCTETS;
+        let is_long = channel == Channel::Transactions && request.len() > SHORT_OCTETS;
         let _room = self.room(if is_long { request.len() } else { 0 })?;
         let invalid = |error: Error| Error::Invalid(format!("request from node {from}: {error}").into());
         let envelope = GroupRequest::decode(request).map_err(invalid)?;
-        if envelope.call.lane() != lane {
+        if envelope.call.channel() != channel {
             return Err(Error::Invalid(format!("request from node {from} on the wrong channel").into()));
         }
         Ok(self.answer_envelope(from, envelope).await)
@@ -115,8 +115,8 @@ fn overloaded() -> Error {
 
 #[async_trait]
 impl RequestHandler for GroupRegistry {
-    async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes {
-        self.answer_octets(from, lane, &request).await.unwrap_or_else(Response::Failed).encode()
+    async fn handle(&self, from: NodeId, channel: Channel, request: Bytes) -> Bytes {
+        self.answer_octets(from, channel, &request).await.unwrap_or_else(Response::Failed).encode()
     }
 
     async fn peer_lost(&self, node: NodeId) {

@@ -69,9 +69,9 @@ pub trait Transport: Send + Sync + 'static {
     async fn call(
         &self,
         to: NodeId,
-        lane: Channel,
+        channel: Channel,
         request: Bytes,
-        patience: CallTimeouts,
+        timeouts: CallTimeouts,
     ) -> Result<Bytes, CallError>;
 }
 
@@ -80,7 +80,7 @@ pub trait Transport: Send + Sync + 'static {
 pub trait RequestHandler: Send + Sync + 'static {
     /// Returns the response, which also carries errors. The caller has verified `from` by the node's
     /// certificate.
-    async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes;
+    async fn handle(&self, from: NodeId, channel: Channel, request: Bytes) -> Bytes;
 
     /// Called when a node has lost its connection to this one and has not reconnected shortly after. The
     /// caller drops the future when the node reconnects.

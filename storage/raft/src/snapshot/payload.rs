@@ -48,7 +48,9 @@ impl SnapshotReader {
                 "snapshot transfer aborted, so that purged log files can be deleted".into(),
             ));
         }
-        let (mut pairs, mut octets, mut ending) = (Vec::new(), 0, None);
+        let mut pairs = Vec::new();
+        let mut octets = 0;
+        let mut ending = None;
         while octets < SNAPSHOT_PART_OCTETS {
             let Some(pair) = self.whole.next().transpose()? else {
                 ending = Some(self.ending.clone());

@@ -75,7 +75,8 @@ impl PartHandler {
         if self.receiving.installed == Some(part.transfer) {
             return Ok(PartReply::Installed(mine));
         }
-        let (transfer, vote) = (part.transfer, part.vote);
+        let transfer = part.transfer;
+        let vote = part.vote;
         match self.take(part).await? {
             PartOutcome::More(incoming, parts) => {
                 self.receiving.incoming = Some(incoming);
@@ -91,8 +92,10 @@ impl PartHandler {
     }
 
     async fn take(&mut self, part: SnapshotPart) -> Result<PartOutcome> {
-        let (trees, tree) = (self.trees.clone(), self.log.held().tree + 1);
-        let (before, pass) = (self.receiving.incoming.take(), self.log.enter()?);
+        let trees = self.trees.clone();
+        let tree = self.log.held().tree + 1;
+        let before = self.receiving.incoming.take();
+        let pass = self.log.enter()?;
         let taken = tokio::task::spawn_blocking(move || {
             let _pass = pass;
             let path = trees.path(tree);
@@ -180,7 +183,7 @@ impl PartialSnapshot {
             return Ok(PartOutcome::More(incoming, parts));
         };
         let Self { version, import, tree, .. } = incoming;
-        import.finish(wal_index(&last), last.leader_id.term, (history::KEY, &roster.encode()))?;
+        import.finish(wal_index(&last), last.leader_id.term, history::KEY, &roster.encode())?;
         Ok(PartOutcome::Whole(ReceivedSnapshot { tree, version, last, roster }))
     }
 }

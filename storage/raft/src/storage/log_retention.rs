@@ -35,7 +35,8 @@ impl LogRetention {
         loop {
             ticks.tick().await;
             self.remove_replaced().await;
-            let (store, purged) = (self.state.store(), self.log.held().purged);
+            let store = self.state.store();
+            let purged = self.log.held().purged;
             store.set_purge_limit(purged.map_or(0, |purged| wal_index(&purged)));
             let (persisted, _) = store.persisted();
             drop(store);

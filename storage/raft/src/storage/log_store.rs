@@ -54,12 +54,14 @@ pub(crate) fn io_error(error: Error) -> io::Error {
 impl LogStore {
     /// Opens the log and the hard state. Fails with `Corrupt` if durable data is lost.
     pub(crate) fn open(folder: &Path, log: wal::Config) -> Result<Self> {
-        let (files, on_fatal) = (log.files.clone(), log.on_fatal.clone());
+        let files = log.files.clone();
+        let on_fatal = log.on_fatal.clone();
         let mut anchor = HardStateFile::open(&*files, folder, &log.folder, on_fatal.clone())?;
         let held = anchor.held().clone();
         let open = |gone| {
             let on_fatal = on_fatal.clone();
-            let (folder, files) = (log.folder.clone(), files.clone());
+            let folder = log.folder.clone();
+            let files = files.clone();
             let first_needed = first_required(gone);
             let segment_octets = log.segment_octets;
             Log::open(wal::Config { folder, segment_octets, first_required: first_needed, files, on_fatal })
@@ -125,7 +127,8 @@ impl LogStore {
 
     /// Changes the hard state durably.
     pub(crate) async fn change(&self, change: impl FnOnce(&mut HardState) + Send + 'static) -> Result<()> {
-        let (shared, pass) = (self.0.clone(), self.enter()?);
+        let shared = self.0.clone();
+        let pass = self.enter()?;
         let changed = tokio::task::spawn_blocking(move || {
             let _pass = pass;
             let mut anchor = shared.anchor.lock();
@@ -154,7 +157,8 @@ impl LogStore {
         if let Some(last) = self.0.tail.lock().last() {
             return Some(last);
         }
-        let (log, purged) = (&self.0.log, self.held().purged);
+        let log = &self.0.log;
+        let purged = self.held().purged;
         let last = log.last_index().checked_sub(1).map(|index| log_id(log.last_term(), index));
         if last.map(|last| last.index) > purged.map(|purged| purged.index) { last } else { purged }
     }
@@ -236,7 +240,8 @@ impl LogStore {
             let mut durable = self.0.durable.subscribe();
             // The callback runs on the log's thread, which must not drop the last reference to the log. So
             // the callback captures only `durable`, not the whole store.
-            let (told, callback) = (self.0.durable.clone(), callback.clone());
+            let told = self.0.durable.clone();
+            let callback = callback.clone();
             let done = move |outcome: Result<Vec<Position>>| {
                 let Some(callback) = callback.lock().take() else { return };
                 told.send_modify(|durable| match &outcome {

@@ -94,7 +94,8 @@ impl ReplicaFolder {
 
     /// Deletes the old copy, if there is one.
     pub fn delete_old_copy(&self) -> Result<()> {
-        let (old, deleted) = (self.old_copy(), self.beside("deleted"));
+        let old = self.old_copy();
+        let deleted = self.beside("deleted");
         if old.exists() {
             remove(&deleted)?;
             self.rename(&old, &deleted)?;

@@ -110,7 +110,7 @@ impl ReplicaState {
     pub(crate) fn seal(&self) {
         let keeper = self.keeper.load();
         keeper.store.rotate_now();
-        keeper.bell.wake_flush();
+        keeper.signal.wake_flush();
     }
 
     pub(crate) fn roster(&self) -> MemberHistory {
@@ -223,7 +223,8 @@ impl StateMachine {
         let is_long = batch.len() >= LONG_OCTETS;
         let tree = store.clone();
         let apply = move || {
-            let (index, term) = (wal_index(&id), id.leader_id.term);
+            let index = wal_index(&id);
+            let term = id.leader_id.term;
             tree.apply(EntryToApply { index, term, batch: &batch, position, internal_pair: beside })
         };
         let batch = if is_long {
@@ -233,7 +234,7 @@ impl StateMachine {
         };
         self.state.applied.lock().is_unsaved = false;
         if store.applied().sealed != sealed {
-            self.state.keeper.load().bell.wake_flush();
+            self.state.keeper.load().signal.wake_flush();
         }
         self.state.note_version();
         self.state.watches.batch_applied(&batch);
@@ -296,11 +297,13 @@ impl RaftStateMachine<Types> for StateMachine {
         let SnapshotPayload::Incoming(complete) = snapshot else {
             return Err(io::Error::other("not a received snapshot"));
         };
-        let (tree, last) = (complete.tree, meta.last_log_id);
+        let tree = complete.tree;
+        let last = meta.last_log_id;
         // Once this change of the hard state is durable, a restart opens the new tree.
         let held = self.log.change(move |held| (held.tree, held.received) = (tree, last)).await;
         held.map_err(io_error)?;
-        let (state, log) = (self.state.clone(), self.log.clone());
+        let state = self.state.clone();
+        let log = self.log.clone();
         let replaced = tokio::task::spawn_blocking(move || state.replace(complete, &log)).await;
         replaced.unwrap_or(Err(Error::Closed)).map_err(io_error)
     }

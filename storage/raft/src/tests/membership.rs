@@ -84,7 +84,8 @@ async fn interrupted_change_of_voters_is_finished() {
     let leader = cluster.groups[&cluster.leader().await].clone();
     let known = leader.raft.metrics().borrow_watched().membership_config.membership().clone();
     let nodes: BTreeMap<u64, MemberInfo> = known.nodes().map(|(node, info)| (*node, *info)).collect();
-    let (old, new) = (BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 2, 3, 4]));
+    let old = BTreeSet::from([1, 2, 3]);
+    let new = BTreeSet::from([1, 2, 3, 4]);
     let first_step = GroupMembership::new(vec![old, new], nodes).expect("voters are nodes");
     leader.raft.append_membership(first_step, EntryPayload::Blank, []).await.expect("appended");
     wait_until(|| leader.has_unfinished_change()).await;
@@ -121,10 +122,12 @@ async fn concurrent_membership_changes_all_complete() {
 async fn cancelled_membership_change_still_completes() {
     let cluster = Cluster::of(1, 1).await;
     let group = cluster.groups[&NodeId(1)].clone();
-    let (tried, is_over) = (Arc::new(Semaphore::new(0)), Arc::<AtomicBool>::default());
+    let tried = Arc::new(Semaphore::new(0));
+    let is_over = Arc::<AtomicBool>::default();
     let earlier = InProgress { committed: None, membership_log_id: None };
     let earlier = ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(earlier));
-    let (on_try, ends) = (tried.clone(), is_over.clone());
+    let on_try = tried.clone();
+    let ends = is_over.clone();
     let change = move |_| {
         on_try.add_permits(1);
         let outcome: Changed = match ends.load(Ordering::SeqCst) {

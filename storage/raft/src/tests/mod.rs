@@ -150,7 +150,8 @@ impl Cluster {
 
     /// Returns the engine of a node without a replica.
     fn remote(&self) -> Arc<RemoteEngine> {
-        let (node, voters) = (NodeId(100), self.groups.keys().copied().collect());
+        let node = NodeId(100);
+        let voters = self.groups.keys().copied().collect();
         Arc::new(RemoteEngine::new("mail", node, voters, self.net.of(node), self.life))
     }
 

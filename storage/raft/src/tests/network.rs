@@ -112,8 +112,8 @@ impl Net {
         self.0.lock().stalled = node;
     }
 
-    fn is_stalled(&self, to: NodeId, lane: Channel) -> bool {
-        lane == Channel::Log && self.0.lock().stalled == Some(to)
+    fn is_stalled(&self, to: NodeId, channel: Channel) -> bool {
+        channel == Channel::Log && self.0.lock().stalled == Some(to)
     }
 
     async fn note_part(&self, request: &Bytes) {
@@ -155,34 +155,36 @@ impl Transport for Caller {
     async fn call(
         &self,
         to: NodeId,
-        lane: Channel,
+        channel: Channel,
         request: Bytes,
-        patience: CallTimeouts,
+        timeouts: CallTimeouts,
     ) -> Result<Bytes, CallError> {
         assert!(request.len() <= CALL_OCTETS);
         let answers = self.net.0.lock().nodes.get(&to).cloned();
-        let answers = answers.filter(|_| !self.net.is_cut(self.node, to) && !self.net.is_stalled(to, lane));
+        let answers =
+            answers.filter(|_| !self.net.is_cut(self.node, to) && !self.net.is_stalled(to, channel));
         let Some(answers) = answers else {
-            tokio::time::sleep(NOTICED.min(patience.sending)).await;
+            tokio::time::sleep(NOTICED.min(timeouts.sending)).await;
             return Err(CallError::NotSent(to, "cut".into()));
         };
-        match lane {
+        match channel {
             Channel::Snapshots => self.net.note_part(&request).await,
             Channel::Votes => self.net.note_vote(&request),
             _ => {}
         }
         let (delay, is_lost) = {
             let mut state = self.net.0.lock();
-            if lane == Channel::Snapshots {
+            if channel == Channel::Snapshots {
                 state.parts_octets += request.len();
             }
-            let (delay, lost) = (state.delay, state.lost);
+            let delay = state.delay;
+            let lost = state.lost;
             (delay.mul_f64(state.random.random()), state.random.random_range(0..1000) < lost)
         };
         let from = self.node;
         // A request that was sent is executed even if the caller stops waiting.
-        let answered = tokio::spawn(async move { answers.handle(from, lane, request).await });
-        let answer = tokio::time::timeout(patience.answer, answered).await;
+        let answered = tokio::spawn(async move { answers.handle(from, channel, request).await });
+        let answer = tokio::time::timeout(timeouts.answer, answered).await;
         tokio::time::sleep(delay).await;
         match answer {
             Ok(Ok(answer)) if !is_lost && !self.net.is_cut(to, self.node) => {
@@ -190,7 +192,7 @@ impl Transport for Caller {
                 Ok(answer)
             }
             _ => {
-                tokio::time::sleep(NOTICED.min(patience.answer)).await;
+                tokio::time::sleep(NOTICED.min(timeouts.answer)).await;
                 Err(CallError::NoResponse(to, "lost".into()))
             }
         }

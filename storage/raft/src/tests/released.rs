@@ -60,7 +60,8 @@ fn requests() -> Vec<Request> {
     let get = || Get { at: Version(8), key: Bytes::from_static(b"key") };
     let vote =
         VoteRequest { leadership_transfer: true, ..VoteRequest::new(Vote::new(4, 2), Some(log_id(3, 9))) };
-    let (range, limit) = (KeyRange::new("a", "b"), ChunkLimit { pairs: 10, octets: 20, reverse: true });
+    let range = KeyRange::new("a", "b");
+    let limit = ChunkLimit { pairs: 10, octets: 20, reverse: true };
     vec![
         Request::Append(AppendEntriesRequest {
             vote: Vote::new_committed(5, 1),
@@ -148,7 +149,7 @@ fn responses() -> Vec<Response> {
 }
 
 fn digits(octets: &Bytes) -> String {
-    octets.iter().map(|octet| format!("{octet:02x}")).collect()
+    data_encoding::HEXLOWER.encode(octets)
 }
 
 #[test]

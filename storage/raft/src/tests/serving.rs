@@ -11,9 +11,10 @@ use crate::rpc::message::{Get, GetRange, GroupRequest, Request, Response};
 use crate::rpc::router::CALL_TIMEOUT;
 use crate::{Channel, RequestHandler};
 
-async fn ask(cluster: &Cluster, to: NodeId, lane: Channel, call: Request) -> Response {
+async fn ask(cluster: &Cluster, to: NodeId, channel: Channel, call: Request) -> Response {
     let request = GroupRequest { group: "mail".into(), to: 0, from: 0, call }.encode();
-    let answer = cluster.net.of(NodeId(100)).call(to, lane, request, PATIENCE.into()).await.expect("answers");
+    let answer =
+        cluster.net.of(NodeId(100)).call(to, channel, request, PATIENCE.into()).await.expect("answers");
     Response::decode(&answer).expect("an answer")
 }
 

@@ -47,7 +47,8 @@ async fn leave_behind(cluster: &Cluster, upto: u64) -> NodeId {
 
 /// Writes small values until `holds` returns true. `holds` gets the first index of each log file of `group`.
 async fn write_until(database: &Database, group: &Group, mut holds: impl FnMut(&[u64]) -> bool) {
-    let (begun, mut number) = (Instant::now(), 0);
+    let begun = Instant::now();
+    let mut number = 0;
     loop {
         let files: Vec<u64> = group.log.log().segments().iter().map(|file| file.first_index).collect();
         if holds(&files) {
@@ -112,7 +113,8 @@ async fn log_files_are_deleted_while_voter_refuses_snapshots() {
     cluster.net.heal();
     wait_until(|| cluster.net.transfers() > 0).await;
     let leader = cluster.leader().await;
-    let (group, database) = (&cluster.groups[&leader], cluster.database(leader));
+    let group = &cluster.groups[&leader];
+    let database = cluster.database(leader);
     let last = group.log.log().last_index();
     let mut file = None;
     write_until(&database, group, |files| {
@@ -131,7 +133,8 @@ async fn lagging_voter_receives_snapshot_during_writes() {
     let behind = leave_behind(&cluster, 200).await;
     let stop = Arc::new(AtomicBool::new(false));
     let leader = cluster.leader().await;
-    let (database, stopped) = (cluster.database(leader), stop.clone());
+    let database = cluster.database(leader);
+    let stopped = stop.clone();
     let writer = tokio::spawn(async move {
         let mut number = 0;
         while !stopped.load(Ordering::SeqCst) {

@@ -28,7 +28,8 @@ impl SharedCounters {
     /// so the caller should not repeat them.
     pub async fn add(&self, changes: &[(OperationId, i64)]) -> Result<Vec<i64>> {
         let add = async |tx: &mut Transaction| {
-            let (now, mut totals) = (window(tx.now().await?), Vec::with_capacity(changes.len()));
+            let now = window(tx.now().await?);
+            let mut totals = Vec::with_capacity(changes.len());
             for (id, change) in changes {
                 let present = key(now, *id);
                 tx.add(present.clone(), *change);
@@ -92,8 +93,10 @@ mod tests {
     #[tokio::test]
     async fn counters_of_all_nodes_expire_together() {
         let database = Database::new(MemoryEngine::new());
-        let (one, other) = (SharedCounters::new(database.clone()), SharedCounters::new(database.clone()));
-        let (a, b) = (OperationId([1; 16]), OperationId([2; 16]));
+        let one = SharedCounters::new(database.clone());
+        let other = SharedCounters::new(database.clone());
+        let a = OperationId([1; 16]);
+        let b = OperationId([2; 16]);
         assert_eq!(one.add(&[(a, 5), (b, 1)]).await.expect("added"), [5, 1]);
         assert_eq!(other.add(&[(a, 2), (b, -3)]).await.expect("added"), [7, -2]);
         database.advance_clock(Duration::from_millis(WINDOW_MS.cast_unsigned())).await.expect("set");

@@ -54,7 +54,8 @@ impl PolicyCache {
     pub async fn store(&self, domain: &DomainName, id: &str, text: &str, lifetime: Duration) -> Result<()> {
         let store = async |tx: &mut Transaction| {
             let now = tx.now().await?;
-            let (id, text) = (id.to_owned(), text.to_owned());
+            let id = id.to_owned();
+            let text = text.to_owned();
             let policy = CachedPolicy { id, text, fetched: now, expires: now.plus(lifetime) };
             tx.set(key(domain), policy.encode());
             Ok(())
@@ -106,7 +107,8 @@ mod tests {
     #[tokio::test]
     async fn cached_policies_expire() {
         let database = Database::new(MemoryEngine::new());
-        let (cache, day) = (PolicyCache::new(database.clone()), Duration::from_secs(86_400));
+        let cache = PolicyCache::new(database.clone());
+        let day = Duration::from_secs(86_400);
         let [short, long]: [DomainName; 2] =
             ["a.example", "b.example"].map(|name| name.parse().expect("valid"));
         cache.store(&short, "1", "text", day).await.expect("stored");

@@ -63,7 +63,8 @@ fn frame(octets: &Bytes) -> Result<()> {
     let expected = usize::from(u16::from_be_bytes(*expected));
     let encoded = &encoded[..encoded.len().min(FRAME_OCTETS)];
     let (key, _) = DomainKey::random().new_body_key(BodyId([9; 16]));
-    let (place, mut sealed) = (FrameNumber { number: 3, last: true }, encoded.to_vec());
+    let place = FrameNumber { number: 3, last: true };
+    let mut sealed = encoded.to_vec();
     key.seal(place, &mut sealed, 0);
     let plain = frame::open(&key, place, &sealed, expected)?;
     assert_eq!(plain.len(), expected);

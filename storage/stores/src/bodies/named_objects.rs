@@ -37,8 +37,9 @@ pub fn naming_ranges() -> [KeyRange; 2] {
     [keys::segments(), keys::bodies()]
 }
 
-/// Given a metadata key that was cleared, returns the object that may have been deleted from the bucket along
-/// with the key.
+/// Returns the object that a key of a pending upload or of an unreferenced object names; `None` for other
+/// keys. Garbage collection clears such a key when it deletes the object. The key is also cleared when the
+/// object comes into use, so the caller must check whether the object is gone.
 pub fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     match key.first() {
         Some(&subspace::UPLOAD) => ObjectName::of_key(key).ok(),

@@ -13,7 +13,8 @@ impl BodyStore {
     pub(crate) async fn messages_with(
         &self,
         tx: &mut Transaction,
-        (id, account): (BodyId, AccountId),
+        id: BodyId,
+        account: AccountId,
         limit: usize,
     ) -> Result<Vec<(MailboxKey, Uid)>> {
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };

@@ -53,7 +53,7 @@ impl BodyStore {
     ) -> Result<Self> {
         config.check()?;
         let claim = objects::claim(&db, config.new_owner_id).await?;
-        Self::open_owned(db, bucket.into(), cluster_key, (config, Some(claim))).await
+        Self::open_owned(db, bucket.into(), cluster_key, config, Some(claim)).await
     }
 
     /// Opens the bodies of a backup for reading only. The bucket needs no ownership marker.
@@ -63,14 +63,15 @@ impl BodyStore {
         cluster_key: Secret<[u8; 32]>,
         config: BodyStoreConfig,
     ) -> Result<Self> {
-        Self::open_owned(db, bucket, cluster_key, (config, None)).await
+        Self::open_owned(db, bucket, cluster_key, config, None).await
     }
 
     async fn open_owned(
         db: Database,
         bucket: Bucket,
         cluster_key: Secret<[u8; 32]>,
-        (config, owner): (BodyStoreConfig, Option<ExpectedOwner>),
+        config: BodyStoreConfig,
+        owner: Option<ExpectedOwner>,
     ) -> Result<Self> {
         let inner = Inner {
             domains: DomainKeys::open(db.clone(), &cluster_key).await?,

@@ -106,7 +106,8 @@ impl BodyStore {
         options: VerifyOptions,
         progress: impl Fn(&VerifyReport) + Send + Sync,
     ) -> Result<VerifyReport> {
-        let (report, sizes) = (VerifyReport::default(), Mutex::default());
+        let report = VerifyReport::default();
+        let sizes = Mutex::default();
         let mut walk = VerifyRun { bodies: self, options, progress, report, sizes };
         walk.walk_bodies().await?;
         walk.walk_references().await?;
@@ -302,7 +303,8 @@ impl BodyCheck<'_> {
         if self.is_leaked(id).await? {
             return Ok(BodyCheckResult::Wrong(Problem::Unreferenced { body: id }));
         }
-        let (octets, is_staged) = (record.header.size, record.place.is_staged());
+        let octets = record.header.size;
+        let is_staged = record.place.is_staged();
         self.check_location(id, &record).await?;
         if self.options.read_bodies {
             self.check_frames(id, record).await?;

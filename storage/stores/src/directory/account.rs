@@ -44,7 +44,10 @@ pub struct NewAccount {
 impl NewAccount {
     /// Returns a new account with this address and defaults for all other properties.
     pub fn at(address: Address) -> Self {
-        let (name, password_hash, quota_octets, forward) = (String::new(), None, None, Vec::new());
+        let name = String::new();
+        let password_hash = None;
+        let quota_octets = None;
+        let forward = Vec::new();
         Self {
             address,
             name,
@@ -182,7 +185,8 @@ impl Directory {
         factor: Option<&SecondFactor>,
         is_restored: bool,
     ) -> Result<Arc<Account>> {
-        let (id, domain) = (account.id, account.domain);
+        let id = account.id;
+        let domain = account.domain;
         self.change(async |tx| {
             let [address, record] = insert_account(tx, account).await?;
             if let Some(factor) = factor {
@@ -258,7 +262,8 @@ impl Directory {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let account: Account = AccountRecord::decode(&value)?.into();
             self.precondition.check("the account", &account)?;
-            let (domain, address) = (account.domain, account.address);
+            let domain = account.domain;
+            let address = account.address;
             if tx.get(&keys::held(id)).await?.is_some() {
                 return Err(held_error(&address));
             }
@@ -366,7 +371,8 @@ impl Directory {
 /// the key for the domain's list of accounts (`CacheKey::Members`). Fails with `NotFound` if the domain was
 /// deleted, or replaced by a new domain with the same name.
 pub(super) async fn insert_account(tx: &mut Transaction, account: &Account) -> Result<[CacheKey; 2]> {
-    let (id, domain) = (account.id, account.domain);
+    let id = account.id;
+    let domain = account.domain;
     if domain_in(tx, account.address.domain()).await? != domain {
         let text = format!("domain {} (deleted or replaced meanwhile)", account.address.domain());
         return Err(Error::NotFound(text.into()));
@@ -450,7 +456,8 @@ pub(super) fn check(account: &Account) -> Result<()> {
 /// and with `Invalid` if they include `from`.
 pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
     if targets.len() > ALIAS_TARGETS {
-        let (is, most) = (targets.len(), ALIAS_TARGETS);
+        let is = targets.len();
+        let most = ALIAS_TARGETS;
         return Err(Error::TooLarge(format!("{is} targets, at most {most}").into()));
     }
     match targets.iter().any(|target| target.lookup_key() == from.lookup_key()) {

@@ -43,7 +43,7 @@ impl AccountNotifier {
     }
 
     pub(super) fn notify(&self, chord: &Shards) {
-        chord.0.iter().for_each(|bell| self.0[*bell].send_modify(|()| {}));
+        chord.0.iter().for_each(|signal| self.0[*signal].send_modify(|()| {}));
     }
 }
 

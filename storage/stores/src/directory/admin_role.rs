@@ -81,7 +81,8 @@ impl Directory {
             return Err(Error::TooLarge(text.into()));
         }
         let domains = role.domains.iter().map(|id| id.0).collect();
-        let (server, lacks_mail_access) = (role.server, !role.mail_access);
+        let server = role.server;
+        let lacks_mail_access = !role.mail_access;
         let value =
             encode_bounded(&AdminRoleRecord { account: account.0, server, domains, lacks_mail_access })?;
         let is_any = role.is_any();

@@ -94,7 +94,9 @@ impl From<&AppPassword> for AppPasswordRecord {
     fn from(password: &AppPassword) -> Self {
         let AppPassword { id, name, created, last_used, scram: keys, restrictions } = password.clone();
         let Restrictions { protocols, expires } = restrictions;
-        let (scram, restricted_scram, sessions_ended) = (None, None, false);
+        let scram = None;
+        let restricted_scram = None;
+        let sessions_ended = false;
         let mut record = Self {
             id,
             name,
@@ -295,7 +297,8 @@ mod tests {
         let directory = directory.with_cluster_key(Secret::new([7; 32]));
         let verifier = ScramVerifier { iterations: 4096, keys: Secret::new([1; 64]) };
         let scram = directory.seal_scram_keys(&"ann@a.example".parse().expect("address"), b"id", &verifier);
-        let (name, created) = ("Phone".to_owned(), Timestamp::from_millis(1));
+        let name = "Phone".to_owned();
+        let created = Timestamp::from_millis(1);
         let restrictions = Restrictions::default();
         let mut password = AppPassword { id: [1; 16], name, created, last_used: None, scram, restrictions };
         for expires in [None, Some(created)] {

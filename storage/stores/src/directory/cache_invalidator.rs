@@ -31,7 +31,7 @@ pub(super) struct CacheInvalidator {
     database: Database,
     cache: Cache,
     version: watch::Sender<u64>,
-    bells: AccountNotifier,
+    notifier: AccountNotifier,
     seen: [u8; 10],
 }
 
@@ -42,11 +42,11 @@ impl CacheInvalidator {
         database: Database,
         cache: Cache,
         version: watch::Sender<u64>,
-        bells: AccountNotifier,
+        notifier: AccountNotifier,
         seen: [u8; 10],
     ) -> Self {
         announce(&version, seen);
-        Self { database, cache, version, bells, seen }
+        Self { database, cache, version, notifier, seen }
     }
 
     /// Runs until `stop` is cancelled. If the log cannot be read, the cache may be out of date. The
@@ -104,13 +104,14 @@ impl CacheInvalidator {
         self.seen = latest;
         self.cache.mark_synced(begun);
         announce(&self.version, latest);
-        self.bells.notify(&touched);
+        self.notifier.notify(&touched);
         Ok(watch)
     }
 
     /// Applies new log entries, and returns the notifier shards of the changed accounts.
     async fn apply(&self, tx: &mut Transaction) -> Result<Shards> {
-        let (mut chord, mut domains) = (Shards::default(), Vec::new());
+        let mut chord = Shards::default();
+        let mut domains = Vec::new();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
         let mut entries = tx.range(keys::log(self.seen), options);
         while let Some((_, value)) = entries.next().await? {

@@ -47,7 +47,8 @@ impl Directory {
         F: Future<Output = Result<()>> + Send,
     {
         if new.len() > ACCOUNTS_BATCH {
-            let (are, most) = (new.len(), ACCOUNTS_BATCH);
+            let are = new.len();
+            let most = ACCOUNTS_BATCH;
             return Err(Error::TooLarge(format!("{are} accounts at once, at most {most}").into()));
         }
         let addresses: Vec<Address> = new.iter().map(|new| new.address.clone()).collect();
@@ -104,7 +105,8 @@ impl Directory {
     async fn write(&self, drafts: &[Draft]) -> Result<Vec<Result<AccountCreation>>> {
         let written = Mutex::new(Vec::new());
         self.change(async |tx| {
-            let (mut outcomes, mut touched) = (Vec::with_capacity(drafts.len()), Vec::new());
+            let mut outcomes = Vec::with_capacity(drafts.len());
+            let mut touched = Vec::new();
             let mut domains = HashSet::new();
             for Draft { account, .. } in drafts {
                 let outcome = match insert_account(tx, account).await {
@@ -134,7 +136,8 @@ async fn find_free_addresses(
     tx: &mut Transaction,
     addresses: &[Address],
 ) -> Result<Vec<Result<Option<DomainId>>>> {
-    let (mut places, mut seen) = (Vec::with_capacity(addresses.len()), HashSet::new());
+    let mut places = Vec::with_capacity(addresses.len());
+    let mut seen = HashSet::new();
     for address in addresses {
         let place = match domain_in(tx, address.domain()).await {
             Err(error) => Err(account_error(error)?),

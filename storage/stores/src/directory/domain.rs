@@ -337,7 +337,8 @@ fn check(domain: &Domain) -> Result<()> {
         return Err(Error::TooLarge(format!("{} rules, at most {}", domain.rules.len(), MAIL_RULES).into()));
     }
     if domain.dkim.len() > DKIM_KEYS {
-        let (is, most) = (domain.dkim.len(), DKIM_KEYS);
+        let is = domain.dkim.len();
+        let most = DKIM_KEYS;
         return Err(Error::TooLarge(format!("{is} DKIM keys, at most {most}").into()));
     }
     let mut selectors: Vec<&str> = domain.dkim.iter().map(|key| key.selector.as_str()).collect();

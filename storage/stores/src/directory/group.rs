@@ -316,7 +316,8 @@ impl Directory {
     pub async fn delete_group(&self, address: &Address) -> Result<()> {
         let group = self.existing_group(address).await?;
         self.precondition.check("the group", &group)?;
-        let (domain, id) = (group.domain, group.id);
+        let domain = group.domain;
+        let id = group.id;
         // Delete the members first. If that fails halfway, the group still exists and the deletion can be
         // repeated.
         for range in [keys::group_members(domain, id, None), keys::group_tokens(domain, id)] {
@@ -361,8 +362,9 @@ impl Directory {
             Ok(Some((keys::read_local_part(entry)?, group)))
         });
         let Page { items, mut next } = page.await?;
-        let (mut groups, mut addresses, mut tx) =
-            (Vec::<AddressGroup>::new(), 0, self.shared.database.begin());
+        let mut groups = Vec::<AddressGroup>::new();
+        let mut addresses = 0;
+        let mut tx = self.shared.database.begin();
         for group in items {
             if addresses >= PAGE_ADDRESSES {
                 next = groups.last().map(|last| keys::folded(last.address.local_part()));

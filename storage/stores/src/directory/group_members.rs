@@ -140,7 +140,9 @@ impl Directory {
         let added = Mutex::new(0);
         let write = self.shared.database.run_idempotent(async |tx| {
             let group = group_in(tx, &group).await?;
-            let (mut count, mut new, added_at) = (group.members, 0, Timestamp::now());
+            let mut count = group.members;
+            let mut new = 0;
+            let added_at = Timestamp::now();
             for address in members {
                 let member = address.lookup_key();
                 let key = keys::group_member(group.domain, group.id, &member);
@@ -165,9 +167,12 @@ impl Directory {
                             keys::group_token(group.domain, group.id, token.as_str()),
                             member.into_bytes(),
                         );
-                        let (bounces, last_bounce, is_suspended) = (0, None, false);
+                        let bounces = 0;
+                        let last_bounce = None;
+                        let is_suspended = false;
                         let account = account_at(tx, address).await?;
-                        let (address, added) = (address.clone(), added_at);
+                        let address = address.clone();
+                        let added = added_at;
                         GroupMemberRecord { address, added, bounces, last_bounce, is_suspended, account }
                     }
                 };
@@ -189,7 +194,8 @@ impl Directory {
     /// were members.
     pub async fn remove_group_members(&self, group: &Address, members: &[Address]) -> Result<usize> {
         check_batch(members)?;
-        let (group, secret) = (self.existing_group(group).await?, self.mail_secret().await?);
+        let group = self.existing_group(group).await?;
+        let secret = self.mail_secret().await?;
         let removed = Mutex::new(0);
         let write = self.shared.database.run_idempotent(async |tx| {
             let group = group_in(tx, &group).await?;
@@ -296,7 +302,8 @@ impl Directory {
         let key = keys::group_member(group.domain, group.id, &member.lookup_key());
         let write = self.shared.database.run_idempotent(async |tx| {
             let Some(value) = tx.get(&key).await? else { return Ok(false) };
-            let (mut record, now) = (GroupMemberRecord::decode(&value)?, tx.now().await?);
+            let mut record = GroupMemberRecord::decode(&value)?;
+            let now = tx.now().await?;
             let age = record.last_bounce.map(|last| now.since(last));
             if record.is_suspended || age.is_some_and(|age| age < DAY) {
                 return Ok(false);
@@ -315,7 +322,8 @@ impl Directory {
 fn check_batch(members: &[Address]) -> Result<()> {
     match members.len() > GROUP_MEMBERS_BATCH {
         true => {
-            let (are, most) = (members.len(), GROUP_MEMBERS_BATCH);
+            let are = members.len();
+            let most = GROUP_MEMBERS_BATCH;
             Err(Error::TooLarge(format!("{are} members at once, at most {most}").into()))
         }
         false => Ok(()),

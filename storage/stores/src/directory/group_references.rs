@@ -28,7 +28,8 @@ impl<'d> Spellings<'d> {
 
     /// Returns the spellings among `addresses`.
     pub(super) async fn among(&self, addresses: &[Address]) -> Result<Vec<Address>> {
-        let (lookup, mut found) = (self.directory.lookup(), Vec::new());
+        let lookup = self.directory.lookup();
+        let mut found = Vec::new();
         for address in addresses {
             let local_part = keys::folded(address.local_part());
             let is_exact = local_part == self.local_part;
@@ -45,7 +46,8 @@ impl<'d> Spellings<'d> {
 
     /// Returns the spellings among the members of a group.
     async fn among_members(&self, group: &AddressGroup) -> Result<Vec<Address>> {
-        let (mut tx, mut similar) = (self.directory.shared.database.begin(), Vec::new());
+        let mut tx = self.directory.shared.database.begin();
+        let mut similar = Vec::new();
         for next in ['@', '+'].into_iter().filter(|_| group.members > 0) {
             let start = format!("{}{next}", self.local_part);
             let range = keys::group_members_starting(group.domain, group.id, &start);
@@ -69,7 +71,8 @@ pub(super) struct GroupPlaces {
 impl Directory {
     /// Returns the groups of all domains that name an address, as they are stored.
     pub(super) async fn places_in_groups(&self, spellings: &Spellings<'_>) -> Result<Vec<GroupPlaces>> {
-        let (mut found, mut rest) = (Vec::new(), keys::all_groups());
+        let mut found = Vec::new();
+        let mut rest = keys::all_groups();
         loop {
             let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
             if pairs.is_empty() {
@@ -126,14 +129,16 @@ impl Directory {
         let new: HashSet<_> =
             addresses.iter().map(|(domain, address)| (*domain, keys::folded(address.local_part()))).collect();
         let local_parts: HashSet<&String> = new.iter().map(|(_, local_part)| local_part).collect();
-        let (lookup, mut rest) = (self.lookup(), keys::all_groups());
+        let lookup = self.lookup();
+        let mut rest = keys::all_groups();
         loop {
             let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
             if pairs.is_empty() {
                 return Ok(());
             }
             for (_, value) in pairs {
-                let (group, mut left) = (AddressGroup::from(GroupRecord::decode(&value)?), Vec::new());
+                let group = AddressGroup::from(GroupRecord::decode(&value)?);
+                let mut left = Vec::new();
                 for address in group.owners.iter().chain(&group.named_senders) {
                     let local_part = keys::folded(address.local_part());
                     if local_parts.contains(&local_part)

@@ -102,7 +102,8 @@ fn parse(text: &str) -> Result<MailRule, String> {
         Some("refuse") => RuleAction::Refuse,
         _ => return Err("it must begin with accept, junk or refuse".into()),
     };
-    let (kind, values) = (words.next(), words.collect::<Vec<_>>());
+    let kind = words.next();
+    let values = words.collect::<Vec<_>>();
     let test = match kind {
         Some(kind @ ("sender" | "attachment" | "header")) if values.is_empty() => {
             return Err(format!("a value is missing after {kind}"));

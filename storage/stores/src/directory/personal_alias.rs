@@ -122,7 +122,8 @@ impl Directory {
         domain: DomainId,
         aliases: &[Alias],
     ) -> Result<Vec<Option<PersonalAlias>>> {
-        let (mut found, mut tx) = (Vec::with_capacity(aliases.len()), self.shared.database.begin());
+        let mut found = Vec::with_capacity(aliases.len());
+        let mut tx = self.shared.database.begin();
         for alias in aliases {
             let record =
                 PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, &alias.address)).await?;

@@ -364,7 +364,8 @@ mod tests {
         let directory = Directory::open(database.clone()).await.expect("opens");
         let new = NewDomain::named("a.example".parse().expect("a name"));
         let domain = directory.create_domain(new).await.expect("created");
-        let (key, rules) = (keys::domain(domain.id), ["future rule", "junk header x"].map(String::from));
+        let key = keys::domain(domain.id);
+        let rules = ["future rule", "junk header x"].map(String::from);
         let record = DomainRecord { rules: rules.to_vec(), ..DomainRecord::from(&*domain) };
         let write = database.run(async |tx| {
             tx.set(key.clone(), record.encode());

@@ -90,9 +90,10 @@ impl Directory {
                 search.found.push(Reference { kind, object: group.to_string(), domain: Some(domain) });
             }
         }
-        let (all, own) = (keys::all_addresses(), keys::addresses(domain, None));
-        let (before, after) =
-            (KeyRange::new(all.begin, own.begin.clone()), KeyRange::new(own.end.clone(), all.end));
+        let all = keys::all_addresses();
+        let own = keys::addresses(domain, None);
+        let before = KeyRange::new(all.begin, own.begin.clone());
+        let after = KeyRange::new(own.end.clone(), all.end);
         for range in [own, before, after] {
             search.read(range, Stored::Address).await?;
         }
@@ -150,7 +151,8 @@ impl Search<'_> {
             Stored::Account => {
                 let Account { address, domain, forward, .. } = AccountRecord::decode(value)?.into();
                 if !self.spellings.among(&forward).await?.is_empty() {
-                    let (object, domain) = (address.to_string(), Some(domain));
+                    let object = address.to_string();
+                    let domain = Some(domain);
                     self.found.push(Reference { kind: ReferenceKind::Forward, object, domain });
                 }
             }

@@ -100,7 +100,8 @@ pub(super) fn not_yet() -> Error {
 
 fn check(domain: &DomainName, addresses: &[Address]) -> Result<()> {
     if addresses.len() > RELAY_RECIPIENTS_BATCH {
-        let (are, most) = (addresses.len(), RELAY_RECIPIENTS_BATCH);
+        let are = addresses.len();
+        let most = RELAY_RECIPIENTS_BATCH;
         return Err(Error::TooLarge(format!("{are} recipients at once, at most {most}").into()));
     }
     match addresses.iter().find(|address| address.domain() != domain) {

@@ -51,7 +51,8 @@ impl Directory {
         }
         // If the key `former` is missing, the old address is an ordinary alias and not the result of a
         // rename.
-        let (former, database) = (keys::former_address(account.id, &old), &self.shared.database);
+        let former = keys::former_address(account.id, &old);
+        let database = &self.shared.database;
         let progress = database.run(async |tx| tx.get(&former).await).await?;
         if progress.ok_or_else(missing)? == UNFINISHED {
             self.replace_in_groups(account.domain, &old, Some(new)).await?;
@@ -97,7 +98,8 @@ impl Directory {
 /// Assigns the new address to an account, and makes the old address an alias. Returns the affected cache
 /// keys.
 async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) -> Result<[CacheKey; 2]> {
-    let (domain, new) = (account.domain, &account.address);
+    let domain = account.domain;
+    let new = &account.address;
     let known = tx.get(&keys::address_of(domain, new)).await?;
     if let Some(AddressRecord::Alias(_, targets)) =
         known.map(|value| AddressRecord::decode(&value)).transpose()?

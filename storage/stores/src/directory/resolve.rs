@@ -192,7 +192,8 @@ impl Lookup<'_> {
         if let ExpansionNode::Elsewhere(_) = place {
             return Ok((Resolution::NotLocal { is_current: self.is_current() }, false));
         }
-        let (work, found) = (VecDeque::new(), ExpansionResult::default());
+        let work = VecDeque::new();
+        let found = ExpansionResult::default();
         let mut expansion = Expansion { lookup: self, address, within, has_left: false, work, found };
         expansion.work.push_back((place, 0));
         while let Some((place, depth)) = expansion.work.pop_front() {
@@ -207,10 +208,12 @@ impl Lookup<'_> {
             match self.resolve(postmaster).await? {
                 Resolution::Unknown => {}
                 Resolution::NotLocal { .. } => {
-                    let (accounts, forwards) = (Vec::new(), vec![postmaster.clone()]);
+                    let accounts = Vec::new();
+                    let forwards = vec![postmaster.clone()];
                     // The configured postmaster is a direct recipient, not the target of a forward, so
                     // `external` stays empty.
-                    let (groups, external) = (Vec::new(), ExternalForwards::default());
+                    let groups = Vec::new();
+                    let external = ExternalForwards::default();
                     return Ok(Resolution::Deliver { accounts, forwards, groups, external });
                 }
                 found @ Resolution::Deliver { .. } => return Ok(found),
@@ -337,7 +340,8 @@ impl Lookup<'_> {
     /// Returns whether mail to the address reaches any recipient. The check does not follow catch-alls or the
     /// fallback recipients of role addresses, because either may lead back to `address`.
     async fn leads_somewhere(&self, address: &Address) -> Result<bool> {
-        let (mut seen, mut work) = (HashSet::new(), vec![self.place(address).await?]);
+        let mut seen = HashSet::new();
+        let mut work = vec![self.place(address).await?];
         while let Some(place) = work.pop() {
             if seen.len() > EXPANSION_RECIPIENTS || !seen.insert(place.clone()) {
                 continue;

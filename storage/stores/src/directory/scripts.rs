@@ -59,7 +59,8 @@ impl Directory {
         let read = async |source: ReadSource| {
             let active =
                 |stage| read_active(&source, keys::active_domain_script(domain, stage), domain.into());
-            let (before, after) = (active(ScriptStage::Before).await?, active(ScriptStage::After).await?);
+            let before = active(ScriptStage::Before).await?;
+            let after = active(ScriptStage::After).await?;
             match (&before, &after) {
                 (None, None) => Ok(CachedValue::Nothing),
                 _ => Ok(CachedValue::DomainScripts(Arc::new(DomainScripts { before, after }))),
@@ -96,7 +97,8 @@ impl Directory {
     /// allowed, and with `TooLarge` if the text is too long or there are too many scripts.
     pub async fn put_script(&self, owner: impl Into<ScriptOwner>, script: &FilterScript) -> Result<()> {
         check_name(&script.name)?;
-        let (owner, record) = (owner.into(), encode_bounded(&ScriptRecord { text: script.text.clone() })?);
+        let owner = owner.into();
+        let record = encode_bounded(&ScriptRecord { text: script.text.clone() })?;
         self.change(async |tx| {
             match owner {
                 ScriptOwner::Account(account) => check_exists(tx, account).await?,

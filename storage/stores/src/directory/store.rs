@@ -69,7 +69,7 @@ pub(super) struct Shared {
     pub(super) database: Database,
     pub(super) cache: Cache,
     version: watch::Sender<u64>,
-    bells: AccountNotifier,
+    notifier: AccountNotifier,
     /// Ids reserved in the database and not used yet.
     ids: Mutex<Range<u64>>,
     /// Stops the [`CacheInvalidator`] when the last handle is dropped.
@@ -85,7 +85,8 @@ impl Directory {
 
     /// Like [`Directory::open`], with the given settings.
     pub async fn open_with(database: Database, config: DirectoryConfig) -> Result<Self> {
-        let (cache, seen) = (Cache::new(), change_log::latest(&mut database.begin()).await?);
+        let cache = Cache::new();
+        let seen = change_log::latest(&mut database.begin()).await?;
         Ok(Self::start(database, config, cache, seen))
     }
 
@@ -95,7 +96,8 @@ impl Directory {
         let replica = database.local_replica();
         let replica =
             replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
-        let (cache, seen) = (Cache::new(), change_log::stamp(replica.get(&keys::latest()).await?));
+        let cache = Cache::new();
+        let seen = change_log::stamp(replica.get(&keys::latest()).await?);
         cache.mark_never_synced();
         Ok(Self::start(database, config, cache, seen))
     }
@@ -103,10 +105,11 @@ impl Directory {
     /// Starts the background task that reads the change log. `cache` must be empty. `seen` is the
     /// versionstamp of the latest change at the time the cache was created.
     fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
-        let (version, bells) = (watch::Sender::new(0), AccountNotifier::new());
+        let version = watch::Sender::new(0);
+        let notifier = AccountNotifier::new();
         let stop = CancellationToken::new();
         let follower =
-            CacheInvalidator::new(database.clone(), cache.clone(), version.clone(), bells.clone(), seen);
+            CacheInvalidator::new(database.clone(), cache.clone(), version.clone(), notifier.clone(), seen);
         tokio::spawn(follower.run(stop.clone()));
         let _stop = stop.drop_guard();
         let ids = Mutex::default();
@@ -117,7 +120,7 @@ impl Directory {
                 database,
                 cache,
                 version,
-                bells,
+                notifier,
                 ids,
                 _stop,
             }),
@@ -154,7 +157,7 @@ impl Directory {
     /// Subscribes to changes of the account. Occasionally the receiver is also notified when a different
     /// account changes.
     pub fn subscribe_to(&self, account: AccountId) -> watch::Receiver<()> {
-        self.shared.bells.subscribe(account)
+        self.shared.notifier.subscribe(account)
     }
 
     /// Returns the version of the latest change that this node has applied.
@@ -271,7 +274,9 @@ impl Directory {
 /// Reads the first pairs of `rest`, and removes them from that range. The result is empty at its end.
 pub(super) async fn next_batch(tx: &mut Transaction, rest: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
     let options = RangeOptions { limit: Some(DIRECTORY_PAGE_ITEMS), ..RangeOptions::SNAPSHOT };
-    let (mut reader, mut pairs, mut octets) = (tx.range(rest.clone(), options), Vec::new(), 0);
+    let mut reader = tx.range(rest.clone(), options);
+    let mut pairs = Vec::new();
+    let mut octets = 0;
     while octets < BATCH_OCTETS
         && let Some((key, value)) = reader.next().await?
     {
@@ -307,7 +312,8 @@ fn number(value: &[u8]) -> Result<u64> {
 pub(super) fn encode_bounded<R: Record>(record: &R) -> Result<Bytes> {
     let value = record.encode();
     if value.len() > DIRECTORY_RECORD_OCTETS {
-        let (is, most) = (value.len(), DIRECTORY_RECORD_OCTETS);
+        let is = value.len();
+        let most = DIRECTORY_RECORD_OCTETS;
         return Err(Error::TooLarge(format!("directory record of {is} octets, at most {most}").into()));
     }
     Ok(value)

@@ -110,16 +110,17 @@ fn names(octets: &Bytes) -> Result<()> {
 /// Checks a checkpoint block. The first input octet is the block's number, and the rest is its value.
 fn outline(octets: &Bytes) -> Result<()> {
     let Some((part, value)) = octets.split_first() else { return Ok(()) };
-    let (part, keywords) = (u32::from(*part), KeywordTable::default());
+    let part = u32::from(*part);
+    let keywords = KeywordTable::default();
     let mut table = FlagSetTable::default();
-    let Some(runs) = codec::decode(value, part, (&mut table, &keywords))? else { return Ok(()) };
+    let Some(runs) = codec::decode(value, part, &mut table, &keywords)? else { return Ok(()) };
     let columns = Columns::from_runs(&runs);
     let uids = codec::block_uids(part);
     assert!(columns.uids.is_sorted_by(|one, next| one < next));
     assert!(columns.uids.iter().all(|uid| uids.contains(uid)));
     assert_eq!((columns.modseqs.len(), columns.flags.len()), (columns.uids.len(), columns.uids.len()));
     let again = codec::encode(&columns, part, &table);
-    let runs = codec::decode(&again, part, (&mut table, &keywords)).expect("decodes");
+    let runs = codec::decode(&again, part, &mut table, &keywords).expect("decodes");
     let read = Columns::from_runs(&runs.expect("a block with columns"));
     assert!(read.uids == columns.uids && read.modseqs == columns.modseqs && read.flags == columns.flags);
     Ok(())

@@ -244,7 +244,8 @@ mod tests {
 
     #[test]
     fn mailbox_names_compose() {
-        let (mac, typed) = (name("Entwu\u{308}rfe"), name("Entw\u{fc}rfe"));
+        let mac = name("Entwu\u{308}rfe");
+        let typed = name("Entw\u{fc}rfe");
         assert_eq!((mac.composed(), typed.decomposed()), (typed, mac));
     }
 

@@ -62,7 +62,8 @@ impl Queue {
         let mut shards = (0..SHARDS).map(|step| first.wrapping_add(step) % SHARDS).peekable();
         while claims.len() < limit && shards.peek().is_some() {
             let wanted = (limit - claims.len()).min(QUEUE_CLAIMED_BATCH);
-            let (mut ids, mut read_shards) = (Vec::with_capacity(wanted), Vec::new());
+            let mut ids = Vec::with_capacity(wanted);
+            let mut read_shards = Vec::new();
             let mut tx = self.inner.db.begin();
             // One transaction claims entries of several shards, since each commit waits for the disk.
             while ids.len() < wanted
@@ -94,7 +95,8 @@ impl Queue {
         now: Timestamp,
         limit: usize,
     ) -> Result<Vec<QueueId>> {
-        let (range, unreadable) = (entry::shard(shard, Some(now)), &self.inner.unreadable);
+        let range = entry::shard(shard, Some(now));
+        let unreadable = &self.inner.unreadable;
         let most = Some(limit + unreadable.count());
         let options = RangeOptions { limit: most, snapshot: true, ..RangeOptions::default() };
         let due = tx.range(range, options).collect().await?;

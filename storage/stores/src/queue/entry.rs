@@ -45,7 +45,7 @@ pub struct Entry {
 
 impl Entry {
     /// Creates an entry that is due at `now`. `body_size` is in octets.
-    pub fn new(id: QueueId, now: Timestamp, (body, body_size): (BodyId, u64), payload: Bytes) -> Self {
+    pub fn new(id: QueueId, now: Timestamp, body: BodyId, body_size: u64, payload: Bytes) -> Self {
         Self { id, created: now, due: now, body, body_size, payload, held: false }
     }
 }

@@ -57,7 +57,8 @@ fn log_unreadable(id: QueueId, error: &Error) {
 /// Reads entries directly from a database, without opening a [`Queue`] on it. Returns the entries that follow
 /// `after`, oldest first. An empty result means that there are no more.
 pub async fn read_entries(tx: &mut Transaction, after: Option<QueueId>, limit: usize) -> Result<Vec<Entry>> {
-    let (mut entries, mut octets) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut octets = 0;
     for (id, head) in entry::read_heads(tx, after, limit.min(QUEUE_LISTED_BATCH), log_unreadable).await? {
         let payload = entry::payload(tx, id).await?;
         octets += payload.len();

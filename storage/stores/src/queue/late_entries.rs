@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn entry_found_by_other_means_is_not_sought() {
-        let (mut entries, begun) = (LateEntries::default(), Instant::now());
+        let mut entries = LateEntries::default();
+        let begun = Instant::now();
         let ids = [1, 2].map(|at| QueueId::new(Timestamp::from_millis(at)));
         ids.iter().for_each(|id| entries.add(*id, begun));
         entries.found(ids[0]);
@@ -75,7 +76,8 @@ mod tests {
 
     #[test]
     fn late_entries_are_sought_for_minutes() {
-        let (mut entries, begun) = (LateEntries::default(), Instant::now());
+        let mut entries = LateEntries::default();
+        let begun = Instant::now();
         let ids = [1, 2].map(|at| QueueId::new(Timestamp::from_millis(at)));
         ids.iter().for_each(|id| entries.add(*id, begun));
         assert_eq!(entries.due(begun), ids);

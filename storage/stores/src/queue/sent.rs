@@ -132,7 +132,8 @@ impl DailyLimit {
 
     /// Adds recipients to the count. Fails with `OverQuota` if the limit is reached or would be exceeded.
     pub async fn count_in(&self, tx: &mut Transaction, recipients: u32) -> Result<()> {
-        let (key, now) = (key(self.counter), tx.now().await?);
+        let key = key(self.counter);
+        let now = tx.now().await?;
         let (counter, left) = self.read(tx).await?;
         if u64::from(recipients.max(1)) > left {
             return Err(Error::OverQuota("the daily limit of external recipients is reached".into()));
@@ -206,8 +207,8 @@ mod tests {
     #[tokio::test]
     async fn sender_scripts_and_group_are_counted_apart() {
         let fixture = Fixture::new().await;
-        let (sender, scripts) =
-            (RecipientCounter::Sender(AccountId(1)), RecipientCounter::Scripts(AccountId(1)));
+        let sender = RecipientCounter::Sender(AccountId(1));
+        let scripts = RecipientCounter::Scripts(AccountId(1));
         let limits = [scripts, RecipientCounter::Group(1), sender]
             .map(|counter| DailyLimit { counter, max_per_day: 10 });
         for (limit, recipients) in limits.iter().zip(1..) {

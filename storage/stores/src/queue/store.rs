@@ -166,7 +166,8 @@ impl Queue {
     /// Counts all readable entries. Reads every header, so it is meant for administrators and metrics, not
     /// for each message.
     pub async fn counts(&self) -> Result<Counts> {
-        let (mut counts, mut after) = (Counts::default(), None);
+        let mut counts = Counts::default();
+        let mut after = None;
         loop {
             let heads = self.heads(&mut self.inner.db.begin(), after, QUEUE_LISTED_BATCH).await?;
             let Some((last, _)) = heads.last() else { return Ok(counts) };

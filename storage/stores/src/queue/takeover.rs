@@ -49,7 +49,8 @@ impl Queue {
             heartbeat::beat(tx, self.inner.incarnation);
             Ok(())
         });
-        let (begun, outcome) = (clock(), beat.await);
+        let begun = clock();
+        let outcome = beat.await;
         if outcome.is_err() || clock() - begun > 2 * self.inner.config.heartbeat_interval {
             // The store was unavailable, perhaps for the other nodes too, so the duration of the outage must
             // not count towards their takeover timeout.
@@ -111,7 +112,8 @@ impl Queue {
     /// Releases the incarnation's claims as long as its heartbeat still equals `seen`, then deletes the
     /// heartbeat.
     async fn take_over(&self, incarnation: Incarnation, seen: Option<Bytes>) -> Result<usize> {
-        let (mut freed, mut left) = (0, entry::claims(incarnation));
+        let mut freed = 0;
+        let mut left = entry::claims(incarnation);
         loop {
             let from = left.clone();
             let run =

@@ -128,10 +128,11 @@ impl Model {
         self.entries.values().map(listed).collect()
     }
 
-    async fn run(&mut self, house: &Fixture, queue: &mut Queue, step: Step) {
+    async fn run(&mut self, fixture: &Fixture, queue: &mut Queue, step: Step) {
         match step {
             Step::Put { due } => {
-                let entry = house.put(queue, self.claims.len() as i64, due, Bytes::from_static(b"new")).await;
+                let entry =
+                    fixture.put(queue, self.claims.len() as i64, due, Bytes::from_static(b"new")).await;
                 self.entries.insert(entry.id, (entry, None));
             }
             Step::Due { now, limit } => self.due(queue, at(now), limit).await,
@@ -161,7 +162,7 @@ impl Model {
                 }
             }
             Step::Restart => {
-                *queue = house.queue(true).await;
+                *queue = fixture.queue(true).await;
                 self.entries.values_mut().for_each(|(_, holder)| *holder = None);
             }
             by_administrator => self.administer(queue, by_administrator).await,
@@ -235,10 +236,11 @@ proptest! {
     fn queue_agrees_with_naive_model(steps in proptest::collection::vec(step(), 1..40)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime.block_on(async {
-            let house = Fixture::new().await;
-            let (mut queue, mut model) = (house.queue(true).await, Model::default());
+            let fixture = Fixture::new().await;
+            let mut queue = fixture.queue(true).await;
+            let mut model = Model::default();
             for step in steps {
-                model.run(&house, &mut queue, step).await;
+                model.run(&fixture, &mut queue, step).await;
                 assert_eq!(queue.list(None, 1000).await.expect("reads"), model.listed());
             }
             let counts = queue.counts().await.expect("reads");
@@ -255,9 +257,10 @@ proptest! {
 
 #[tokio::test]
 async fn claims_of_stopped_node_are_taken_over() {
-    let house = Fixture::new().await;
-    let (one, two) = (house.queue(false).await, house.queue(false).await);
-    house.put(&one, 1, 0, Bytes::new()).await;
+    let fixture = Fixture::new().await;
+    let one = fixture.queue(false).await;
+    let two = fixture.queue(false).await;
+    fixture.put(&one, 1, 0, Bytes::new()).await;
     let claim = one.claim_due(at(0), 10).await.expect("reads").remove(0);
     let start = Instant::now();
     let after = |secs| start + Duration::from_secs(secs);
@@ -275,9 +278,10 @@ async fn claims_of_stopped_node_are_taken_over() {
 
 #[tokio::test]
 async fn outage_of_store_causes_no_takeover() {
-    let house = Fixture::new().await;
-    let (one, two) = (house.queue(false).await, house.queue(false).await);
-    house.put(&one, 1, 0, Bytes::new()).await;
+    let fixture = Fixture::new().await;
+    let one = fixture.queue(false).await;
+    let two = fixture.queue(false).await;
+    fixture.put(&one, 1, 0, Bytes::new()).await;
     let claim = one.claim_due(at(0), 10).await.expect("reads").remove(0);
     let start = Instant::now();
     two.beat_and_take_over(|| start).await.expect("reads");
@@ -291,14 +295,15 @@ async fn outage_of_store_causes_no_takeover() {
 
 #[tokio::test]
 async fn presumed_dead_node_can_continue() {
-    let house = Fixture::new().await;
-    let (one, two) = (house.queue(false).await, house.queue(false).await);
+    let fixture = Fixture::new().await;
+    let one = fixture.queue(false).await;
+    let two = fixture.queue(false).await;
     let start = Instant::now();
     two.beat_and_take_over(|| start).await.expect("reads");
     two.beat_and_take_over(|| start + Duration::from_secs(31))
         .await
         .expect("removes the heartbeat of the first node");
-    house.put(&one, 1, 0, Bytes::new()).await;
+    fixture.put(&one, 1, 0, Bytes::new()).await;
     let claim = one.claim_due(at(0), 10).await.expect("reads").remove(0);
     assert_eq!(two.beat_and_take_over(|| start + Duration::from_secs(32)).await.expect("reads"), 0);
     one.remove(&claim).await.expect("claim is valid");
@@ -306,10 +311,11 @@ async fn presumed_dead_node_can_continue() {
 
 #[tokio::test]
 async fn stopping_node_returns_its_claims() {
-    let house = Fixture::new().await;
-    let (one, two) = (house.queue(false).await, house.queue(false).await);
+    let fixture = Fixture::new().await;
+    let one = fixture.queue(false).await;
+    let two = fixture.queue(false).await;
     for number in 0..40 {
-        house.put(&one, number, 0, Bytes::new()).await;
+        fixture.put(&one, number, 0, Bytes::new()).await;
     }
     assert_eq!(one.claim_due(at(0), 100).await.expect("reads").len(), 40);
     assert_eq!(two.claim_due(at(0), 100).await.expect("reads").len(), 0);
@@ -319,10 +325,11 @@ async fn stopping_node_returns_its_claims() {
 
 #[tokio::test]
 async fn nodes_never_claim_same_entry() {
-    let house = Fixture::new().await;
-    let (one, two) = (house.queue(false).await, house.queue(false).await);
+    let fixture = Fixture::new().await;
+    let one = fixture.queue(false).await;
+    let two = fixture.queue(false).await;
     for number in 0..100 {
-        house.put(&one, number, 0, Bytes::new()).await;
+        fixture.put(&one, number, 0, Bytes::new()).await;
     }
     let (first, second) = tokio::join!(one.claim_due(at(0), 100), two.claim_due(at(0), 100));
     let mut ids: Vec<_> = first.expect("reads").into_iter().chain(second.expect("reads")).collect();
@@ -336,11 +343,11 @@ async fn nodes_never_claim_same_entry() {
 #[tokio::test]
 async fn claims_with_unknown_commit_are_recovered() {
     let engine = FaultyEngine::new(1);
-    let house = Fixture::over(Database::new(engine.clone())).await;
-    let queue = house.queue(false).await;
+    let fixture = Fixture::over(Database::new(engine.clone())).await;
+    let queue = fixture.queue(false).await;
     let mut entries = Vec::new();
     for number in 0..60 {
-        entries.push(house.put(&queue, number, 0, Bytes::new()).await.id);
+        entries.push(fixture.put(&queue, number, 0, Bytes::new()).await.id);
     }
     let mut claims = Vec::new();
     // The outcome of the first claim becomes known late, and the second claim succeeds. Then the engine
@@ -368,13 +375,13 @@ async fn claims_with_unknown_commit_are_recovered() {
 
 #[tokio::test]
 async fn new_entry_wakes_waiting_worker() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
     let waiting = tokio::spawn({
         let queue = queue.clone();
         async move { queue.wait_for_due(at(0)).await }
     });
-    let entry = house.put(&queue, 1, 0, Bytes::new()).await;
+    let entry = fixture.put(&queue, 1, 0, Bytes::new()).await;
     tokio::time::timeout(Duration::from_secs(60), waiting)
         .await
         .expect("woken")
@@ -390,13 +397,13 @@ async fn new_entry_wakes_waiting_worker() {
 async fn worker_keeps_watches_that_did_not_fire() {
     const ENTRIES: usize = 20;
     let engine = InterceptedEngine::with_sync_hook(MemoryEngine::new(), |_| Ok(()));
-    let house = Fixture::over(Database::new(engine.clone())).await;
-    let queue = house.queue(true).await;
+    let fixture = Fixture::over(Database::new(engine.clone())).await;
+    let queue = fixture.queue(true).await;
     let before = engine.watches_set();
     for _ in 0..ENTRIES {
         let mut waiting = Box::pin(queue.wait_for_due(at(0)));
         assert!((&mut waiting).now_or_never().is_none(), "nothing is due");
-        house.put(&queue, 1, 1_000_000, Bytes::new()).await;
+        fixture.put(&queue, 1, 1_000_000, Bytes::new()).await;
         tokio::time::timeout(Duration::from_secs(60), waiting).await.expect("woken").expect("reads");
     }
     assert_eq!(engine.watches_set() - before, 8 + ENTRIES - 1);
@@ -406,28 +413,30 @@ async fn worker_keeps_watches_that_did_not_fire() {
 /// value, other nodes would see no change, and would take over entries that it is still delivering.
 #[tokio::test]
 async fn returned_node_never_repeats_heartbeat() {
-    let house = Fixture::new().await;
-    let (one, two) = (house.queue(false).await, house.queue(false).await);
+    let fixture = Fixture::new().await;
+    let one = fixture.queue(false).await;
+    let two = fixture.queue(false).await;
     let own = super::heartbeat::heartbeat_key(one.inner.incarnation);
-    let (start, mut seen) = (Instant::now(), Vec::new());
+    let start = Instant::now();
+    let mut seen = Vec::new();
     for round in 0..3u64 {
         one.beat_and_take_over(|| start).await.expect("beats");
-        let heartbeat = house.db.begin().get(&own).await.expect("reads").expect("written");
+        let heartbeat = fixture.db.begin().get(&own).await.expect("reads").expect("written");
         assert!(!seen.contains(&heartbeat), "{seen:?}");
         seen.push(heartbeat);
         for seconds in [0, 31] {
             let now = start + Duration::from_secs(round * 100 + seconds);
             two.beat_and_take_over(|| now).await.expect("takes over");
         }
-        assert_eq!(house.db.begin().get(&own).await.expect("reads"), None, "the takeover deletes it");
+        assert_eq!(fixture.db.begin().get(&own).await.expect("reads"), None, "the takeover deletes it");
     }
 }
 
 #[tokio::test]
 async fn due_time_wakes_waiting_worker() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
-    house.put(&queue, 1, 10_000, Bytes::new()).await;
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    fixture.put(&queue, 1, 10_000, Bytes::new()).await;
     let start = Instant::now();
     queue.wait_for_due(at(9_850)).await.expect("reads");
     assert!((150..60_000).contains(&start.elapsed().as_millis()));
@@ -435,10 +444,10 @@ async fn due_time_wakes_waiting_worker() {
 
 #[tokio::test]
 async fn long_queue_payloads_are_stored_and_replaced() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
     let long = Bytes::from((0..300_000u32).map(|at| at as u8).collect::<Vec<_>>());
-    let entry = house.put(&queue, 1, 0, long.clone()).await;
+    let entry = fixture.put(&queue, 1, 0, long.clone()).await;
     assert_eq!(queue.entry(entry.id).await.expect("is there").entry.payload, long);
     let claim = queue.claim_due(at(0), 1).await.expect("reads").remove(0);
     queue.reschedule(&claim, at(1), &Bytes::from_static(b"short")).await.expect("claim is valid");
@@ -450,9 +459,9 @@ async fn long_queue_payloads_are_stored_and_replaced() {
 
 #[tokio::test]
 async fn preclaimed_entry_stays_claimed_until_restart() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
-    let staged = house.bodies.write(DomainId(1), b"a message").await.expect("staged");
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    let staged = fixture.bodies.write(DomainId(1), b"a message").await.expect("staged");
     let entry = Entry {
         id: QueueId::new(at(1)),
         created: at(1),
@@ -462,7 +471,7 @@ async fn preclaimed_entry_stays_claimed_until_restart() {
         payload: Bytes::from_static(b"one"),
         held: false,
     };
-    let put = house.db.run(async |tx| {
+    let put = fixture.db.run(async |tx| {
         staged.commit_into(tx, Owner::Queue(entry.id)).await?;
         queue.put_claimed(tx, &entry).await
     });
@@ -471,7 +480,7 @@ async fn preclaimed_entry_stays_claimed_until_restart() {
     assert!(queue.claim_due(at(9), 9).await.expect("read").is_empty());
     queue.update(&claim, &Bytes::from_static(b"two")).await.expect("held");
 
-    let restarted = house.queue(true).await;
+    let restarted = fixture.queue(true).await;
     let claims = restarted.claim_due(at(9), 9).await.expect("read");
     assert_eq!(claims.iter().map(|claim| &claim.entry.payload[..]).collect::<Vec<_>>(), [b"two"]);
     assert!(matches!(queue.check_claim(&claim).await, Err(Error::NotFound(_))));
@@ -479,12 +488,13 @@ async fn preclaimed_entry_stays_claimed_until_restart() {
 
 #[tokio::test]
 async fn queue_listing_pages_are_limited() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
     for number in 0..8 {
-        house.put(&queue, number, 0, Bytes::from(vec![0; 1 << 20])).await;
+        fixture.put(&queue, number, 0, Bytes::from(vec![0; 1 << 20])).await;
     }
-    let (mut after, mut listed) = (None, 0);
+    let mut after = None;
+    let mut listed = 0;
     loop {
         let page = queue.list(after, 1000).await.expect("reads");
         let octets: usize = page.iter().map(|listed| listed.entry.payload.len()).sum();
@@ -496,8 +506,8 @@ async fn queue_listing_pages_are_limited() {
 }
 
 /// Overwrites the header of an entry.
-async fn damage(house: &Fixture, id: QueueId, header: &'static [u8]) {
-    let damaged = house.db.run(async |tx| {
+async fn damage(fixture: &Fixture, id: QueueId, header: &'static [u8]) {
+    let damaged = fixture.db.run(async |tx| {
         tx.set(super::entry::head_key(id), header);
         Ok(())
     });
@@ -506,13 +516,13 @@ async fn damage(house: &Fixture, id: QueueId, header: &'static [u8]) {
 
 #[tokio::test]
 async fn unreadable_entry_does_not_stop_its_shard() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
-    let damaged = house.put(&queue, 1, 0, Bytes::new()).await.id;
-    damage(&house, damaged, b"?").await;
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    let damaged = fixture.put(&queue, 1, 0, Bytes::new()).await.id;
+    damage(&fixture, damaged, b"?").await;
     let mut others = Vec::new();
     for number in 0..200 {
-        others.push(house.put(&queue, 2 + number, 1, Bytes::new()).await.id);
+        others.push(fixture.put(&queue, 2 + number, 1, Bytes::new()).await.id);
     }
     let claims = queue.claim_due(at(9), 1000).await.expect("reads");
     let mut claimed: Vec<_> = claims.iter().map(|claim| claim.entry.id).collect();
@@ -527,22 +537,22 @@ async fn unreadable_entry_does_not_stop_its_shard() {
 
 #[tokio::test]
 async fn queue_opens_with_unreadable_claimed_entry() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
     for number in 0..20 {
-        house.put(&queue, number, 0, Bytes::new()).await;
+        fixture.put(&queue, number, 0, Bytes::new()).await;
     }
     let claims = queue.claim_due(at(0), 100).await.expect("reads");
-    damage(&house, claims[0].entry.id, b"?").await;
-    let restarted = house.queue(true).await;
+    damage(&fixture, claims[0].entry.id, b"?").await;
+    let restarted = fixture.queue(true).await;
     assert_eq!(restarted.claim_due(at(0), 100).await.expect("reads").len(), 19);
 }
 
 #[tokio::test]
 async fn claimed_entry_with_late_commit_is_found() {
-    let house = Fixture::new().await;
-    let queue = house.queue(true).await;
-    let staged = house.bodies.write(DomainId(1), b"a message").await.expect("staged");
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    let staged = fixture.bodies.write(DomainId(1), b"a message").await.expect("staged");
     let entry = Entry {
         id: QueueId::new(at(1)),
         created: at(1),
@@ -554,7 +564,7 @@ async fn claimed_entry_with_late_commit_is_found() {
     };
     queue.note_unknown_claim(entry.id);
     assert!(queue.claim_due(at(9), 9).await.expect("reads").is_empty());
-    let put = house.db.run(async |tx| {
+    let put = fixture.db.run(async |tx| {
         staged.commit_into(tx, Owner::Queue(entry.id)).await?;
         queue.put_claimed(tx, &entry).await
     });

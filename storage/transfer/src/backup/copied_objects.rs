@@ -36,7 +36,7 @@ impl CopiedObjects {
         written: &WrittenBlobs,
     ) -> Result<Self> {
         let rate = written.rate.clone();
-        let copier = RecordedCopier::new(source, target.objects.clone(), rate, (db, BACKUP_TARGET));
+        let copier = RecordedCopier::new(source, target.objects.clone(), rate, db, BACKUP_TARGET);
         let recorded = read_lists(target, written).await?;
         let mut known = HashMap::new();
         for folder in &ObjectName::FOLDERS[..2] {
@@ -94,14 +94,16 @@ impl CopiedObjects {
             .map(|(name, octets)| (*name, *octets))
             .collect();
         progress((wanted.len() - missing.len()) as u64);
-        let (mut gone, mut added) = (BTreeSet::new(), BTreeMap::new());
+        let mut gone = BTreeSet::new();
+        let mut added = BTreeMap::new();
         let this = &*self;
         let copies = missing.into_iter().map(|(name, octets)| async move {
             let copied = this.copier.copy(name, octets).await?;
             Ok::<_, Error>((name, copied))
         });
         let mut copies = stream::iter(copies).buffer_unordered(BACKUP_CONCURRENCY);
-        let (mut all, mut outcome) = (Vec::new(), Ok(()));
+        let mut all = Vec::new();
+        let mut outcome = Ok(());
         loop {
             match copies.try_next().await {
                 Ok(Some((name, Some(copied)))) => {
@@ -138,7 +140,8 @@ impl CopiedObjects {
         target: &BackupTarget,
         written: &WrittenBlobs,
     ) -> Result<(BlobId, u64)> {
-        let (mut table, mut octets) = (TableWriter::default(), 0);
+        let mut table = TableWriter::default();
+        let mut octets = 0;
         let copied: Vec<_> = names.filter_map(|name| Some((name, *self.known.get(&name)?))).collect();
         for part in copied.chunks(BACKUP_PROGRESS_OBJECTS) {
             octets += part.iter().map(|(_, copied)| copied.octets).sum::<u64>();

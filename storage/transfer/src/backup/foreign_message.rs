@@ -2,8 +2,33 @@
 
 use futures::TryStreamExt;
 use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::mailstore::{BodyRef, MailStore, MessageMetadata, NewMessage};
-use sterna_storage_types::{DomainId, Error, Result};
+use sterna_storage_stores::mailstore::{
+    BodyRef, MailStore, MailboxName, MessageMetadata, NewMessage, SpecialUse,
+};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, Uid};
+
+/// Messages that a restore or a merge adds to a mailbox in one commit.
+const RESTORED_MESSAGES_BATCH: usize = 50;
+/// Size at which a batch of restored messages ends, in octets of bodies.
+const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
+
+/// The messages that one commit adds.
+#[derive(Default)]
+pub(crate) struct MessageBatch {
+    pub(crate) records: Vec<MessageMetadata>,
+    octets: u64,
+}
+
+impl MessageBatch {
+    pub(crate) fn push(&mut self, record: MessageMetadata) {
+        self.octets += record.size_octets;
+        self.records.push(record);
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.records.len() >= RESTORED_MESSAGES_BATCH || self.octets >= RESTORED_OCTETS_BATCH
+    }
+}
 
 /// Where a copied message gets its body from.
 #[derive(Debug, Clone, Copy)]
@@ -17,7 +42,8 @@ pub(crate) enum CopiedBody {
 /// Reads a message from a backup or a former primary region and prepares to add it to the installation. If
 /// the message needs a new body, that body is written to `bodies`.
 pub(crate) async fn copy(
-    (mail, their_bodies): (&MailStore, &BodyStore),
+    mail: &MailStore,
+    their_bodies: &BodyStore,
     record: &MessageMetadata,
     bodies: &BodyStore,
     body: CopiedBody,
@@ -52,9 +78,41 @@ pub(crate) fn is_damage(error: &Error) -> bool {
 /// Returns a hash of the message's whole text.
 pub(crate) async fn hash(mail: &MailStore, record: &MessageMetadata) -> Result<blake3::Hash> {
     let message = mail.read(record).await?;
-    let (mut chunks, mut hasher) = (message.read(0..message.len()), blake3::Hasher::new());
+    let mut chunks = message.read(0..message.len());
+    let mut hasher = blake3::Hasher::new();
     while let Some(chunk) = chunks.try_next().await? {
         hasher.update(&chunk);
     }
     Ok(hasher.finalize())
+}
+
+/// Returns whether a message of the installation has the text with this [`hash`]. A message that was deleted
+/// meanwhile or is damaged does not count as a match.
+pub(crate) async fn has_text(
+    mail: &MailStore,
+    mailbox: MailboxKey,
+    uid: Uid,
+    text: blake3::Hash,
+) -> Result<bool> {
+    let found = match mail.record(mailbox.account, mailbox.mailbox, uid).await {
+        Ok(record) => hash(mail, &record).await,
+        Err(error) => Err(error),
+    };
+    match found {
+        Err(error) if is_damage(&error) => Ok(false),
+        found => Ok(found? == text),
+    }
+}
+
+/// Creates a mailbox for copied messages. If a client has created it meanwhile, returns that mailbox.
+pub(crate) async fn ensure_mailbox(
+    mail: &MailStore,
+    account: AccountId,
+    name: &MailboxName,
+    special_use: Option<SpecialUse>,
+) -> Result<MailboxId> {
+    match mail.create_mailbox(account, name, special_use).await {
+        Err(Error::Exists(_)) => Ok(mail.mailbox(account, name).await?.id),
+        created => Ok(created?.id),
+    }
 }

@@ -72,7 +72,8 @@ impl MetadataReader {
 
 /// Returns the next pairs and, unless the scan has ended, the scan for the next call.
 fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, Option<PairScan>)> {
-    let (mut pairs, mut octets) = (Vec::new(), 0);
+    let mut pairs = Vec::new();
+    let mut octets = 0;
     while octets < BACKUP_PAGE_OCTETS && pairs.len() < BACKUP_PAGE_PAIRS {
         let Some(pair) = scan.next().transpose()? else { return Ok((pairs, None)) };
         octets += pair.0.len() + pair.1.len();
@@ -107,7 +108,8 @@ impl PagedReader {
         let range = KeyRange::new(self.begin.clone(), Bytes::from_static(&[subspace::ENGINE]));
         let options =
             RangeOptions { limit: Some(BACKUP_PAGE_PAIRS), snapshot: true, ..RangeOptions::default() };
-        let (mut pairs, mut octets) = (Vec::new(), 0);
+        let mut pairs = Vec::new();
+        let mut octets = 0;
         let mut reader = tx.range(range, options);
         while octets < BACKUP_PAGE_OCTETS
             && let Some((key, value)) = reader.next().await?

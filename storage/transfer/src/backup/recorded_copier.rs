@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_kv::Database;
 use sterna_storage_stores::bodies::objects::{
     CopySide, ObjectClient, ObjectCopier, ObjectName, TransferRate,
 };
@@ -12,6 +11,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::records::CopiedObject;
 use super::state;
+use crate::upload_records::UploadRecords;
 
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
 pub(super) const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
@@ -22,23 +22,22 @@ pub(super) const BACKUP_TARGET: &str = "the backup target";
 /// Copies objects to one target. Only one copier may exist for each target and database.
 pub(crate) struct RecordedCopier {
     copier: ObjectCopier,
-    /// The database in which uploads in progress are recorded.
-    db: Database,
+    uploads: UploadRecords,
     /// Name of the target in error messages.
     target_name: &'static str,
 }
 
 impl RecordedCopier {
-    /// Creates a copier. `records` contains the database that records uploads, and the target's name for
-    /// error messages.
+    /// Creates a copier. `db` records the uploads, and `target_name` names the target in error messages.
     pub(crate) fn new(
         source: Arc<ObjectClient>,
         target: Arc<ObjectClient>,
         rate: TransferRate,
-        records: (Database, &'static str),
+        db: Database,
+        target_name: &'static str,
     ) -> Self {
         let copier = ObjectCopier { source, target, whole_octets: BACKUP_WHOLE_OCTETS, rate };
-        Self { copier, db: records.0, target_name: records.1 }
+        Self { copier, uploads: UploadRecords { db, prefix: state::upload_prefix }, target_name }
     }
 
     /// Copies an object and reads the copy back. `octets` is the object's length, if known. Returns `None` if
@@ -51,7 +50,7 @@ impl RecordedCopier {
                 None => return Ok(None),
             },
         };
-        let record = |id| self.record_upload(name, id);
+        let record = |id| self.uploads.record(name, id);
         let hash = match self.copier.copy(name, octets, record).await {
             Ok(hash) => *hash.as_bytes(),
             Err((CopySide::Source, Error::NotFound(_))) => return Ok(None),
@@ -59,7 +58,7 @@ impl RecordedCopier {
             Err((CopySide::Target, error)) => return Err(self.at_target(error)),
         };
         if octets > BACKUP_WHOLE_OCTETS {
-            self.forget_upload(name).await?;
+            self.uploads.forget(name).await?;
         }
         Ok(Some(CopiedObject { octets, hash }))
     }
@@ -80,33 +79,13 @@ impl RecordedCopier {
         self.copier.target.delete(name).await.map_err(|error| self.at_target(error))
     }
 
-    /// Aborts multipart uploads of an interrupted run. Otherwise the service would keep their parts, and
-    /// charge for them.
+    /// Aborts multipart uploads of an interrupted run.
     pub(crate) async fn abort_uploads(&self) -> Result<()> {
-        let read =
-            async |tx: &mut Transaction| tx.range(state::uploads(), RangeOptions::default()).collect().await;
-        for (key, id) in self.db.run(read).await? {
-            let name = state::object_of(&key)?;
+        for (name, id) in self.uploads.unfinished().await? {
             self.copier.target.abort_parts(name, &id).await.map_err(|error| self.at_target(error))?;
-            self.forget_upload(name).await?;
+            self.uploads.forget(name).await?;
         }
         Ok(())
-    }
-
-    async fn record_upload(&self, name: ObjectName, id: Bytes) -> Result<()> {
-        let run = self.db.run_idempotent(async |tx| {
-            tx.set(state::upload(name), id.clone());
-            Ok(())
-        });
-        run.await
-    }
-
-    async fn forget_upload(&self, name: ObjectName) -> Result<()> {
-        let run = self.db.run_idempotent(async |tx| {
-            tx.clear(state::upload(name));
-            Ok(())
-        });
-        run.await
     }
 
     fn at_target(&self, error: Error) -> Error {

@@ -9,16 +9,11 @@ use sterna_storage_stores::directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Dir
 use sterna_storage_stores::mailstore::{
     BodyRef, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota, SpecialUse,
 };
-use sterna_storage_types::{AccountId, Address, BodyId, DomainId, Error, MailboxId, Result, Uid};
+use sterna_storage_types::{AccountId, Address, BodyId, DomainId, Error, MailboxId, MailboxKey, Result, Uid};
 
 use super::contents::BackupContents;
-use super::foreign_message::{self, CopiedBody, hash, is_damage};
+use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
 use super::missing::{CopiesByText, MessageCopy, match_bodies};
-
-/// Messages that a restore adds to a mailbox in one commit.
-pub(crate) const RESTORED_MESSAGES_BATCH: usize = 50;
-/// Size at which a batch of restored messages ends, in octets of bodies.
-pub(crate) const RESTORED_OCTETS_BATCH: u64 = 2 << 20;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
 /// the first part of a very long header.
@@ -29,7 +24,7 @@ pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
 
 /// What to restore.
 #[derive(Clone)]
-pub struct RestoreWish {
+pub struct RestoreSelection {
     /// Address of the account.
     pub address: Address,
     /// If set, only this mailbox and the mailboxes below it are restored.
@@ -98,7 +93,7 @@ enum MessageState {
 /// Reads and writes the messages of one account.
 struct Messages<'a> {
     restore: &'a AccountRestore<'a>,
-    wish: &'a RestoreWish,
+    selection: &'a RestoreSelection,
     /// The mailboxes that the account has now.
     present: &'a [Mailbox],
     old: AccountId,
@@ -110,8 +105,8 @@ impl AccountRestore<'_> {
     /// Restores what is missing. Can be repeated after an interruption. Fails with `NotFound` if the backup
     /// does not have the account or the mailbox. Two restores of the same account must not run at the same
     /// time.
-    pub async fn run(&self, wish: &RestoreWish) -> Result<RestoreTotals> {
-        let (old, found) = self.accounts(&wish.address).await?;
+    pub async fn run(&self, selection: &RestoreSelection) -> Result<RestoreTotals> {
+        let (old, found) = self.accounts(&selection.address).await?;
         let is_account_new = found.is_none();
         let account = match found {
             Some(account) => account,
@@ -124,10 +119,10 @@ impl AccountRestore<'_> {
             self.directory.finish_restore(account.id).await?;
         }
         let present = self.mail.mailboxes(account.id).await?;
-        let folders = self.folders(wish, (&old, &account), &present).await?;
+        let folders = self.folders(selection, &old, &account, &present).await?;
         let messages = Messages {
             restore: self,
-            wish,
+            selection,
             present: &present,
             old: old.id,
             account: account.id,
@@ -136,7 +131,7 @@ impl AccountRestore<'_> {
         let (missing, mut by_text) = messages.compare(&folders).await?;
         let mut totals = RestoreTotals { is_account_new, folders: Vec::new() };
         for (number, folder) in folders.into_iter().enumerate() {
-            if !wish.includes(&folder.old.name) {
+            if !selection.includes(&folder.old.name) {
                 continue;
             }
             let of_folder = missing.iter().filter(|copy| copy.folder == Some(number)).copied().collect();
@@ -169,16 +164,17 @@ impl AccountRestore<'_> {
     /// Finds, for each mailbox of the backup, the current mailbox to which its messages are restored.
     async fn folders(
         &self,
-        wish: &RestoreWish,
-        (old, account): (&Account, &Account),
+        selection: &RestoreSelection,
+        old: &Account,
+        account: &Account,
         present: &[Mailbox],
     ) -> Result<Vec<Folder>> {
-        let may_match_ids = is_same_account(old, account) && wish.into.is_none();
+        let may_match_ids = is_same_account(old, account) && selection.into.is_none();
         let mut folders = Vec::new();
         for mailbox in self.backup.mail.mailboxes(old.id).await? {
             // A mailbox keeps its id when it is renamed.
             let is_same = |other: &&Mailbox| may_match_ids && other.id == mailbox.id;
-            let name = match &wish.into {
+            let name = match &selection.into {
                 Some(above) => format!("{above}{}{}", MailboxName::SEPARATOR, mailbox.name).parse()?,
                 None => mailbox.name.clone(),
             };
@@ -187,8 +183,8 @@ impl AccountRestore<'_> {
             let name = now.map_or(name, |now| now.name.clone());
             folders.push(Folder { old: mailbox, name, now: now.map(|now| now.id) });
         }
-        if !folders.iter().any(|folder| wish.includes(&folder.old.name)) {
-            let name = wish.folder.as_ref().map_or("", MailboxName::as_str);
+        if !folders.iter().any(|folder| selection.includes(&folder.old.name)) {
+            let name = selection.folder.as_ref().map_or("", MailboxName::as_str);
             return Err(Error::NotFound(format!("mailbox {name:?} in the backup").into()));
         }
         Ok(folders)
@@ -252,7 +248,8 @@ impl AccountRestore<'_> {
 
     /// Returns the aliases in the account's domain that point to the account.
     async fn aliases_of(&self, address: &Address) -> Result<Vec<Alias>> {
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         loop {
             let aliases =
                 self.backup.directory.aliases(address.domain(), after.as_deref(), DIRECTORY_PAGE_ITEMS);
@@ -274,7 +271,7 @@ fn is_same_account(one: &Account, other: &Account) -> bool {
     one.id == other.id && one.created == other.created
 }
 
-impl RestoreWish {
+impl RestoreSelection {
     fn includes(&self, name: &MailboxName) -> bool {
         self.folder.as_ref().is_none_or(|folder| name == folder || name.is_inferior_to(folder))
     }
@@ -284,20 +281,20 @@ impl Messages<'_> {
     /// Compares the messages by body id. Returns the backup's messages that have no match. Also returns the
     /// unmatched current messages, which may have the same text as an unmatched message of the backup.
     async fn compare(&self, folders: &[Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
-        let is_apart = self.wish.into.is_some();
+        let is_apart = self.selection.into.is_some();
         let mut here = Vec::new();
         for (place, mailbox) in self.present.iter().enumerate() {
             let folder = folders.iter().position(|folder| folder.now == Some(mailbox.id));
             let may_have_moved = !is_apart && mailbox.special_use != Some(SpecialUse::Trash);
             if folder.is_some() || !is_apart {
-                let read = self.copies(self.restore.mail, (self.account, mailbox.id), place);
+                let read = self.copies(self.restore.mail, self.account, mailbox.id, place);
                 let copies = read.await?.into_iter();
                 here.extend(copies.map(|copy| MessageCopy { folder, may_have_moved, ..copy }));
             }
         }
         let mut backup = Vec::new();
         for (place, folder) in folders.iter().enumerate() {
-            let read = self.copies(&self.restore.backup.mail, (self.old, folder.old.id), place);
+            let read = self.copies(&self.restore.backup.mail, self.old, folder.old.id, place);
             let copies = read.await?.into_iter();
             backup.extend(copies.map(|copy| MessageCopy { folder: Some(place), ..copy }));
         }
@@ -308,7 +305,8 @@ impl Messages<'_> {
     async fn copies(
         &self,
         mail: &MailStore,
-        (account, mailbox): (AccountId, MailboxId),
+        account: AccountId,
+        mailbox: MailboxId,
         place: usize,
     ) -> Result<Vec<MessageCopy>> {
         let copy = |(uid, record): (Uid, MessageMetadata)| MessageCopy {
@@ -334,14 +332,14 @@ impl Messages<'_> {
         let mut result = RestoredFolder {
             name: folder.name.clone(),
             restored: 0,
-            present: if self.wish.filter.is_none() { u64::from(all) - missing.len() as u64 } else { 0 },
+            present: if self.selection.filter.is_none() { u64::from(all) - missing.len() as u64 } else { 0 },
             unreadable: 0,
         };
         (self.restore.progress)(result.present);
-        if self.wish.filter.is_none() {
+        if self.selection.filter.is_none() {
             self.ensure_folder(&mut folder).await?;
         }
-        let (mut batch, mut octets) = (Vec::new(), 0);
+        let mut batch = MessageBatch::default();
         for copy in missing {
             (self.restore.progress)(1);
             let record = self.restore.backup.mail.record(self.old, folder.old.id, copy.uid).await?;
@@ -359,17 +357,15 @@ impl Messages<'_> {
                 }
                 Err(error) => return Err(error),
             }
-            octets += record.size_octets;
             batch.push(record);
-            if batch.len() >= RESTORED_MESSAGES_BATCH || octets >= RESTORED_OCTETS_BATCH {
+            if batch.is_full() {
                 let mailbox = self.ensure_folder(&mut folder).await?;
-                self.add(mailbox, &std::mem::take(&mut batch), &mut result).await?;
-                octets = 0;
+                self.add(mailbox, &std::mem::take(&mut batch).records, &mut result).await?;
             }
         }
-        if !batch.is_empty() {
+        if !batch.records.is_empty() {
             let mailbox = self.ensure_folder(&mut folder).await?;
-            self.add(mailbox, &batch, &mut result).await?;
+            self.add(mailbox, &batch.records, &mut result).await?;
         }
         Ok(result)
     }
@@ -379,13 +375,11 @@ impl Messages<'_> {
         if let Some(id) = folder.now {
             return Ok(id);
         }
-        let (mail, name) = (self.restore.mail, &folder.name);
+        let mail = self.restore.mail;
+        let name = &folder.name;
         let is_moved = *name != folder.old.name;
         let special_use = folder.old.special_use.filter(|_| !is_moved);
-        let id = match mail.create_mailbox(self.account, name, special_use).await {
-            Err(Error::Exists(_)) => mail.mailbox(self.account, name).await?.id,
-            created => created?.id,
-        };
+        let id = ensure_mailbox(mail, self.account, name, special_use).await?;
         if folder.old.subscribed {
             mail.set_subscribed(self.account, name, true).await?;
         }
@@ -394,7 +388,7 @@ impl Messages<'_> {
     }
 
     async fn is_wanted(&self, record: &MessageMetadata) -> Result<bool> {
-        let Some(filter) = &self.wish.filter else { return Ok(true) };
+        let Some(filter) = &self.selection.filter else { return Ok(true) };
         let message = self.restore.backup.mail.read(record).await?;
         Ok(filter(&message.read_all(0..HEADER_OCTETS).await?))
     }
@@ -416,20 +410,10 @@ impl Messages<'_> {
         }
         let text = hash(&self.restore.backup.mail, record).await?;
         for candidate in candidates {
-            let mailbox = self.present[candidate.place].id;
-            let found = match self.restore.mail.record(self.account, mailbox, candidate.uid).await {
-                Ok(found) => hash(self.restore.mail, &found).await,
-                Err(error) => Err(error),
-            };
-            match found {
-                Ok(found) if found == text => {
-                    by_text.remove(&candidate);
-                    return Ok(MessageState::Present);
-                }
-                Ok(_) => {}
-                // The candidate was deleted meanwhile or is damaged, so it does not count as a match.
-                Err(error) if is_damage(&error) => {}
-                Err(error) => return Err(error),
+            let mailbox = MailboxKey { account: self.account, mailbox: self.present[candidate.place].id };
+            if has_text(self.restore.mail, mailbox, candidate.uid, text).await? {
+                by_text.remove(&candidate);
+                return Ok(MessageState::Present);
             }
         }
         Ok(MessageState::Missing)
@@ -444,7 +428,8 @@ impl Messages<'_> {
     ) -> Result<()> {
         let mut may_share = true;
         loop {
-            let (mut messages, mut unreadable) = (Vec::with_capacity(records.len()), 0);
+            let mut messages = Vec::with_capacity(records.len());
+            let mut unreadable = 0;
             for record in records {
                 match self.message(record, may_share).await {
                     Ok(message) => messages.push(message),
@@ -487,6 +472,6 @@ impl Messages<'_> {
             Some(body) => CopiedBody::Shared(body),
             None => CopiedBody::New(self.domain),
         };
-        foreign_message::copy((mail, bodies), record, self.restore.bodies, body).await
+        foreign_message::copy(mail, bodies, record, self.restore.bodies, body).await
     }
 }

@@ -40,7 +40,8 @@ impl BackupContents {
             });
             let copies =
                 stream::iter(objects).try_for_each_concurrent(BACKUP_CONCURRENCY, |(name, copied)| {
-                    let (copier, done) = (&copier, &done);
+                    let copier = &copier;
+                    let done = &done;
                     async move {
                         copy(copier, name, copied).await?;
                         progress(done.fetch_add(1, Ordering::Relaxed) + 1);

@@ -86,7 +86,8 @@ impl BackupRun<'_> {
     /// run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains anything other
     /// than this installation's backups.
     pub async fn run(&self) -> Result<BackupSummary> {
-        let (db, target) = (&self.source.databases.mail, self.target);
+        let db = &self.source.databases.mail;
+        let target = self.target;
         let Some(installation) = identity(db).await? else {
             return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
         };
@@ -159,7 +160,8 @@ impl BackupRun<'_> {
         let InstallationDatabases { mail, config } = &self.source.databases;
         let at = self.free_time().await?;
         let mut inventory = Inventory::default();
-        let (mut mail_table, mut directory_table) = (TableWriter::default(), TableWriter::default());
+        let mut mail_table = TableWriter::default();
+        let mut directory_table = TableWriter::default();
         let mail_role = (DatabaseRole::Mail, &mut mail_table);
         let config_role = (DatabaseRole::Config, &mut directory_table);
         let is_exact = if mail.same_engine(config) {

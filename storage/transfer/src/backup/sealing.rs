@@ -5,6 +5,7 @@
 use std::fmt;
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Error, Result, Secret, sealed};
 
@@ -22,7 +23,7 @@ pub(super) struct BlobId(pub(super) [u8; 32]);
 
 impl fmt::Display for BlobId {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|octet| write!(out, "{octet:02x}"))
+        HEXLOWER.encode_write(&self.0, out)
     }
 }
 
@@ -35,9 +36,7 @@ impl fmt::Debug for BlobId {
 impl BlobId {
     /// Parses the name of an object.
     pub(super) fn parse(name: &str) -> Option<Self> {
-        let id = Self(*blake3::Hash::from_hex(name).ok()?.as_bytes());
-        // Compare with the canonical spelling, because `from_hex` also accepts upper-case digits.
-        (id.to_string() == name).then_some(id)
+        HEXLOWER.decode(name.as_bytes()).ok()?.try_into().ok().map(Self)
     }
 }
 

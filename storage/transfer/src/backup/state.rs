@@ -24,8 +24,8 @@ pub(super) fn lease() -> Bytes {
     writer(b'h').finish()
 }
 
-pub(super) fn upload(name: ObjectName) -> Bytes {
-    name.append_to(writer(b'm')).finish()
+pub(super) fn upload_prefix() -> KeyWriter {
+    writer(b'm')
 }
 
 /// Returns the object name that is encoded in a `k m` or `k o` key.
@@ -42,10 +42,6 @@ pub(crate) fn copy(name: ObjectName) -> Bytes {
 
 pub(crate) fn copies() -> KeyRange {
     KeyRange::prefix(&writer(b'o').finish())
-}
-
-pub(super) fn uploads() -> KeyRange {
-    KeyRange::prefix(&writer(b'm').finish())
 }
 
 /// A backup that failed.

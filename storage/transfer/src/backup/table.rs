@@ -40,7 +40,8 @@ impl Chunker {
             self.content.extend_from_slice(&(part.len() as u32).to_be_bytes());
             self.content.extend_from_slice(part);
         }
-        let (is, added) = (self.content.len(), self.content.len() - before);
+        let is = self.content.len();
+        let added = self.content.len() - before;
         // Each pair ends a chunk with a probability that is proportional to the pair's length.
         let is_cut = u64::from(crc32c::crc32c(key)) * u64::from(BACKUP_CHUNK_OCTETS)
             < added as u64 * u64::from(u32::MAX);

@@ -47,8 +47,8 @@ fn named(text: &str) -> MailboxName {
     text.parse().expect("a name")
 }
 
-fn wish(text: &str) -> RestoreWish {
-    RestoreWish { address: address(text), folder: None, filter: None, into: None }
+fn selection(text: &str) -> RestoreSelection {
+    RestoreSelection { address: address(text), folder: None, filter: None, into: None }
 }
 
 impl Installation {
@@ -134,11 +134,13 @@ impl Installation {
         self.run_with(KEEP_ALL, &|_| {}).await.expect("a backup")
     }
 
-    async fn restore(&self, at: Timestamp, wish: RestoreWish) -> RestoreTotals {
+    async fn restore(&self, at: Timestamp, selection: RestoreSelection) -> RestoreTotals {
         let backup = self.target.open(Some(at)).await.expect("opens");
-        let (directory, mail, bodies) = (&self.directory, &self.mail, &self.bodies);
+        let directory = &self.directory;
+        let mail = &self.mail;
+        let bodies = &self.bodies;
         let restore = AccountRestore { backup: &backup, directory, mail, bodies, progress: &|_| {} };
-        restore.run(&wish).await.expect("restored")
+        restore.run(&selection).await.expect("restored")
     }
 
     async fn problems(&self, is_quick: bool) -> Vec<String> {
@@ -193,9 +195,10 @@ async fn restore_adds_only_what_is_missing() {
     // Deletes a mailbox, moves a message, and deletes the other messages of INBOX together with their bodies.
     let id = async |name: &str| home.mail.mailbox(ann.0, &named(name)).await.expect("exists").id;
     home.mail.delete_mailbox(ann.0, &named("Work/2026")).await.expect("deleted");
-    let (inbox, archive) = (id("INBOX").await, id("Archive").await);
+    let inbox = id("INBOX").await;
+    let archive = id("Archive").await;
     let set = |first, last| UidSet::from_iter((first..=last).filter_map(Uid::new));
-    home.mail.move_messages(ann.0, (inbox, archive), &set(1, 1)).await.expect("moved");
+    home.mail.move_messages(ann.0, inbox, archive, &set(1, 1)).await.expect("moved");
     let deleted = Flags::system(&[SystemFlag::Deleted]);
     let change = FlagChange::Add(deleted);
     home.mail.store_flags(ann.0, inbox, &set(2, 20), &change, None).await.expect("stored");
@@ -205,7 +208,7 @@ async fn restore_adds_only_what_is_missing() {
     let second = home.back_up().await;
     assert!(second.written_octets < first.written_octets / 4, "{second:?}");
 
-    let totals = home.restore(first.at, wish("ann@a.example")).await;
+    let totals = home.restore(first.at, selection("ann@a.example")).await;
     assert_eq!(restored(&totals), 19 + 3, "{totals:?}");
     let mut after = mail_of(&home.mail, ann.0).await;
     let moved = after.get_mut("Archive").and_then(Vec::pop).expect("the moved message stays");
@@ -214,11 +217,11 @@ async fn restore_adds_only_what_is_missing() {
     inbox.push(moved);
     inbox.sort();
     assert_eq!(after, before);
-    let again = home.restore(first.at, wish("ann@a.example")).await;
+    let again = home.restore(first.at, selection("ann@a.example")).await;
     assert_eq!(restored(&again), 0, "{again:?}");
     assert_eq!(home.problems(false).await, Vec::<String>::new());
 
-    let apart = RestoreWish { into: Some(named("Restored")), ..wish("ann@a.example") };
+    let apart = RestoreSelection { into: Some(named("Restored")), ..selection("ann@a.example") };
     assert_eq!(restored(&home.restore(first.at, apart.clone()).await), 27);
     assert_eq!(restored(&home.restore(first.at, apart).await), 0);
     let after = mail_of(&home.mail, ann.0).await;
@@ -245,10 +248,10 @@ async fn single_message_and_deleted_account_return() {
     home.mail.delete_account(ann.0).await.expect("deleted");
 
     let filter: HeaderFilter = Arc::new(|header| header.windows(6).any(|part| part == b"<30-3@"));
-    let one = RestoreWish { filter: Some(filter), ..wish("ann@a.example") };
+    let one = RestoreSelection { filter: Some(filter), ..selection("ann@a.example") };
     let totals = home.restore(backup.at, one).await;
     assert!(totals.is_account_new && restored(&totals) == 1, "{totals:?}");
-    assert_eq!(restored(&home.restore(backup.at, wish("ann@a.example")).await), 4);
+    assert_eq!(restored(&home.restore(backup.at, selection("ann@a.example")).await), 4);
     let account = home.directory.account_by_address(&address("ann@a.example")).await.expect("reads");
     let account = account.expect("exists again");
     assert_eq!(account.password_hash.as_ref().expect("kept").expose(), "hash");
@@ -269,7 +272,7 @@ async fn restore_before_cleanup_keeps_personal_aliases() {
     // The second time, the alias belongs to an account that is not in the backup.
     for _ in 0..2 {
         directory.delete_account(ann).await.expect("deleted");
-        home.restore(backup.at, wish("ann@a.example")).await;
+        home.restore(backup.at, selection("ann@a.example")).await;
         directory.forget_deleted_account(ann).await.expect("forgotten");
         let restored = directory.account_by_address(&address("ann@a.example")).await.expect("reads");
         ann = restored.expect("exists again").id;
@@ -296,14 +299,14 @@ async fn repeated_restore_completes_scripts_and_aliases() {
     let created = directory.recreate_account(&old, None, |id, domain| home.mail.init_account(id, domain));
     let ann = created.await.expect("created").id;
     directory.put_script(ann, &script("spare", "stop;")).await.expect("stored");
-    home.restore(backup.at, wish("ann@a.example")).await;
+    home.restore(backup.at, selection("ann@a.example")).await;
     assert_eq!(directory.active_script(ann).await.expect("reads").as_deref(), Some(&script("main", "keep;")));
     assert_eq!(directory.script(ann, "spare").await.expect("reads").as_deref(), Some("stop;"));
     assert_eq!(directory.personal_aliases(ann).await.expect("reads"), [personal]);
 
     // After a complete restore, a deleted script stays deleted.
     directory.delete_script(ann, "spare").await.expect("deleted");
-    home.restore(backup.at, wish("ann@a.example")).await;
+    home.restore(backup.at, selection("ann@a.example")).await;
     assert_eq!(directory.script(ann, "spare").await.expect("reads"), None);
 }
 
@@ -317,7 +320,7 @@ async fn deleted_account_returns_with_its_second_factor() {
     let backup = home.back_up().await;
     directory.delete_account(ann).await.expect("deleted");
 
-    home.restore(backup.at, wish("ann@a.example")).await;
+    home.restore(backup.at, selection("ann@a.example")).await;
     let account = directory.account_by_address(&address("ann@a.example")).await.expect("reads");
     let account = account.expect("exists again");
     assert!(account.second_factor);
@@ -341,7 +344,7 @@ async fn disabled_account_is_never_enabled_during_restore() {
     // An interruption can leave any state that is visible while the restore runs.
     let is_done = std::cell::Cell::new(false);
     let restore = async {
-        home.restore(backup.at, wish("ann@a.example")).await;
+        home.restore(backup.at, selection("ann@a.example")).await;
         is_done.set(true);
     };
     let watch = async {
@@ -370,7 +373,7 @@ async fn foreign_backup_matches_mailboxes_by_name() {
     let private = home.mail.mailbox(ann.0, &named("Private")).await.expect("exists");
     assert_eq!((old.0, work.id), (ann.0, private.id), "both installations assign the same ids");
 
-    home.restore(backup.at, wish("ann@a.example")).await;
+    home.restore(backup.at, selection("ann@a.example")).await;
     let after = mail_of(&home.mail, ann.0).await;
     assert_eq!(after["Private"].len(), 1);
     assert_eq!(after["Work"], mail_of(&other.mail, old.0).await["Work"]);
@@ -454,7 +457,8 @@ async fn damaged_source_never_replaces_its_copy() {
     home.append(ann, "INBOX", &texts(1, 300_000)).await;
     home.back_up().await;
     let file = |folder: &str| std::path::PathBuf::from(walk(&home.folder.path().join(folder)).remove(0));
-    let (source, copy) = (file("bodies/bodies"), file("backup/bodies"));
+    let source = file("bodies/bodies");
+    let copy = file("backup/bodies");
     flip_bit(&source, 1000);
     flip_bit(&copy, 2000);
     let before = std::fs::read(&copy).expect("reads");

@@ -18,7 +18,8 @@ impl Difference {
     /// Compares two ascending lists of pairs.
     pub(super) fn between(source: &[(Bytes, Bytes)], target: &[(Bytes, Bytes)]) -> Self {
         let mut difference = Self::default();
-        let (mut wanted, mut found) = (source.iter().peekable(), target.iter().peekable());
+        let mut wanted = source.iter().peekable();
+        let mut found = target.iter().peekable();
         loop {
             let order = match (wanted.peek(), found.peek()) {
                 (None, None) => return difference,

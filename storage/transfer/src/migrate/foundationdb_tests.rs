@@ -14,7 +14,7 @@ async fn moved(source: &InstallationDatabases, target: &InstallationDatabases) {
         MetadataMigration::begin(Some(source.clone()), target.clone()).await.expect("the target is empty");
     assert_eq!(beginning, ResumePoint::New);
     let pass = mover.copy_until_equal(&|_| {}).await.expect("ends");
-    assert_eq!((pass.stand.set, pass.source.sums()), (0, pass.target.sums()));
+    assert_eq!((pass.progress.set, pass.source.sums()), (0, pass.target.sums()));
     mover.retire_source("elsewhere", &mover.heartbeats().await.expect("reads")).await.expect("commits");
     mover.activate_target(false).await.expect("commits");
     assert_eq!(standing(&source.mail).await.expect("reads"), MigrationState::Retired("elsewhere".into()));
@@ -32,11 +32,9 @@ async fn mail(home: &InstallationDatabases) -> Vec<(bytes::Bytes, bytes::Bytes)>
 #[tokio::test(flavor = "multi_thread")]
 async fn data_migrates_to_foundationdb_and_back() {
     let cluster = Cluster::any();
-    let (source, between, last) = (
-        home(Database::new(MemoryEngine::new())),
-        home(cluster.database().await),
-        home(Database::new(MemoryEngine::new())),
-    );
+    let source = home(Database::new(MemoryEngine::new()));
+    let between = home(cluster.database().await);
+    let last = home(Database::new(MemoryEngine::new()));
     for number in 0..120usize {
         let write = source.mail.run(async |tx| {
             tx.set("bi", vec![7; 16]);

@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn every_key_is_copied_once_or_skipped() {
-        let (routes, behind) = (copied_ranges(), skipped_ranges());
+        let routes = copied_ranges();
+        let behind = skipped_ranges();
         assert!(routes.windows(2).all(|pair| pair[0].0.end <= pair[1].0.begin), "in order");
         for first in 0..subspace::ENGINE {
             for second in 0..=u8::MAX {

@@ -120,10 +120,9 @@ pub(crate) fn copied_objects() -> KeyRange {
     KeyRange::prefix(&key(OBJECT).finish())
 }
 
-/// Returns the key that holds the id of an unfinished multipart upload. `name` appends the object's name to
-/// the key.
-pub(crate) fn upload_of(name: impl FnOnce(KeyWriter) -> KeyWriter) -> Bytes {
-    name(key(UPLOAD)).finish()
+/// Begins a key that holds the id of an unfinished multipart upload.
+pub(crate) fn upload_prefix() -> KeyWriter {
+    key(UPLOAD)
 }
 
 pub(crate) fn uploads() -> KeyRange {

@@ -72,7 +72,7 @@ pub struct PassProgress {
 /// Result of a complete pass.
 pub struct PassResult {
     /// Progress at the end of the pass.
-    pub stand: PassProgress,
+    pub progress: PassProgress,
     /// Checksums of the source.
     pub source: Checksums,
     /// Checksums of the target as the pass read it, before any differences were written.
@@ -95,7 +95,8 @@ impl MetadataMigration {
         source: Option<InstallationDatabases>,
         target: InstallationDatabases,
     ) -> Result<(Self, ResumePoint)> {
-        let (mut known, mut left) = (None, None);
+        let mut known = None;
+        let mut left = None;
         if let Some(source) = &source {
             (known, left) = Side::Source.retry(async || look_at_source(source).await).await?;
         }
@@ -110,7 +111,8 @@ impl MetadataMigration {
                         None if left.is_some() => return Err(moved_elsewhere(&left)),
                         None if !is_empty => return Err(not_empty()),
                         None => {
-                            let (next, is_whole) = (Vec::new(), false);
+                            let next = Vec::new();
+                            let is_whole = false;
                             (TargetMarker { id, run, source: known, next, is_whole }, ResumePoint::New)
                         }
                         Some(filling) => {
@@ -141,13 +143,13 @@ impl MetadataMigration {
     ) -> Result<Option<PassResult>> {
         let from = Bytes::from(std::mem::take(&mut self.filling.next));
         let is_whole = from.is_empty();
-        let stand = PassProgress { pass: number, ..PassProgress::default() };
-        let mut pass = PassResult { stand, source: Checksums::default(), target: Checksums::default() };
+        let progress = PassProgress { pass: number, ..PassProgress::default() };
+        let mut pass = PassResult { progress, source: Checksums::default(), target: Checksums::default() };
         for (mut range, keeper) in copied_ranges() {
             range.begin = range.begin.max(from.clone());
             while !range.is_empty() {
                 range.begin = self.step(&range, keeper, &mut pass).await?;
-                watcher(&pass.stand);
+                watcher(&pass.progress);
             }
         }
         self.filling.next = Vec::new();
@@ -163,18 +165,19 @@ impl MetadataMigration {
             Side::Source.retry(async || Page::read(source, range).await),
             Side::Target.retry(async || Page::read(target, range).await),
         );
-        let (mut wanted, mut found) = (wanted?, found?);
+        let mut wanted = wanted?;
+        let mut found = found?;
         let end = wanted.end.clone().min(found.end.clone());
         wanted.cut(&end);
         found.cut(&end);
         pass.source.add(&wanted.pairs);
         pass.target.add(&found.pairs);
         let difference = Difference::between(&wanted.pairs, &found.pairs);
-        pass.stand.pairs += wanted.pairs.len() as u64;
-        pass.stand.octets +=
+        pass.progress.pairs += wanted.pairs.len() as u64;
+        pass.progress.octets +=
             wanted.pairs.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
-        pass.stand.set += difference.set.len() as u64;
-        pass.stand.cleared += difference.cleared.len() as u64;
+        pass.progress.set += difference.set.len() as u64;
+        pass.progress.cleared += difference.cleared.len() as u64;
         if !difference.is_empty() {
             self.filling.next = end.to_vec();
             self.note(difference, Some(keeper)).await?;
@@ -230,7 +233,7 @@ impl MetadataMigration {
     ) -> Result<PassResult> {
         for number in 1..=MIGRATION_PASSES {
             let Some(pass) = self.pass(number, watcher).await? else { continue };
-            if pass.stand.set + pass.stand.cleared > 0 {
+            if pass.progress.set + pass.progress.cleared > 0 {
                 continue;
             }
             if pass.source.sums() != pass.target.sums() {
@@ -387,7 +390,8 @@ fn resumed(
 /// Returns whether the installation contains neither mail nor any domains or accounts.
 async fn is_empty(home: &InstallationDatabases) -> Result<bool> {
     let [nodes, clock] = [subspace::CLUSTER, subspace::CLOCK].map(|space| KeyRange::prefix(&[space]));
-    let (first, last) = (Bytes::from_static(&[0]), Bytes::from_static(&[subspace::ENGINE]));
+    let first = Bytes::from_static(&[0]);
+    let last = Bytes::from_static(&[subspace::ENGINE]);
     let directory = KeyRange::prefix(&[subspace::DIRECTORY]);
     let below = (&home.mail, KeyRange::new(first, nodes.begin));
     let between = (&home.mail, KeyRange::new(nodes.end, clock.begin));

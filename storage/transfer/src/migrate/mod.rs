@@ -25,7 +25,7 @@ mod tests;
 pub use checksum::{Checksums, SubspaceChecksum};
 pub(crate) use key_ranges::{DatabaseRole, backed_up_ranges};
 pub use markers::{MigrationState, reactivate_source, standing};
-pub(crate) use markers::{copied_object, copied_objects, upload_of, uploads};
+pub(crate) use markers::{copied_object, copied_objects, upload_prefix};
 pub use metadata::{InstallationDatabases, MetadataMigration, PassProgress, PassResult, ResumePoint};
 pub use objects::{Identity, ObjectMigration, ObjectProgress, ObjectTotals, identity};
 pub use retry::Side;

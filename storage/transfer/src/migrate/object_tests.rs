@@ -26,7 +26,8 @@ struct Target {
 
 impl Target {
     fn new() -> Self {
-        let (folder, notes) = (tempfile::tempdir().expect("a folder"), Database::new(MemoryEngine::new()));
+        let folder = tempfile::tempdir().expect("a folder");
+        let notes = Database::new(MemoryEngine::new());
         Self { folder, switch: Arc::default(), notes }
     }
 
@@ -37,10 +38,10 @@ impl Target {
 
     /// Creates a migration of the objects. If `is_known` is set, reads the bucket's owner from the source's
     /// metadata and passes that owner to the migration.
-    async fn run(&self, house: &Fixture, is_known: bool) -> ObjectMigration {
+    async fn run(&self, fixture: &Fixture, is_known: bool) -> ObjectMigration {
         let target = Bucket::shared_folder(self.objects().await, "the new folder".into());
-        let whose = if is_known { identity(&house.db).await.expect("reads") } else { None };
-        ObjectMigration::new(house.objects.clone().into(), target, self.notes.clone(), whose)
+        let whose = if is_known { identity(&fixture.db).await.expect("reads") } else { None };
+        ObjectMigration::new(fixture.objects.clone().into(), target, self.notes.clone(), whose)
     }
 
     fn file(&self, path: &Path) -> std::path::PathBuf {
@@ -53,19 +54,19 @@ fn segment(number: u8) -> Path {
 }
 
 /// Creates a body store with this many objects, one of them longer than a part.
-async fn house(objects: u8) -> Fixture {
-    let house = Fixture::new().await;
+async fn fixture(objects: u8) -> Fixture {
+    let fixture = Fixture::new().await;
     for number in 1..=objects {
         let octets = if number == 1 { 11 << 20 } else { 1000 + usize::from(number) };
-        house.objects.put(&segment(number), vec![number; octets].into()).await.expect("written");
+        fixture.objects.put(&segment(number), vec![number; octets].into()).await.expect("written");
     }
-    house
+    fixture
 }
 
-async fn same(house: &Fixture, target: &Target) {
-    let relocation = target.run(house, true).await;
-    let there = relocation.stock(Side::Source).await.expect("lists");
-    assert_eq!(relocation.stock(Side::Target).await.expect("lists"), there);
+async fn same(fixture: &Fixture, target: &Target) {
+    let relocation = target.run(fixture, true).await;
+    let there = relocation.totals(Side::Source).await.expect("lists");
+    assert_eq!(relocation.totals(Side::Target).await.expect("lists"), there);
     for number in 1..=there.objects as u8 {
         let moved = std::fs::read(target.file(&segment(number))).expect("the object was copied");
         assert!(moved.iter().all(|octet| *octet == number), "{number}");
@@ -74,8 +75,9 @@ async fn same(house: &Fixture, target: &Target) {
 
 #[tokio::test]
 async fn relocation_copies_each_object_once() {
-    let (house, target) = (house(20).await, Target::new());
-    let ahead = target.run(&house, false).await;
+    let fixture = fixture(20).await;
+    let target = Target::new();
+    let ahead = target.run(&fixture, false).await;
     ahead.prepare(true).await.expect("empty");
     let done = ahead.run(NOBODY).await.expect("copies");
     let octets = (11 << 20) + (2..=20).map(|number| 1000 + number).sum::<u64>();
@@ -87,22 +89,22 @@ async fn relocation_copies_each_object_once() {
         }
     );
     // A server has written another object since the previous run.
-    house.objects.put(&segment(21), vec![21; 10].into()).await.expect("written");
-    let last = target.run(&house, true).await;
+    fixture.objects.put(&segment(21), vec![21; 10].into()).await.expect("written");
+    let last = target.run(&fixture, true).await;
     last.prepare(false).await.expect("accepted");
     assert_eq!(last.run(NOBODY).await.expect("copies").copied, ObjectTotals { objects: 1, octets: 10 });
-    house.objects.delete(&segment(21)).await.expect("deleted");
+    fixture.objects.delete(&segment(21)).await.expect("deleted");
     assert_eq!(last.run(NOBODY).await.expect("copies").copied, ObjectTotals::default());
     assert!(!target.file(&segment(21)).exists(), "objects deleted at the source are deleted at the target");
-    same(&house, &target).await;
+    same(&fixture, &target).await;
     let mark = std::fs::read_to_string(target.folder.path().join("cluster")).expect("marked");
     assert!(mark.starts_with("sterna cluster "), "{mark}");
 }
 
 #[tokio::test]
 async fn vanished_object_does_not_prevent_cleanup() {
-    let house = Fixture::new().await;
-    let vanishing = house.folder.path().join("objects").join(segment(2).to_string());
+    let fixture = Fixture::new().await;
+    let vanishing = fixture.folder.path().join("objects").join(segment(2).to_string());
     // The migration reads an object's progress record after listing the object and before copying it.
     let notes = InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |call| {
         if call == EngineCall::Get && vanishing.exists() {
@@ -111,23 +113,25 @@ async fn vanished_object_does_not_prevent_cleanup() {
         Ok(())
     });
     let target = Target { notes: Database::new(notes), ..Target::new() };
-    house.objects.put(&segment(1), vec![1; 10].into()).await.expect("written");
-    let relocation = target.run(&house, true).await;
+    fixture.objects.put(&segment(1), vec![1; 10].into()).await.expect("written");
+    let relocation = target.run(&fixture, true).await;
     relocation.prepare(true).await.expect("empty");
     assert_eq!(relocation.run(NOBODY).await.expect("copies").copied.objects, 1);
-    house.objects.delete(&segment(1)).await.expect("deleted");
-    house.objects.put(&segment(2), vec![2; 10].into()).await.expect("written");
+    fixture.objects.delete(&segment(1)).await.expect("deleted");
+    fixture.objects.put(&segment(2), vec![2; 10].into()).await.expect("written");
     assert_eq!(relocation.run(NOBODY).await.expect("copies").copied.objects, 0);
     assert!(!target.file(&segment(1)).exists());
 }
 
 #[tokio::test]
 async fn interrupted_relocation_resumes() {
-    let (house, target) = (house(40).await, Target::new());
+    let fixture = fixture(40).await;
+    let target = Target::new();
     for kill_after in [0, 3, 9, 17] {
-        let relocation = target.run(&house, true).await;
+        let relocation = target.run(&fixture, true).await;
         relocation.prepare(kill_after == 0).await.expect("accepted");
-        let (count, kill) = (AtomicU64::new(0), tokio::sync::Notify::new());
+        let count = AtomicU64::new(0);
+        let kill = tokio::sync::Notify::new();
         let watcher = |_: &ObjectProgress| {
             if count.fetch_add(1, Ordering::Relaxed) == kill_after {
                 kill.notify_one();
@@ -139,30 +143,32 @@ async fn interrupted_relocation_resumes() {
             done = relocation.run(&watcher) => panic!("the run ended before it was interrupted: {done:?}"),
         }
     }
-    let relocation = target.run(&house, true).await;
+    let relocation = target.run(&fixture, true).await;
     relocation.prepare(false).await.expect("accepted");
     let done = relocation.run(NOBODY).await.expect("copies");
     assert!(done.seen.objects == 40 && done.copied.objects < 30, "{done:?}");
-    same(&house, &target).await;
+    same(&fixture, &target).await;
 }
 
 #[tokio::test]
 async fn partially_written_object_is_copied_again() {
-    let (house, target) = (house(3).await, Target::new());
-    let relocation = target.run(&house, true).await;
+    let fixture = fixture(3).await;
+    let target = Target::new();
+    let relocation = target.run(&fixture, true).await;
     relocation.prepare(true).await.expect("empty");
     // Simulate a crash after the object was written but before it was read back.
     std::fs::write(target.file(&segment(2)), b"other octets").expect("written");
     relocation.run(NOBODY).await.expect("copies");
-    same(&house, &target).await;
+    same(&fixture, &target).await;
 }
 
 #[tokio::test]
 async fn relocation_rejects_foreign_or_filled_target() {
-    let (house, target) = (house(2).await, Target::new());
+    let fixture = fixture(2).await;
+    let target = Target::new();
     target.objects().await.put(&segment(9), vec![9].into()).await.expect("written");
     for is_known in [true, false] {
-        let refused = target.run(&house, is_known).await.prepare(true).await;
+        let refused = target.run(&fixture, is_known).await.prepare(true).await;
         assert!(
             matches!(&refused, Err(Error::Invalid(text)) if text.contains("is not empty")),
             "{refused:?}"
@@ -172,21 +178,22 @@ async fn relocation_rejects_foreign_or_filled_target() {
     std::fs::write(target.folder.path().join("cluster"), format!("sterna cluster {:032x}\n", 5))
         .expect("written");
     for is_known in [true, false] {
-        let refused = target.run(&house, is_known).await.prepare(true).await;
+        let refused = target.run(&fixture, is_known).await.prepare(true).await;
         assert!(matches!(&refused, Err(Error::Invalid(_))), "{refused:?}");
     }
 }
 
 #[tokio::test]
 async fn relocation_resumes_after_target_outage() {
-    let (house, target) = (house(5).await, Target::new());
-    let relocation = target.run(&house, true).await;
+    let fixture = fixture(5).await;
+    let target = Target::new();
+    let relocation = target.run(&fixture, true).await;
     relocation.prepare(true).await.expect("empty");
     target.switch.away.store(true, Ordering::SeqCst);
     let away = relocation.run(NOBODY).await;
     let is_told = |error: &Error| error.to_string().contains("the new installation");
     assert!(matches!(&away, Err(error @ Error::Unavailable(_)) if is_told(error)), "{away:?}");
     target.switch.away.store(false, Ordering::SeqCst);
-    target.run(&house, true).await.run(NOBODY).await.expect("copies");
-    same(&house, &target).await;
+    target.run(&fixture, true).await.run(NOBODY).await.expect("copies");
+    same(&fixture, &target).await;
 }

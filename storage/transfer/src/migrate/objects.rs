@@ -17,7 +17,8 @@ use sterna_storage_types::{Error, Result};
 
 use super::page::MIGRATION_PAGE_PAIRS;
 use super::retry::MIGRATION_TIMEOUT;
-use crate::migrate::{Side, copied_object, copied_objects, upload_of, uploads};
+use crate::migrate::{Side, copied_object, copied_objects, upload_prefix};
+use crate::upload_records::UploadRecords;
 
 /// Objects that a migration copies in parallel, to hide the bucket's latency.
 const MIGRATION_OBJECTS_CONCURRENCY: usize = 8;
@@ -65,6 +66,7 @@ pub struct ObjectProgress {
 pub struct ObjectMigration {
     copier: ObjectCopier,
     progress_db: Database,
+    uploads: UploadRecords,
     identity: Option<Identity>,
 }
 
@@ -87,7 +89,7 @@ impl Counters {
         self.octets.fetch_add(octets, Ordering::Relaxed);
     }
 
-    fn stock(&self) -> ObjectTotals {
+    fn totals(&self) -> ObjectTotals {
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         ObjectTotals { objects: read(&self.objects), octets: read(&self.octets) }
     }
@@ -110,14 +112,15 @@ impl ObjectMigration {
             whole_octets: MIGRATION_PART_OCTETS,
             rate: TransferRate::default(),
         };
-        Self { copier, progress_db, identity }
+        let uploads = UploadRecords { db: progress_db.clone(), prefix: upload_prefix };
+        Self { copier, progress_db, uploads, identity }
     }
 
     /// Checks that the target is usable, and writes its ownership marker. `is_new` means that no earlier run
     /// has written to the target. In that case the target must be empty, or the call fails with `Invalid`.
     pub async fn prepare(&self, is_new: bool) -> Result<()> {
         if is_new {
-            let held = self.stock(Side::Target).await?;
+            let held = self.totals(Side::Target).await?;
             let is_marked = self.identity.is_none() && self.copier.target.mark().await?.is_some();
             if held.objects > 0 || is_marked {
                 let name = self.copier.target.bucket().name();
@@ -132,7 +135,7 @@ impl ObjectMigration {
     }
 
     /// Counts the objects in the source or the target.
-    pub async fn stock(&self, side: Side) -> Result<ObjectTotals> {
+    pub async fn totals(&self, side: Side) -> Result<ObjectTotals> {
         let counters = Counters::default();
         for folder in ObjectName::FOLDERS {
             let mut listed = self.of(side).list(folder);
@@ -140,14 +143,15 @@ impl ObjectMigration {
                 counters.add(octets);
             }
         }
-        Ok(counters.stock())
+        Ok(counters.totals())
     }
 
     /// Copies the objects that are not copied yet, and deletes from the target the objects that the source no
     /// longer has. Calls `watcher` after each object that still exists.
     pub async fn run(&self, watcher: &(dyn Fn(&ObjectProgress) + Send + Sync)) -> Result<ObjectProgress> {
-        let (seen, copied) = (Counters::default(), Counters::default());
-        let so_far = || ObjectProgress { seen: seen.stock(), copied: copied.stock() };
+        let seen = Counters::default();
+        let copied = Counters::default();
+        let so_far = || ObjectProgress { seen: seen.totals(), copied: copied.totals() };
         for folder in ObjectName::FOLDERS {
             let listed = self.copier.source.list(folder).map_err(|error| Side::Source.label_error(error));
             let move_one = async |(path, octets)| {
@@ -164,7 +168,7 @@ impl ObjectMigration {
             };
             listed.try_for_each_concurrent(MIGRATION_OBJECTS_CONCURRENCY, move_one).await?;
         }
-        self.delete_gone(seen.stock().objects).await?;
+        self.delete_gone(seen.totals().objects).await?;
         Ok(so_far())
     }
 
@@ -182,8 +186,9 @@ impl ObjectMigration {
         if noted.is_some_and(|noted| noted.starts_with(&octets.to_be_bytes())) {
             return Ok(CopyOutcome::AlreadyCopied);
         }
-        let upload = upload_of(|key| name.append_to(key));
-        let record = async |id: Bytes| self.note(|tx| tx.set(upload.clone(), id.clone())).await;
+        let upload = self.uploads.key(name);
+        let record =
+            async |id: Bytes| Side::Target.retry(async || self.uploads.record(name, id.clone()).await).await;
         let digest = match self.copier.copy(name, octets, record).await {
             Err((CopySide::Source, Error::NotFound(_))) => return Ok(CopyOutcome::Vanished),
             Err((CopySide::Source, error)) => return Err(Side::Source.label_error(error)),
@@ -210,22 +215,15 @@ impl ObjectMigration {
         Side::Target.retry(note).await
     }
 
-    /// Aborts multipart uploads of an interrupted run. Otherwise the storage service would keep their parts,
-    /// and charge for them.
+    /// Aborts multipart uploads of an interrupted run.
     async fn abort_uploads(&self) -> Result<()> {
-        let noted = async || {
-            self.progress_db
-                .run(async |tx| tx.range(uploads(), RangeOptions::default()).collect().await)
-                .await
-        };
-        for (key, id) in Side::Target.retry(noted).await? {
-            let name = ObjectName::from_migration_key(&key)?;
+        for (name, id) in Side::Target.retry(async || self.uploads.unfinished().await).await? {
             self.copier
                 .target
                 .abort_parts(name, &id)
                 .await
                 .map_err(|error| Side::Target.label_error(error))?;
-            self.note(|tx| tx.clear(key.clone())).await?;
+            Side::Target.retry(async || self.uploads.forget(name).await).await?;
         }
         Ok(())
     }

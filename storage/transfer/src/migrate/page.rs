@@ -30,7 +30,8 @@ impl Page {
             RangeOptions { limit: Some(MIGRATION_PAGE_PAIRS), snapshot: true, ..RangeOptions::default() };
         db.run(async |tx| {
             let mut reader = tx.range(range.clone(), options);
-            let (mut pairs, mut octets) = (Vec::new(), 0);
+            let mut pairs = Vec::new();
+            let mut octets = 0;
             let mut end = range.end.clone();
             while let Some((key, value)) = reader.next().await? {
                 octets += key.len() + value.len();

@@ -35,7 +35,8 @@ impl fmt::Display for Side {
 impl Side {
     /// Sends a request, and retries it after temporary errors.
     pub(crate) async fn retry<T>(self, request: impl AsyncFn() -> Result<T>) -> Result<T> {
-        let (begun, mut backoff) = (Instant::now(), Backoff::new(Duration::from_millis(50), BACKOFF_MAX));
+        let begun = Instant::now();
+        let mut backoff = Backoff::new(Duration::from_millis(50), BACKOFF_MAX);
         loop {
             match request().await {
                 Err(error)

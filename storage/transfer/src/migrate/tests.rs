@@ -128,7 +128,8 @@ async fn migration_keeps_store_clock() {
             Ok(())
         });
         found.await.expect("commits");
-        let (mail, config) = (Database::new(MemoryEngine::new()), Database::new(MemoryEngine::new()));
+        let mail = Database::new(MemoryEngine::new());
+        let config = Database::new(MemoryEngine::new());
         // The target's nodes have already created a store clock.
         config.now().await.expect("creates the clock");
         let target = if is_split { InstallationDatabases { mail, config } } else { one(mail) };
@@ -147,7 +148,8 @@ async fn killed(
     batches: u32,
 ) -> Option<PassResult> {
     let (mut mover, _) = begun(source, target).await.expect("begins");
-    let (done, kill) = (AtomicU32::new(0), tokio::sync::Notify::new());
+    let done = AtomicU32::new(0);
+    let kill = tokio::sync::Notify::new();
     let watcher = |_: &PassProgress| {
         if done.fetch_add(1, Ordering::Relaxed) == batches {
             kill.notify_one();
@@ -197,7 +199,8 @@ async fn migration_copies_everything_despite_faults() {
 
 #[tokio::test]
 async fn killed_migration_run_resumes() {
-    let (slow, target) = (FaultyEngine::new(1), memory());
+    let slow = FaultyEngine::new(1);
+    let target = memory();
     let source = one(Database::new(slow.clone()));
     set(&source.mail, &[(b"bi", &[7; 16])]).await;
     for number in 0..400u32 {
@@ -208,14 +211,14 @@ async fn killed_migration_run_resumes() {
     let (mut mover, beginning) = begun(&source, &target).await.expect("begins");
     assert_eq!(beginning, ResumePoint::Resumed);
     let first = AtomicU32::new(u32::MAX);
-    let watcher = |stand: &PassProgress| {
-        let written = u32::try_from(stand.set).expect("fits in u32");
-        first.fetch_min(if stand.pass == 1 { 1000 - written } else { 1000 }, Ordering::Relaxed);
+    let watcher = |progress: &PassProgress| {
+        let written = u32::try_from(progress.set).expect("fits in u32");
+        first.fetch_min(if progress.pass == 1 { 1000 - written } else { 1000 }, Ordering::Relaxed);
     };
     let pass = mover.copy_until_equal(&watcher).await.expect("ends");
     let written = 1000 - first.into_inner();
     assert!(written > 0 && written < 250, "only the remaining pairs are written: {written}");
-    assert_eq!((pass.stand.pairs, pass.stand.set), (401, 0));
+    assert_eq!((pass.progress.pairs, pass.progress.set), (401, 0));
     assert_eq!(pass.source.sums(), pass.target.sums());
 }
 
@@ -241,7 +244,8 @@ async fn migration_between_disks_survives_reopening() {
     source.mail.close().await;
     target.mail.close().await;
     drop((source, target));
-    let (source, target) = (open("source").await, open("target").await);
+    let source = open("source").await;
+    let target = open("target").await;
     assert_eq!(copied(&target).await, expected);
     assert_eq!(standing(&source.mail).await.expect("reads"), MigrationState::Retired("elsewhere".into()));
     assert_eq!(moved(&source, &target).await.expect("nothing to do"), ResumePoint::Done);
@@ -249,27 +253,28 @@ async fn migration_between_disks_survives_reopening() {
 
 #[tokio::test]
 async fn migration_never_activates_both_installations() {
-    let (source, target) = (used().await, memory());
-    let stand = async || {
+    let source = used().await;
+    let target = memory();
+    let progress = async || {
         let of = async |home: &InstallationDatabases| {
             standing(&home.mail).await.expect("reads") == MigrationState::Active
         };
         (of(&source).await, of(&target).await)
     };
     let (mut mover, _) = begun(&source, &target).await.expect("begins");
-    assert_eq!(stand().await, (true, false));
+    assert_eq!(progress().await, (true, false));
     mover.copy_until_equal(NOBODY).await.expect("ends");
     let seen = mover.heartbeats().await.expect("reads");
     mover.retire_source("elsewhere", &seen).await.expect("commits");
-    assert_eq!(stand().await, (false, false));
+    assert_eq!(progress().await, (false, false));
     drop(mover);
     // After a crash between retiring the source and activating the target, only the activation is left to do.
     assert_eq!(moved(&source, &target).await.expect("finishes"), ResumePoint::Left);
-    assert_eq!(stand().await, (false, true));
+    assert_eq!(progress().await, (false, true));
     assert_eq!(moved(&source, &target).await.expect("nothing to do"), ResumePoint::Done);
     says(begun(&source, &memory()).await, "has moved to elsewhere already");
     reactivate_source(&source.mail).await.expect("was retired");
-    assert_eq!(stand().await, (true, true), "both installations can serve after --undo");
+    assert_eq!(progress().await, (true, true), "both installations can serve after --undo");
     says(reactivate_source(&source.mail).await, "was not retired");
     says(begun(&source, &target).await, "not empty");
 }
@@ -297,7 +302,8 @@ async fn migration_rejects_filled_or_swapped_target() {
 
 #[tokio::test]
 async fn superseded_migration_run_cannot_write() {
-    let (source, target) = (used().await, memory());
+    let source = used().await;
+    let target = memory();
     let (mut earlier, _) = begun(&source, &target).await.expect("begins");
     let (mut later, _) = begun(&source, &target).await.expect("begins");
     says(earlier.copy_until_equal(NOBODY).await, "another run has taken over this migration");
@@ -307,7 +313,8 @@ async fn superseded_migration_run_cannot_write() {
 
 #[tokio::test]
 async fn running_server_prevents_source_retirement() {
-    let (source, target) = (used().await, memory());
+    let source = used().await;
+    let target = memory();
     let (mut mover, _) = begun(&source, &target).await.expect("begins");
     let seen = mover.heartbeats().await.expect("reads");
     mover.copy_until_equal(NOBODY).await.expect("ends");
@@ -318,7 +325,8 @@ async fn running_server_prevents_source_retirement() {
 
 #[tokio::test]
 async fn constantly_changing_source_aborts_migration() {
-    let (source, target) = (used().await, memory());
+    let source = used().await;
+    let target = memory();
     let (mut mover, _) = begun(&source, &target).await.expect("begins");
     let writer = source.mail.clone();
     let count = AtomicU32::new(0);
@@ -333,7 +341,8 @@ async fn constantly_changing_source_aborts_migration() {
 
 #[tokio::test]
 async fn unavailable_target_is_retried_then_aborts_migration() {
-    let (source, away) = (used().await, FaultyEngine::new(3));
+    let source = used().await;
+    let away = FaultyEngine::new(3);
     let target = one(Database::new(away.clone()));
     let (mut mover, _) = begun(&source, &target).await.expect("begins");
     away.script_commits([CommitFault::Told], 5);

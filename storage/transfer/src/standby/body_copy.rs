@@ -99,7 +99,8 @@ impl BodyCopy {
             source,
             target.clone(),
             rate,
-            (records.clone(), "the standby's copy of bodies"),
+            records.clone(),
+            "the standby's copy of bodies",
         );
         let queue = Arc::<CopyQueue>::default();
         group.observe(queue.clone());

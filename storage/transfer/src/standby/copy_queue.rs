@@ -126,7 +126,8 @@ impl CopyQueue {
     /// Returns the next object to copy. Returns `None` if each object is already being copied or waits for a
     /// retry.
     pub(super) fn next(&self) -> Option<Wanted> {
-        let (mut waiting, now) = (self.waiting.lock(), Instant::now());
+        let mut waiting = self.waiting.lock();
+        let now = Instant::now();
         let is_due =
             |object: &WaitingObject| !object.is_running && object.retry_at.is_none_or(|at| at <= now);
         let due = waiting.objects.iter_mut().filter(|(_, object)| is_due(object));
@@ -238,7 +239,9 @@ impl Waiting {
             Some(_) => {}
             None => {
                 self.backlog += usize::from(origin == Origin::Backlog);
-                let (is_running, retry_at, backoff) = (false, None, BACKOFF);
+                let is_running = false;
+                let retry_at = None;
+                let backoff = BACKOFF;
                 let object = WaitingObject { octets, origin, since, is_running, retry_at, backoff };
                 self.objects.insert(name, object);
             }

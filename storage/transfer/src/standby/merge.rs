@@ -14,8 +14,7 @@ use sterna_storage_stores::mailstore::{
 use sterna_storage_types::{AccountId, ImportId, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use super::former::FormerPrimary;
-use crate::backup::foreign_message::{self, CopiedBody, is_damage};
-use crate::backup::restore::{RESTORED_MESSAGES_BATCH, RESTORED_OCTETS_BATCH};
+use crate::backup::foreign_message::{self, CopiedBody, MessageBatch, is_damage};
 
 /// Maximum references to one body that are read when mail from the former primary region is merged. The
 /// references show whether the message was moved or copied.
@@ -71,10 +70,12 @@ impl AccountMerge<'_> {
     /// Merges the mail of the former primary region's account `old` into `account`. Returns the mailboxes
     /// that had received messages. Quotas are ignored.
     pub async fn run(&self, old: AccountId, account: &Account) -> Result<Vec<MergedMailbox>> {
-        let (mut mailboxes, mut arrivals) = (Vec::new(), None);
+        let mut mailboxes = Vec::new();
+        let mut arrivals = None;
         for mailbox in self.former.mail.mailboxes(old).await? {
             let mut records = std::pin::pin!(self.received_alone(old, mailbox.id).await?);
-            let (mut merged, mut target) = (MergedMailbox::of(&mailbox), None);
+            let mut merged = MergedMailbox::of(&mailbox);
+            let mut target = None;
             loop {
                 let batch = next_batch(&mut records).await?;
                 if batch.is_empty() {
@@ -95,7 +96,7 @@ impl AccountMerge<'_> {
                     Some(target) => target,
                     None => *target.insert(self.ensure_mailbox(&mailbox, account.id).await?),
                 };
-                self.add(&new, (account, mailbox), &mut merged).await?;
+                self.add(&new, account, mailbox, &mut merged).await?;
             }
             if merged != MergedMailbox::of(&mailbox) {
                 mailboxes.push(merged);
@@ -191,18 +192,11 @@ impl AccountMerge<'_> {
             Err(error) => return Err(error),
         };
         for (position, (mailbox, uid)) in alike.iter().enumerate() {
-            let found = match self.mail.record(account, *mailbox, *uid).await {
-                Ok(found) => foreign_message::hash(self.mail, &found).await,
-                Err(error) => Err(error),
-            };
-            match found {
-                Ok(found) if found == text => {
-                    alike.swap_remove(position);
-                    return Ok(true);
-                }
-                Ok(_) => {}
-                Err(error) if is_damage(&error) => {}
-                Err(error) => return Err(error),
+            if foreign_message::has_text(self.mail, MailboxKey { account, mailbox: *mailbox }, *uid, text)
+                .await?
+            {
+                alike.swap_remove(position);
+                return Ok(true);
             }
         }
         Ok(false)
@@ -219,21 +213,24 @@ impl AccountMerge<'_> {
         {
             return Ok(mailbox.id);
         }
-        let created = self.mail.create_mailbox(account, &old.name, None).await?;
+        let created = foreign_message::ensure_mailbox(self.mail, account, &old.name, None).await?;
         self.mail.set_subscribed(account, &old.name, old.subscribed).await?;
-        Ok(created.id)
+        Ok(created)
     }
 
     async fn add(
         &self,
         records: &[&MessageMetadata],
-        (account, mailbox): (&Account, MailboxId),
+        account: &Account,
+        mailbox: MailboxId,
         merged: &mut MergedMailbox,
     ) -> Result<()> {
-        let from = (&self.former.mail, &self.former.bodies);
+        let FormerPrimary { mail, bodies, .. } = self.former;
         let mut messages = Vec::with_capacity(records.len());
         for record in records {
-            match foreign_message::copy(from, record, self.bodies, CopiedBody::New(account.domain)).await {
+            match foreign_message::copy(mail, bodies, record, self.bodies, CopiedBody::New(account.domain))
+                .await
+            {
                 Ok(message) => {
                     let id = merge_id(record);
                     messages.push(ImportedMessage {
@@ -277,15 +274,13 @@ impl MergedMailbox {
 async fn next_batch(
     records: &mut (impl Stream<Item = Result<MessageMetadata>> + Unpin),
 ) -> Result<Vec<MessageMetadata>> {
-    let (mut batch, mut octets) = (Vec::new(), 0);
-    while batch.len() < RESTORED_MESSAGES_BATCH
-        && octets < RESTORED_OCTETS_BATCH
+    let mut batch = MessageBatch::default();
+    while !batch.is_full()
         && let Some(record) = records.try_next().await?
     {
-        octets += record.size_octets;
         batch.push(record);
     }
-    Ok(batch)
+    Ok(batch.records)
 }
 
 /// Returns the import id that marks the message as merged. The id is the same no matter which node of the
@@ -396,7 +391,7 @@ mod tests {
         south.add(&ann, inbox, "handed over").await;
         let archive = south.mailbox(&ann, "Archive").await;
         let moved = UidSet::from_iter([moved]);
-        south.mail.move_messages(ann.id, (inbox, archive), &moved).await.expect("moves");
+        south.mail.move_messages(ann.id, inbox, archive, &moved).await.expect("moves");
         let new = south.mail.create_mailbox(ann.id, &"New".parse().expect("a name"), None).await;
         south.add(&ann, new.expect("created").id, "filed").await;
 

@@ -27,7 +27,8 @@ pub struct MissingBodies {
 
 /// Compares the metadata with the records of what a standby has copied.
 pub async fn missing_bodies(metadata: &mut Transaction, records: &Database) -> Result<MissingBodies> {
-    let (mut found, mut missing) = (MissingBodies::default(), Vec::new());
+    let mut found = MissingBodies::default();
+    let mut missing = Vec::new();
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     for range in naming_ranges() {
         let mut pairs = metadata.range(range, options);

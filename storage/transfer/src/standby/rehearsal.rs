@@ -85,12 +85,15 @@ pub async fn rehearse(data: RehearsedData<'_>) -> Result<Rehearsal> {
 async fn sample(tx: &mut Transaction) -> Result<BTreeMap<BodyId, Option<ObjectName>>> {
     let number = |id: BodyId| u128::from_be_bytes(id.0);
     let mut chosen = BTreeMap::new();
-    let (first, last) = (body_after(tx, BodyId([0; 16])).await?, last_body(tx).await?);
+    let first = body_after(tx, BodyId([0; 16])).await?;
+    let last = last_body(tx).await?;
     let (Some((first, _)), Some(last)) = (first, last) else { return Ok(chosen) };
-    let (first, last) = (number(first), number(last));
+    let first = number(first);
+    let last = number(last);
     while chosen.len() < REHEARSED_BODIES {
         // The bodies may have changed between the two reads.
-        let (mut from, mut has_wrapped) = (rand::random_range(first.min(last)..=last), false);
+        let mut from = rand::random_range(first.min(last)..=last);
+        let mut has_wrapped = false;
         loop {
             match body_after(tx, BodyId(from.to_be_bytes())).await? {
                 Some((id, _)) if chosen.contains_key(&id) => from = number(id).saturating_add(1),

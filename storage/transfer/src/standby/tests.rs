@@ -97,7 +97,8 @@ impl Region {
     }
 
     async fn copy(&self) -> Arc<BodyCopy> {
-        let (source, target) = (bucket(&self.folder, "south").await, bucket(&self.folder, "north").await);
+        let source = bucket(&self.folder, "south").await;
+        let target = bucket(&self.folder, "north").await;
         let records = self.records.clone();
         let config = BodyCopyConfig { source, target, owner: OWNER, records, octets_per_second: None };
         Arc::new(BodyCopy::open(self.group.clone(), self.db.clone(), config).await.expect("opens"))

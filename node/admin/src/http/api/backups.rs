@@ -12,7 +12,7 @@ use sterna_node_api::{
 };
 use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_transfer::backup::{
-    BackupProgress, BackupSummary, BackupVerification, HeaderFilter, RestoreTotals, RestoreWish,
+    BackupProgress, BackupSummary, BackupVerification, HeaderFilter, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_types::Timestamp;
 use tokio::sync::watch;
@@ -104,7 +104,8 @@ pub(in crate::http) async fn restore(
     let RestoreQuery { account, folder, message_id, at, into } = query.0;
     let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();
     let filter = message_id.map(|wanted| -> HeaderFilter { Arc::new(move |text| has_id(text, &wanted)) });
-    let wish = RestoreWish { address: account.clone(), folder: name(folder)?, filter, into: name(into)? };
+    let wish =
+        RestoreSelection { address: account.clone(), folder: name(folder)?, filter, into: name(into)? };
     let at = at.map(Timestamp::from_millis);
     let response = progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);

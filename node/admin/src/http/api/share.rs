@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use axum::Json;
 use sterna_node_api::{Page, ShareChange, ShareView, SharesRepaired};
 use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{AclEntry, Grantee, MailStore, MailboxAcl, Rights, RightsChange};
+use sterna_storage_stores::mailstore::{AclChange, AclEntry, Grantee, MailStore, MailboxAcl, Rights, RightsChange};
 use sterna_storage_types::{AccountId, Address};
 
 use super::account::load_or_404;
@@ -63,11 +63,10 @@ pub(in crate::http) async fn update(
     if grantee == Grantee::Account(account.id) {
         return Err(ApiError::invalid("the owner always has all rights"));
     }
-    let entry = (grantee, negative);
-    let change = RightsChange::Replace(rights);
+    let change = AclChange { grantee, is_negative: negative, rights: RightsChange::Replace(rights) };
     match &mailbox {
-        Some(mailbox) => state.mail.change_acl(account.id, mailbox, entry, change).await?,
-        None => state.mail.change_all_acls(account.id, entry, change).await?,
+        Some(mailbox) => state.mail.change_acl(account.id, mailbox, change).await?,
+        None => state.mail.change_all_acls(account.id, change).await?,
     }
     let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
     tracing::info!(account = %account.address, mailbox, with, negative, %rights, "sharing changed");

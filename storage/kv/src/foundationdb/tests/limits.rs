@@ -143,7 +143,8 @@ async fn closing_engine_ends_watches_and_finishes_commits() {
     let at = engine.read_version().await.expect("answers");
     let watch = tokio::spawn(engine.watch(Bytes::from("a"), at));
     cluster.say("away");
-    let (mut commit, mut close) = (Box::pin(engine.commit(set("b", 1))), Box::pin(engine.close()));
+    let mut commit = Box::pin(engine.commit(set("b", 1)));
+    let mut close = Box::pin(engine.close());
     assert!((&mut commit).now_or_never().is_none(), "the commit is in progress");
     assert!((&mut close).now_or_never().is_none(), "closing waits for the commit");
     cluster.say("");

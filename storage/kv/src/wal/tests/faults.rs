@@ -107,7 +107,8 @@ fn power_loss_keeps_acknowledged_entries() {
             for _ in 0..random.random_range(1..12) {
                 let count = random.random_range(1..4);
                 let entries = (next..next + count).map(|index| entry(index, random.random_range(0..3000)));
-                let (done, until) = (done.clone(), next + count - 1);
+                let done = done.clone();
+                let until = next + count - 1;
                 let tell = move |result: Result<_>| drop(done.send(result.map(|_| until)));
                 log.append(entries.collect(), tell).expect("fits the queue");
                 next += count;
@@ -128,7 +129,8 @@ fn power_loss_keeps_acknowledged_entries() {
 #[test]
 fn appends_of_both_threads_survive_power_loss() {
     for seed in 0..200 {
-        let (disk, mut random) = (SimulatedDisk::default(), StdRng::seed_from_u64(seed));
+        let disk = SimulatedDisk::default();
+        let mut random = StdRng::seed_from_u64(seed);
         let log = open(&disk).expect("opens");
         let count = random.random_range(1..30);
         let entries: Vec<_> = (1..=count).map(|index| entry(index, random.random_range(0..3000))).collect();

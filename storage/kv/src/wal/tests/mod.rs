@@ -21,7 +21,8 @@ pub(super) fn open(disk: &SimulatedDisk) -> Result<Log> {
 }
 
 pub(super) fn open_from(disk: &SimulatedDisk, first_needed: u64, on_fatal: OnFatal) -> Result<Log> {
-    let (folder, files) = (PathBuf::from("/log"), Arc::new(disk.clone()));
+    let folder = PathBuf::from("/log");
+    let files = Arc::new(disk.clone());
     Log::open(Config {
         folder,
         segment_octets: SEGMENT_OCTETS,

@@ -150,8 +150,8 @@ impl CertificateStore {
     /// Stores the answer to a challenge. From now on every node can answer the challenge.
     pub async fn put_challenge(&self, challenge: Challenge<'_>, answer: ChallengeAnswer) -> Result<()> {
         let ChallengeAnswer { identifier, key_authorization } = answer;
-        let (key, record) =
-            (records::challenge_key(challenge), ChallengeRecord { identifier, key_authorization });
+        let key = records::challenge_key(challenge);
+        let record = ChallengeRecord { identifier, key_authorization };
         let put = async |tx: &mut Transaction| {
             tx.set(key.clone(), record.encode());
             Ok(())

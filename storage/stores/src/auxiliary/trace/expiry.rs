@@ -39,7 +39,8 @@ impl TraceStore {
     /// Deletes the periods that exceed the age limit or the size limit of `retention`. The newest period is
     /// exempt from the size limit, but not from the age limit.
     pub async fn expire(&self, retention: Retention) -> Result<ExpiredPeriods> {
-        let (now, mut expired) = (self.now().await?, ExpiredPeriods::default());
+        let now = self.now().await?;
+        let mut expired = ExpiredPeriods::default();
         let periods = self.stored_periods().await?;
         let mut total: u64 = periods.iter().map(|period| period.octets).sum();
         let newest = periods.len().saturating_sub(1);
@@ -59,7 +60,8 @@ impl TraceStore {
     }
 
     async fn stored_periods(&self) -> Result<Vec<Stored>> {
-        let (mut stored, mut tx) = (Vec::new(), self.database.begin());
+        let mut stored = Vec::new();
+        let mut tx = self.database.begin();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
         for (key, value) in tx.range(keys::all_written(self.log), options).collect().await? {
             let period = keys::period_in(self.log, &key)?;
@@ -75,7 +77,8 @@ impl TraceStore {
     async fn delete(&self, stored: &Stored) -> Result<()> {
         self.database.clear_range_in_batches(keys::steps_in(self.log, stored.period)).await?;
         self.database.clear_range_in_batches(keys::terms_in(self.log, stored.period)).await?;
-        let (written, size) = (keys::written(self.log, stored.period), keys::size(self.log, stored.period));
+        let written = keys::written(self.log, stored.period);
+        let size = keys::size(self.log, stored.period);
         let forget = self.database.run(async |tx: &mut Transaction| {
             let now = tx.get(&written).await?.as_deref().map_or(0, number);
             if now == stored.written.as_millis().cast_unsigned() {

@@ -38,7 +38,9 @@ impl TraceStore {
     pub async fn search_within(&self, scope: Scope, search: Search) -> Result<ScopedSearch> {
         let mut periods = self.periods().await?;
         periods.retain(|period| search.may_contain(*period));
-        let (store, lists, ready) = (self.clone(), Vec::new(), Vec::new());
+        let store = self.clone();
+        let lists = Vec::new();
+        let ready = Vec::new();
         Ok(ScopedSearch { store, scope, search, periods, period: 0, lists, ready })
     }
 }
@@ -71,7 +73,8 @@ impl ScopedSearch {
     }
 
     async fn start(&mut self, period: Period) -> Result<()> {
-        let (log, mut tx) = (self.store.log, self.store.database.begin());
+        let log = self.store.log;
+        let mut tx = self.store.database.begin();
         let size = tx.get_snapshot(&keys::size(log, period)).await?;
         let is_earlier = tx.get_snapshot(&keys::scoped_size(log, period)).await? != size;
         let terms = if is_earlier { &self.scope.earlier_terms } else { &self.scope.terms };
@@ -85,10 +88,13 @@ impl ScopedSearch {
 
     /// Reads the newest entries of each list, and keeps those that no unread entry can precede.
     async fn read(&mut self) -> Result<()> {
-        let (log, period) = (self.store.log, self.period);
+        let log = self.store.log;
+        let period = self.period;
         let before = self.search.before.filter(|before| keys::period_of(*before) == period);
         let batch = (TRACE_SEARCH_KEYS / self.lists.len()).clamp(2, TRACE_SEARCH_BATCH);
-        let (mut ids, mut oldest_known, mut oldest_of_lists) = (Vec::new(), None, Vec::new());
+        let mut ids = Vec::new();
+        let mut oldest_known = None;
+        let mut oldest_of_lists = Vec::new();
         let mut tx = self.store.database.begin();
         for list in &self.lists {
             let (mut range, end) = match *list {

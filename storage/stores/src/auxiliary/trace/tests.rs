@@ -54,8 +54,8 @@ async fn search_matches_all_terms_and_times() {
     let trace = TraceStore::new(Database::new(MemoryEngine::new()));
     let mut ids = Vec::new();
     for number in 0..30u32 {
-        let (at, to) =
-            (start().plus(number * HOUR), if number % 3 == 0 { "bob@b.example" } else { "eve@b.example" });
+        let at = start().plus(number * HOUR);
+        let to = if number % 3 == 0 { "bob@b.example" } else { "eve@b.example" };
         let one = traced(at, "accepted", &[sender("ann@a.example"), recipient(to), recipient("b.example")]);
         ids.push(one.id);
         trace.add(&[one]).await.expect("added");
@@ -79,7 +79,8 @@ async fn search_matches_all_terms_and_times() {
         assert_eq!(all(with(&[sender("Ann@A.example")]), limit).await, ids, "{limit}");
         assert_eq!(all(with(&[sender("ann@a.example"), recipient("bob@b.example")]), limit).await, to_bob);
         assert_eq!(all(with(&[recipient("ann@a.example")]), limit).await, []);
-        let (since, until) = (Some(start().plus(10 * HOUR)), Some(start().plus(12 * HOUR)));
+        let since = Some(start().plus(10 * HOUR));
+        let until = Some(start().plus(12 * HOUR));
         let some = Search { since, until, ..with(&[recipient("b.example")]) };
         assert_eq!(all(some, limit).await, ids[17..20], "{limit}");
     }
@@ -90,8 +91,8 @@ async fn periods_expire_by_age_and_size() {
     let database = Database::new(MemoryEngine::new());
     let trace = TraceStore::new(database.clone());
     let keep = Retention { age: 720 * HOUR, octets: u64::MAX };
-    let (old, new) =
-        (traced(start(), "accepted", &[sender("a@a.example")]), traced(start().plus(9 * HOUR), "x", &[]));
+    let old = traced(start(), "accepted", &[sender("a@a.example")]);
+    let new = traced(start().plus(9 * HOUR), "x", &[]);
     trace.add(std::slice::from_ref(&old)).await.expect("added");
     database.advance_clock(719 * HOUR).await.expect("set");
     trace.add(std::slice::from_ref(&new)).await.expect("added");
@@ -116,7 +117,8 @@ async fn periods_expire_by_age_and_size() {
 async fn scope_merges_its_terms_and_reads_earlier_periods() {
     let database = Database::new(MemoryEngine::new());
     let trace = TraceStore::new(database.clone());
-    let (mut all, mut own) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut own = Vec::new();
     for number in 0..1500u32 {
         let party = || Term::Party("ann@a.example".into());
         let terms = match number % 5 {
@@ -132,9 +134,10 @@ async fn scope_merges_its_terms_and_reads_earlier_periods() {
     own.reverse();
     let list = async |before| {
         let terms = vec![recipient("ann@a.example"), Term::Party("ann@a.example".into())];
-        let (scope, search) =
-            (Scope { terms, earlier_terms: Vec::new() }, Search { before, ..Search::default() });
-        let (mut search, mut ids) = (trace.search_within(scope, search).await.expect("started"), Vec::new());
+        let scope = Scope { terms, earlier_terms: Vec::new() };
+        let search = Search { before, ..Search::default() };
+        let mut search = trace.search_within(scope, search).await.expect("started");
+        let mut ids = Vec::new();
         while let Some(id) = search.next_entry().await.expect("read") {
             ids.push(id);
         }

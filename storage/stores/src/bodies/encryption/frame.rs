@@ -157,7 +157,8 @@ mod tests {
         let domain = DomainKey::random();
         let (key, wrapped) = domain.new_body_key(BODY);
         let mut sealer = Sealer::new(key);
-        let (mut out, mut lengths) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut lengths = Vec::new();
         let count = frame_count(plain.len() as u64);
         for number in 0..count {
             let start = number * FRAME_OCTETS;
@@ -168,7 +169,8 @@ mod tests {
     }
 
     fn open_all(key: &BodyKey, sealed: &[u8], lengths: &[u32], size: u64) -> Result<Vec<u8>> {
-        let (mut plain, mut at) = (Vec::new(), 0);
+        let mut plain = Vec::new();
+        let mut at = 0;
         for (number, length) in lengths.iter().enumerate() {
             let frame = FrameNumber { number: number as u32, last: number + 1 == lengths.len() };
             let end = at + *length as usize;

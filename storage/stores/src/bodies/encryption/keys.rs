@@ -202,7 +202,8 @@ mod tests {
 
     #[test]
     fn body_key_unwraps_only_with_its_domain_key() {
-        let (domain, other) = (DomainKey::random(), DomainKey::random());
+        let domain = DomainKey::random();
+        let other = DomainKey::random();
         let (_, wrapped) = domain.new_body_key(BodyId([3; 16]));
         assert!(domain.open_body_key(BodyId([3; 16]), &wrapped).is_ok());
         assert!(matches!(other.open_body_key(BodyId([3; 16]), &wrapped), Err(Error::Corrupt(_))));

@@ -49,7 +49,9 @@ impl BodyStore {
             let mut ids = page.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<Vec<_>>>()?;
             while !ids.is_empty() {
                 let run = self.inner.db.run(async |tx| {
-                    let (begun, mut removed, mut count) = (Instant::now(), 0, 0);
+                    let begun = Instant::now();
+                    let mut removed = 0;
+                    let mut count = 0;
                     for id in ids.iter().take_while(|_| begun.elapsed() < BODIES_BATCH_TIME) {
                         count += 1;
                         match remove_unreferenced(tx, *id, delay).await {

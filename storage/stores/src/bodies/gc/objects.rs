@@ -28,7 +28,8 @@ impl BodyStore {
         memory: &mut GcState,
         pass: &mut DeletionPass<'_>,
     ) -> Result<()> {
-        let (mut left, mut tidied) = (ObjectName::keys(), HashMap::new());
+        let mut left = ObjectName::keys();
+        let mut tidied = HashMap::new();
         loop {
             let page = self.page(&left).await?;
             let Some((last, _)) = page.last() else { break };
@@ -36,7 +37,7 @@ impl BodyStore {
             let pending: Vec<_> = page.iter().filter_map(unsettled).collect();
             for (name, upload) in pending.iter().copied() {
                 let last = memory.tidied.get(&name).copied();
-                let settled = self.process_pending((name, upload), last, pass).await;
+                let settled = self.process_pending(name, upload, last, pass).await;
                 let last = settled.unwrap_or_else(|error| {
                     tracing::warn!(object = %name.path(), %error, "processing a pending object failed, will be retried");
                     None
@@ -55,7 +56,8 @@ impl BodyStore {
     /// value of `last` for the next run, or `None` if the next run does not need that time.
     async fn process_pending(
         &self,
-        (name, upload): (ObjectName, PendingObject),
+        name: ObjectName,
+        upload: PendingObject,
         last: Option<Instant>,
         pass: &mut DeletionPass<'_>,
     ) -> Result<Option<Instant>> {

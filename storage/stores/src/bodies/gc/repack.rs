@@ -22,7 +22,7 @@ enum SegmentLiveness {
     /// Leave the segment alone: it has enough live data, no longer exists, or is still being packed.
     Nothing,
     /// The segment had no live bodies and is now scheduled for deletion.
-    Doomed,
+    PendingDeletion,
     /// Repack the segment: only these bodies are live.
     Sparse(Vec<BodyId>),
 }
@@ -34,8 +34,10 @@ impl BodyStore {
         memory: &mut GcState,
         collected: &mut GcTotals,
     ) -> Result<()> {
-        let (mut left, mut sparse, mut known) = (keys::all_waste(), Vec::new(), HashMap::new());
-        let mut gathering = SegmentDraft::new();
+        let mut left = keys::all_waste();
+        let mut sparse = Vec::new();
+        let mut known = HashMap::new();
+        let mut draft = SegmentDraft::new();
         loop {
             let page = self.page(&left).await?;
             let Some((last, _)) = page.last() else { break };
@@ -58,14 +60,14 @@ impl BodyStore {
                     SegmentLiveness::Nothing => {
                         known.insert(segment, waste);
                     }
-                    SegmentLiveness::Doomed => collected.pending_deletion += 1,
+                    SegmentLiveness::PendingDeletion => collected.pending_deletion += 1,
                     // Repacking is skipped while the object store is unavailable: each run would read the
                     // bodies again, but could not write them.
                     SegmentLiveness::Sparse(_) if self.inner.objects.is_away() => {}
                     SegmentLiveness::Sparse(_) if self.has_lagging_standby().await? => {}
                     SegmentLiveness::Sparse(bodies) => {
                         sparse.push(segment);
-                        if let Err(error) = self.copy_live_bodies(segment, &bodies, &mut gathering).await {
+                        if let Err(error) = self.copy_live_bodies(segment, &bodies, &mut draft).await {
                             tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "repacking a segment failed");
                         }
                     }
@@ -74,10 +76,10 @@ impl BodyStore {
         }
         // Replacing the map drops the entries of segments that no longer exist.
         memory.segments = known;
-        self.write_segment(gathering).await?;
+        self.write_segment(draft).await?;
         for segment in sparse {
             collected.rewritten += 1;
-            if let SegmentLiveness::Doomed = self.look(segment).await? {
+            if let SegmentLiveness::PendingDeletion = self.look(segment).await? {
                 collected.pending_deletion += 1;
             }
         }
@@ -95,10 +97,11 @@ impl BodyStore {
         &self,
         segment: SegmentId,
         bodies: &[BodyId],
-        gathering: &mut SegmentDraft,
+        draft: &mut SegmentDraft,
     ) -> Result<()> {
         for ids in bodies.chunks(BODIES_BATCH) {
-            let (mut tx, mut begun) = (self.inner.db.begin(), Instant::now());
+            let mut tx = self.inner.db.begin();
+            let mut begun = Instant::now();
             let mut living = Vec::with_capacity(ids.len());
             for id in ids {
                 if begun.elapsed() >= BODIES_BATCH_TIME {
@@ -121,9 +124,9 @@ impl BodyStore {
                     continue;
                 }
                 let body = PackableBody { id, record, owners, parts: vec![sealed] };
-                gathering.push(PackedFrom::Packed(segment, offset), body);
-                if self.is_full(gathering) {
-                    self.write_segment(std::mem::replace(gathering, SegmentDraft::new())).await?;
+                draft.push(PackedFrom::Packed(segment, offset), body);
+                if self.is_full(draft) {
+                    self.write_segment(std::mem::replace(draft, SegmentDraft::new())).await?;
                 }
             }
         }
@@ -157,7 +160,8 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
     if tx.get(&name.key()).await?.is_some() {
         return Ok(SegmentLiveness::Nothing);
     }
-    let (mut bodies, mut live_octets) = (Vec::new(), 0);
+    let mut bodies = Vec::new();
+    let mut live_octets = 0;
     let mut reader = tx.range(keys::segment_bodies(segment), RangeOptions::default());
     while let Some((key, value)) = reader.next().await? {
         bodies.push(keys::segment_body_of(&key)?);
@@ -168,7 +172,7 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
         tx.clear(keys::segment(segment));
         tx.clear(keys::garbage_octets(segment));
         schedule_deletion(tx, name, delay).await?;
-        return Ok(SegmentLiveness::Doomed);
+        return Ok(SegmentLiveness::PendingDeletion);
     }
     let record = SegmentRecord::decode(&value)?;
     Ok(if live_octets * 2 < record.body_octets {

@@ -35,20 +35,34 @@ pub(super) struct RemoteBucket {
     pub(super) requests: usize,
 }
 
+/// Limits of the requests to a remote service.
+#[derive(Clone, Copy)]
+pub(super) struct RequestLimits {
+    /// Timeout of a request, not including the time allowed for transferring its data.
+    pub(super) timeout: Duration,
+    /// Maximum number of concurrent requests.
+    pub(super) requests: usize,
+}
+
 impl Bucket {
-    /// Wraps a bucket of a remote service. `limits` holds the timeout and the limit on concurrent requests.
+    /// Wraps a bucket of a remote service.
     pub(super) fn remote<S>(
         store: S,
         prefix: Path,
         meter: Arc<RequestMetrics>,
         name: String,
-        limits: (Duration, usize),
+        limits: RequestLimits,
     ) -> Self
     where
         S: ObjectStore + MultipartStore,
     {
         let store = Arc::new(store);
-        let remote = RemoteBucket { name, multipart: store.clone(), timeout: limits.0, requests: limits.1 };
+        let remote = RemoteBucket {
+            name,
+            multipart: store.clone(),
+            timeout: limits.timeout,
+            requests: limits.requests,
+        };
         Self { store, prefix, meter, remote: Some(remote), shared_folder: None }
     }
 
@@ -80,7 +94,8 @@ impl Bucket {
 
 impl From<Arc<dyn ObjectStore>> for Bucket {
     fn from(store: Arc<dyn ObjectStore>) -> Self {
-        let (prefix, meter) = (Path::default(), Arc::default());
+        let prefix = Path::default();
+        let meter = Arc::default();
         Self { store, prefix, meter, remote: None, shared_folder: None }
     }
 }

@@ -156,7 +156,9 @@ impl CapabilityTest<'_> {
     }
 
     async fn uploads(&self) -> Result<(), Failure> {
-        let (objects, path, store) = (self.objects, self.parts(), self.multipart);
+        let objects = self.objects;
+        let path = self.parts();
+        let store = self.multipart;
         let id = objects.retried(0, || store.create_multipart(&path)).await?;
         let mut sent = Vec::new();
         for (number, part) in

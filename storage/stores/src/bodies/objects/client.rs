@@ -32,7 +32,7 @@ const MIN_OCTETS_PER_SECOND: u64 = 1 << 20;
 /// Client of the object store that retries failed requests.
 pub struct ObjectClient {
     pub(super) bucket: Bucket,
-    pub(super) patience: Duration,
+    pub(super) timeouts: Duration,
     pub(super) presence: CircuitBreaker,
     pub(super) guard: OwnershipCheck,
     permits: Semaphore,
@@ -41,12 +41,12 @@ pub struct ObjectClient {
 impl ObjectClient {
     /// Creates a client. `claim` describes the expected ownership marker of a shared bucket. The client
     /// checks the marker before it sends any other request. If `claim` is `None`, the check is skipped.
-    pub fn new(bucket: Bucket, patience: Duration, claim: Option<ExpectedOwner>) -> Arc<Self> {
+    pub fn new(bucket: Bucket, timeouts: Duration, claim: Option<ExpectedOwner>) -> Arc<Self> {
         let claim = claim.filter(|_| bucket.is_shared());
         let permits = bucket.remote.as_ref().map_or(Semaphore::MAX_PERMITS, |remote| remote.requests);
         Arc::new(Self {
             bucket,
-            patience,
+            timeouts,
             presence: CircuitBreaker::default(),
             guard: OwnershipCheck::new(claim),
             permits: Semaphore::new(permits),
@@ -101,7 +101,8 @@ impl ObjectClient {
     pub(crate) async fn put(&self, name: ObjectName, payload: PutPayload) -> Result<()> {
         self.ensure_owned().await?;
         self.ensure_mounted().await?;
-        let (path, octets) = (self.at(&name.path()), payload.content_length() as u64);
+        let path = self.at(&name.path());
+        let octets = payload.content_length() as u64;
         self.write(octets, || self.store().put(&path, payload.clone())).await?;
         self.ensure_mounted().await
     }
@@ -229,8 +230,8 @@ impl ObjectClient {
     where
         F: Future<Output = object_store::Result<T>>,
     {
-        let end = Instant::now() + self.patience + time_of(octets);
-        let is_patient = is_patient && self.patience > Duration::ZERO;
+        let end = Instant::now() + self.timeouts + time_of(octets);
+        let is_patient = is_patient && self.timeouts > Duration::ZERO;
         let mut backoff = BACKOFF;
         loop {
             match self.attempt(octets, request()).await {

@@ -40,8 +40,11 @@ pub(super) struct Completion<'a> {
 impl Completion<'_> {
     /// Returns once the object exists.
     pub(super) async fn run(self) -> Result<()> {
-        let (begun, mut backoff, mut pause) = (Instant::now(), BACKOFF, self.first_pause());
-        let (mut requests, mut sent) = (FuturesUnordered::new(), 0);
+        let begun = Instant::now();
+        let mut backoff = BACKOFF;
+        let mut pause = self.first_pause();
+        let mut requests = FuturesUnordered::new();
+        let mut sent = 0;
         loop {
             requests.push(self.store.complete_multipart(self.path, self.id, self.parts.to_vec()));
             sent += 1;
@@ -64,7 +67,7 @@ impl Completion<'_> {
             }
             match failed {
                 Some(error) => {
-                    let is_patient = begun.elapsed() + backoff.longest_delay() < self.objects.patience;
+                    let is_patient = begun.elapsed() + backoff.longest_delay() < self.objects.timeouts;
                     if !is_retryable(&error) || !is_patient {
                         return if sent > 1 { self.await_object(error).await } else { Err(error) };
                     }
@@ -84,7 +87,8 @@ impl Completion<'_> {
     /// accepted an earlier request. In that case it answers later requests with "unknown upload", and the
     /// object still appears once the parts are joined.
     async fn await_object(&self, error: E) -> Result<()> {
-        let (begun, mut backoff) = (Instant::now(), JOINING_BACKOFF);
+        let begun = Instant::now();
+        let mut backoff = JOINING_BACKOFF;
         while begun.elapsed() <= JOINING_TIMEOUT {
             tokio::time::sleep(backoff.next_delay()).await;
             if self.objects.size_at(self.path).await.ok().flatten() == Some(self.octets) {

@@ -12,6 +12,7 @@ use object_store::{BackoffConfig, Certificate, ClientOptions, RetryConfig};
 use sterna_storage_types::{Error, Result};
 
 use super::bucket::Bucket;
+use super::bucket::RequestLimits;
 use super::config::{BucketConfig, BucketKind, Credentials};
 use super::credentials::{ReloadingKeyFile, from_env, from_file, key_pair};
 use super::metrics::{MeteredConnector, RequestMetrics};
@@ -61,7 +62,7 @@ impl Bucket {
         let meter = Arc::<RequestMetrics>::default();
         let connector = MeteredConnector { meter: meter.clone() };
         let name = format!("{} bucket {:?}", kind_name(config.kind), config.bucket);
-        let limits = (config.timeout, config.requests);
+        let limits = RequestLimits { timeout: config.timeout, requests: config.requests };
         match config.kind {
             BucketKind::S3 => {
                 let store = s3(config)?.with_http_connector(connector).build();

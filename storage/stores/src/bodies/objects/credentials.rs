@@ -40,7 +40,8 @@ pub(super) fn from_file(path: &Path) -> Result<Secrets> {
 }
 
 fn parsed(text: &str) -> Secrets {
-    let (mut secrets, mut counts) = (Secrets::new(), true);
+    let mut secrets = Secrets::new();
+    let mut counts = true;
     for line in text.lines().map(str::trim) {
         if let Some(section) = line.strip_prefix('[') {
             counts = section.trim_end_matches(']').trim() == "default";

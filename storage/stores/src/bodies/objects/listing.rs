@@ -71,7 +71,8 @@ impl Listing<'_> {
             self.objects.ensure_readable().await?;
         }
         loop {
-            let (objects, folder) = (self.objects, &self.folder);
+            let objects = self.objects;
+            let folder = &self.folder;
             let pages = self.pages.get_or_insert_with(|| match &self.listed {
                 Listed::UpTo(Some(last)) => objects.store().list_with_offset(Some(folder), last),
                 Listed::UpTo(None) | Listed::Names(_) => objects.store().list(Some(folder)),
@@ -89,8 +90,8 @@ impl Listing<'_> {
                     }
                 }
                 Err(error) => {
-                    let patience = objects.patience;
-                    let end = *self.patient_until.get_or_insert_with(|| Instant::now() + patience);
+                    let timeouts = objects.timeouts;
+                    let end = *self.patient_until.get_or_insert_with(|| Instant::now() + timeouts);
                     if !is_retryable(&error) || Instant::now() + self.backoff.longest_delay() >= end {
                         return Err(into_storage_error(error));
                     }

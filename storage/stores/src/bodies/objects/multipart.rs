@@ -57,7 +57,8 @@ impl ObjectClient {
     pub async fn abort_parts(&self, name: ObjectName, id: &[u8]) -> Result<()> {
         let Some(remote) = &self.bucket.remote else { return Ok(()) };
         self.ensure_owned().await?;
-        let (path, id) = (self.at(&name.path()), String::from_utf8_lossy(id).into_owned());
+        let path = self.at(&name.path());
+        let id = String::from_utf8_lossy(id).into_owned();
         let aborted = self.retried(0, || remote.multipart.abort_multipart(&path, &id)).await;
         match aborted {
             // Services report an unknown upload in many ways (not found, forbidden, bad request), so these
@@ -83,7 +84,8 @@ struct UnclaimedUpload {
 impl Drop for UnclaimedUpload {
     fn drop(&mut self) {
         let Some(id) = self.id.take() else { return };
-        let (store, path) = (self.store.clone(), std::mem::take(&mut self.path));
+        let store = self.store.clone();
+        let path = std::mem::take(&mut self.path);
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
             if let Err(error) = store.abort_multipart(&path, &id).await {
@@ -125,7 +127,10 @@ impl MultipartWrite {
         let objects = self.objects.clone();
         match &mut self.handle {
             Handle::ById { store, id, next, .. } => {
-                let (store, id, path, number) = (store.clone(), id.clone(), self.path.clone(), *next);
+                let store = store.clone();
+                let id = id.clone();
+                let path = self.path.clone();
+                let number = *next;
                 *next += 1;
                 Box::pin(async move {
                     let part = || store.put_part(&path, &id, number, payload.clone());

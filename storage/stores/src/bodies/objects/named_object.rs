@@ -12,7 +12,8 @@ impl ObjectClient {
     /// Writes an object. It is durable when this returns.
     pub async fn put_named(&self, name: &Path, content: Bytes) -> Result<()> {
         self.ensure_owned().await?;
-        let (path, octets) = (self.at(name), content.len() as u64);
+        let path = self.at(name);
+        let octets = content.len() as u64;
         self.write(octets, || self.store().put(&path, content.clone().into())).await.map(drop)
     }
 

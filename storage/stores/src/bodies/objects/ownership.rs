@@ -130,7 +130,8 @@ impl ObjectClient {
             );
             return Err(Error::Unavailable(text.into()));
         }
-        let (path, mark) = (self.at(&Path::from(NAME)), Bytes::from(format!("{START}{cluster}\n")));
+        let path = self.at(&Path::from(NAME));
+        let mark = Bytes::from(format!("{START}{cluster}\n"));
         let put = self.retried(0, || self.store().put(&path, mark.clone().into())).await;
         put.map_err(|error| self.trouble("written to", error))?;
         let found = self.mark().await?.unwrap_or_default();
@@ -174,7 +175,8 @@ impl ObjectClient {
 
     fn trouble(&self, what: &str, error: E) -> Error {
         if let Some(setting) = rejected_setting(&error) {
-            let (name, said) = (self.bucket.name(), in_one_line(&error));
+            let name = self.bucket.name();
+            let said = in_one_line(&error);
             return Error::Invalid(format!("{name} cannot be {what}: {setting}: {said}").into());
         }
         match error {

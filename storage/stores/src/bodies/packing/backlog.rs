@@ -28,7 +28,8 @@ pub struct PackBacklog {
 impl BodyStore {
     /// Counts all staged bodies. This reads the whole index of staged bodies.
     pub async fn pack_backlog(&self) -> Result<PackBacklog> {
-        let (mut waiting, mut left) = (PackBacklog::default(), keys::all_staged());
+        let mut waiting = PackBacklog::default();
+        let mut left = keys::all_staged();
         loop {
             let page = self.page(&left).await?;
             let Some((last, _)) = page.last() else { return Ok(waiting) };
@@ -46,7 +47,8 @@ impl BodyStore {
     /// Returns whether at least `wanted` octets are staged. Stops reading once that many are counted.
     pub(in crate::bodies) async fn is_staged(&self, wanted: u64) -> Result<bool> {
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let (mut tx, mut octets) = (self.inner.db.begin(), 0u64);
+        let mut tx = self.inner.db.begin();
+        let mut octets = 0u64;
         let mut staged = tx.range(keys::all_staged(), options);
         while let Some((_, value)) = staged.next().await? {
             octets += keys::staged_octets(&value);
@@ -62,7 +64,8 @@ impl BodyStore {
     pub(in crate::bodies) async fn staged_page(&self, left: &mut KeyRange) -> Result<Vec<PackableBody>> {
         let options = RangeOptions { limit: Some(BODIES_BATCH), snapshot: true, ..RangeOptions::default() };
         let mut staged = self.inner.db.begin().range(left.clone(), options).collect().await?;
-        let (seen, begun) = (staged.len(), self.begun_within_a_segment(&staged));
+        let seen = staged.len();
+        let begun = self.begun_within_a_segment(&staged);
         staged.truncate(begun);
         left.begin = match staged.last() {
             Some((last, _)) if begun < seen || seen == BODIES_BATCH => KeyRange::key(last).end,
@@ -91,7 +94,8 @@ impl BodyStore {
 
     /// Reads these bodies one after another, in one transaction.
     async fn find_staged(&self, ids: &[BodyId]) -> Result<Vec<PackableBody>> {
-        let (mut tx, mut found) = (self.inner.db.begin(), Vec::with_capacity(ids.len()));
+        let mut tx = self.inner.db.begin();
+        let mut found = Vec::with_capacity(ids.len());
         let references = few_references(&mut tx, ids).await?;
         for id in ids {
             match self.found(&mut tx, *id, references.as_deref()).await {

@@ -104,8 +104,10 @@ impl BodyStore {
         // Check first that the object store is available. A failed upload would be recorded as abandoned, and
         // garbage collection would then repeat the deletion of its object for a day.
         self.inner.objects.ensure_available().await?;
-        let (mut packed, mut left) = (PackTotals::default(), keys::all_staged());
-        let (mut gathering, mut failed) = (SegmentDraft::new(), Vec::new());
+        let mut packed = PackTotals::default();
+        let mut left = keys::all_staged();
+        let mut draft = SegmentDraft::new();
+        let mut failed = Vec::new();
         loop {
             let found = self.staged_page(&mut left).await?;
             if found.is_empty() && left.is_empty() {
@@ -124,34 +126,34 @@ impl BodyStore {
                     }
                     continue;
                 }
-                if gathering.sources.is_empty() {
+                if draft.sources.is_empty() {
                     // Growing step by step would copy the segment several times. The last body and the footer
                     // exceed the target size.
                     let target = self.inner.config.segment_octets;
-                    gathering.builder = Builder::new(target + target / 4);
+                    draft.builder = Builder::new(target + target / 4);
                 }
-                gathering.push(PackedFrom::Staged, body);
-                if self.is_full(&gathering) {
-                    let full = std::mem::replace(&mut gathering, SegmentDraft::new());
+                draft.push(PackedFrom::Staged, body);
+                if self.is_full(&draft) {
+                    let full = std::mem::replace(&mut draft, SegmentDraft::new());
                     packed.add(self.write_segment(full).await?);
                 }
             }
         }
-        packed.add(self.write_segment(gathering).await?);
+        packed.add(self.write_segment(draft).await?);
         failed.into_iter().next().map_or(Ok(packed), Err)
     }
 
-    pub(in crate::bodies) fn is_full(&self, gathering: &SegmentDraft) -> bool {
-        gathering.builder.is_full() || gathering.builder.body_octets() >= self.inner.config.segment_octets
+    pub(in crate::bodies) fn is_full(&self, draft: &SegmentDraft) -> bool {
+        draft.builder.is_full() || draft.builder.body_octets() >= self.inner.config.segment_octets
     }
 
     /// Writes a segment, and changes the records of its bodies to point to it.
-    pub(in crate::bodies) async fn write_segment(&self, gathering: SegmentDraft) -> Result<PackTotals> {
-        if gathering.sources.is_empty() {
+    pub(in crate::bodies) async fn write_segment(&self, draft: SegmentDraft) -> Result<PackTotals> {
+        if draft.sources.is_empty() {
             return Ok(PackTotals::default());
         }
-        let (segment, octets, entries) = self.put_segment(gathering.builder).await?;
-        self.switch_locations(segment, octets, &entries, &gathering.sources).await
+        let (segment, octets, entries) = self.put_segment(draft.builder).await?;
+        self.switch_locations(segment, octets, &entries, &draft.sources).await
     }
 
     /// Records in the metadata that an upload has started, then writes the segment's object. The object is
@@ -220,8 +222,10 @@ impl BodyStore {
     /// Writes the object of a body that is stored in pieces. Returns `false` if a piece is missing.
     async fn stream_pieces(&self, name: ObjectName, entry: &SegmentEntry) -> Result<bool> {
         let mut upload = ObjectUpload::begin(self.clone(), name).await?;
-        let (total, step) = (entry.header.sealed_octets(), (BODY_PIECES_BATCH * BODY_PIECE_OCTETS) as u64);
-        let (mut sealed, mut at) = (Vec::new(), 0);
+        let total = entry.header.sealed_octets();
+        let step = (BODY_PIECES_BATCH * BODY_PIECE_OCTETS) as u64;
+        let mut sealed = Vec::new();
+        let mut at = 0;
         while at < total {
             let end = total.min(at + step);
             match self.sealed(entry.id, &BodyLocation::Pieces, at..end).await {
@@ -255,7 +259,8 @@ impl BodyStore {
         let mut packed = PackTotals { segments: 1, ..PackTotals::default() };
         let mut switched = 0;
         while switched < entries.len() {
-            let (entries_left, sources_left) = (&entries[switched..], &sources[switched..]);
+            let entries_left = &entries[switched..];
+            let sources_left = &sources[switched..];
             let (pointed, count) = self
                 .inner
                 .db
@@ -308,7 +313,8 @@ async fn point_batch(
     if !is_uploading(tx, ObjectName::Segment(segment)).await? {
         return Err(Error::Unavailable("packing took too long, and its segment was abandoned".into()));
     }
-    let (mut packed, mut count) = (PackTotals::default(), 0);
+    let mut packed = PackTotals::default();
+    let mut count = 0;
     for (entry, source) in entries.iter().zip(sources).take(BODIES_BATCH) {
         if count > 0 && begun.elapsed() >= BODIES_BATCH_TIME {
             break;

@@ -199,7 +199,8 @@ impl BodyStore {
             bodies: if is_local { BODIES_LOCAL_BATCH } else { BODIES_BATCH },
             octets: if overlaps { ahead_octets / 2 } else { ahead_octets },
         };
-        let (bodies, ready) = (self.clone(), Vec::new().into_iter());
+        let bodies = self.clone();
+        let ready = Vec::new().into_iter();
         let read = BatchRead { bodies, ids, started: 0, limit, admission, overlaps, ready, following: None };
         stream::unfold(read, |mut read| async move { read.next().await.map(|outcome| (outcome, read)) })
     }
@@ -209,7 +210,8 @@ impl BodyStore {
         let ids = &ids[..ids.len().min(limit.bodies)];
         let mut outcomes = Vec::with_capacity(ids.len());
         let mut packed: BTreeMap<SegmentId, Vec<Opened>> = BTreeMap::new();
-        let (mut octets, mut tx) = (0, self.inner.db.begin());
+        let mut octets = 0;
+        let mut tx = self.inner.db.begin();
         for (at, id) in ids.iter().copied().enumerate() {
             // Yields to other tasks of this thread, because reading cached bodies never suspends this task.
             tokio::task::coop::consume_budget().await;

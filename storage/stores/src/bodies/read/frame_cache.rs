@@ -39,7 +39,8 @@ impl Scanned {
         }
         // The last bits of an id are random.
         let position = u128::from_be_bytes(id.0) as usize % SCANNED_BITS;
-        let (word, bit) = (&mut self.bits[position / 64], 1 << (position % 64));
+        let word = &mut self.bits[position / 64];
+        let bit = 1 << (position % 64);
         let was_set = *word & bit != 0;
         *word |= bit;
         self.count += usize::from(!was_set);
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn scan_caches_body_at_second_read() {
-        let (cache, id) = (FrameCache::new(1 << 20), BodyId::random());
+        let cache = FrameCache::new(1 << 20);
+        let id = BodyId::random();
         let frame = Frame { plain: Bytes::from_static(b"text"), last: true };
         cache.offer(id, &frame, Admission::SecondRead);
         assert_eq!(cache.whole(id), None);

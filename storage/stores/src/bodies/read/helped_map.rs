@@ -73,7 +73,8 @@ mod tests {
 
     #[tokio::test]
     async fn owner_does_not_wait_for_stalled_helper() {
-        let (owner, meeting) = (current().id(), Arc::new(Barrier::new(2)));
+        let owner = current().id();
+        let meeting = Arc::new(Barrier::new(2));
         let items = (0..100).map(|number| (number, owner, Arc::clone(&meeting))).collect();
         let map = HelpedMap::new(items, |(number, owner, meeting): &(u32, ThreadId, Arc<Barrier>)| {
             if current().id() != *owner {

@@ -106,7 +106,8 @@ impl BodyStore {
 /// Reads sealed octets of a body that is stored in pieces. Fails with `NotFound` if pieces are missing.
 async fn pieces(tx: &mut Transaction, id: BodyId, range: Range<u64>) -> Result<Bytes> {
     let piece = BODY_PIECE_OCTETS as u64;
-    let (first, end) = (range.start / piece, u64::from(piece_count(range.end)));
+    let first = range.start / piece;
+    let end = u64::from(piece_count(range.end));
     let keys = KeyRange::new(keys::piece(id, first as u32), keys::piece(id, end as u32));
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     let mut octets = BytesMut::with_capacity(((end - first) * piece) as usize);
@@ -270,7 +271,8 @@ impl RangeRead {
     ) -> Self {
         let frame = FRAME_OCTETS as u64;
         let frames = (range.start / frame) as u32..range.end.div_ceil(frame) as u32;
-        let (place, ready) = (stored.place.clone(), VecDeque::new());
+        let place = stored.place.clone();
+        let ready = VecDeque::new();
         Self { bodies, id, place, stored, range, frames, ready, ahead_octets }
     }
 

@@ -73,7 +73,8 @@ pub(crate) fn encode_footer<'a>(entries: impl ExactSizeIterator<Item = &'a Segme
     for entry in entries {
         entry.encode(&mut out);
     }
-    let (length, crc) = (out.len() as u32, crc32c::crc32c(&out));
+    let length = out.len() as u32;
+    let crc = crc32c::crc32c(&out);
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(&count.to_be_bytes());
     out.extend_from_slice(&crc.to_be_bytes());

@@ -80,11 +80,11 @@ impl Fixture {
 
     /// Creates a fixture with an object store that can be made to fail.
     pub async fn with_faults(config: BodyStoreConfig) -> (Self, Arc<faults::Switch>) {
-        let mut house = Self::new().await;
+        let mut fixture = Self::new().await;
         let switch = Arc::<faults::Switch>::default();
-        house.objects = Arc::new(faults::Faulty { inner: house.objects, switch: switch.clone() });
-        house.bodies = Self::open(&house.db, &house.objects, config).await;
-        (house, switch)
+        fixture.objects = Arc::new(faults::Faulty { inner: fixture.objects, switch: switch.clone() });
+        fixture.bodies = Self::open(&fixture.db, &fixture.objects, config).await;
+        (fixture, switch)
     }
 
     /// Returns the files that contain bodies.

@@ -39,19 +39,19 @@ struct Model {
 }
 
 impl Model {
-    async fn run(&mut self, house: &Fixture, step: Step) {
+    async fn run(&mut self, fixture: &Fixture, step: Step) {
         self.next += 1;
         match step {
             Step::Put { length } => {
                 let octets = noise(u64::from(self.next), length);
-                let id = house.put(&octets, owner(self.next)).await;
+                let id = fixture.put(&octets, owner(self.next)).await;
                 self.bodies.insert(id, octets);
                 self.references.insert((id, self.next));
             }
             Step::Share { body } => {
                 let Some((id, _)) = self.picked(body) else { return };
-                let shared = house.db.run(async |tx| {
-                    house.bodies.add_reference(tx, id, owner(self.next));
+                let shared = fixture.db.run(async |tx| {
+                    fixture.bodies.add_reference(tx, id, owner(self.next));
                     Ok(())
                 });
                 shared.await.expect("committed");
@@ -59,12 +59,12 @@ impl Model {
             }
             Step::Drop { reference } => {
                 let Some((id, uid)) = self.picked(reference) else { return };
-                house.drop_reference(id, owner(uid)).await;
+                fixture.drop_reference(id, owner(uid)).await;
                 self.references.remove(&(id, uid));
             }
-            Step::Pack => drop(house.bodies.pack_once().await.expect("packs")),
-            Step::Collect => drop(house.bodies.run_gc().await.expect("collects")),
-            Step::Verify => assert_eq!(house.verify().await, []),
+            Step::Pack => drop(fixture.bodies.pack_once().await.expect("packs")),
+            Step::Collect => drop(fixture.bodies.run_gc().await.expect("collects")),
+            Step::Verify => assert_eq!(fixture.verify().await, []),
         }
     }
 
@@ -73,10 +73,10 @@ impl Model {
         (count > 0).then(|| *self.references.iter().nth(index.index(count)).expect("index is in range"))
     }
 
-    async fn check(&self, house: &Fixture) {
-        house.settle().await;
-        assert_eq!(house.verify().await, []);
-        let bodies = house.reopened().await;
+    async fn check(&self, fixture: &Fixture) {
+        fixture.settle().await;
+        assert_eq!(fixture.verify().await, []);
+        let bodies = fixture.reopened().await;
         for (id, octets) in &self.bodies {
             let opened = bodies.open_body(*id).await;
             if self.references.iter().any(|(body, _)| body == id) {
@@ -98,17 +98,17 @@ proptest! {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime.block_on(async {
             let config = BodyStoreConfig { segment_octets: 50_000, ..config() };
-            let house = if on_disk { Fixture::on_disk(config).await } else { Fixture::with(config).await };
+            let fixture = if on_disk { Fixture::on_disk(config).await } else { Fixture::with(config).await };
             let mut model = Model::default();
             for step in steps {
-                model.run(&house, step).await;
+                model.run(&fixture, step).await;
             }
-            model.check(&house).await;
+            model.check(&fixture).await;
             for (id, uid) in std::mem::take(&mut model.references) {
-                house.drop_reference(id, owner(uid)).await;
+                fixture.drop_reference(id, owner(uid)).await;
             }
-            model.check(&house).await;
-            assert_eq!(house.files().len(), 0);
+            model.check(&fixture).await;
+            assert_eq!(fixture.files().len(), 0);
         });
     }
 }

@@ -31,13 +31,14 @@ async fn workers_pack_and_delete_automatically() {
         upload_timeout: Duration::from_secs(60),
         ..config()
     };
-    let house = Fixture::with(config).await;
-    let (tasks, stop) = (tokio_util::task::TaskTracker::new(), tokio_util::sync::CancellationToken::new());
-    house.bodies.spawn_workers(&tasks, stop.clone());
-    let id = house.put(&noise(1, 60_000), owner(1)).await;
+    let fixture = Fixture::with(config).await;
+    let tasks = tokio_util::task::TaskTracker::new();
+    let stop = tokio_util::sync::CancellationToken::new();
+    fixture.bodies.spawn_workers(&tasks, stop.clone());
+    let id = fixture.put(&noise(1, 60_000), owner(1)).await;
     let until = async |files: usize| {
         let reached = async {
-            while house.files().len() != files {
+            while fixture.files().len() != files {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         };
@@ -46,36 +47,36 @@ async fn workers_pack_and_delete_automatically() {
             .expect("the workers pack and delete in time");
     };
     until(1).await;
-    house.drop_reference(id, owner(1)).await;
+    fixture.drop_reference(id, owner(1)).await;
     until(0).await;
     stop.cancel();
     tasks.close();
     tasks.wait().await;
-    assert!(house.db.begin().get(&keys::lease()).await.expect("reads").is_none(), "the lease was released");
+    assert!(fixture.db.begin().get(&keys::lease()).await.expect("reads").is_none(), "the lease was released");
 }
 
 #[tokio::test]
 async fn packer_counts_bodies_staged_by_other_nodes() {
-    let house = Fixture::with(BodyStoreConfig { segment_octets: 50_000, ..config() }).await;
-    assert!(!house.bodies.is_enough_staged().await.expect("reads"));
-    let other = house.reopened().await;
+    let fixture = Fixture::with(BodyStoreConfig { segment_octets: 50_000, ..config() }).await;
+    assert!(!fixture.bodies.is_enough_staged().await.expect("reads"));
+    let other = fixture.reopened().await;
     for uid in 1..=2 {
-        assert!(!house.bodies.is_enough_staged().await.expect("reads"), "{uid}");
+        assert!(!fixture.bodies.is_enough_staged().await.expect("reads"), "{uid}");
         let staged = other.write(DOMAIN, &noise(uid, 30_000)).await.expect("written");
-        house.commit(&staged, owner(uid as u32)).await.expect("committed");
+        fixture.commit(&staged, owner(uid as u32)).await.expect("committed");
     }
-    assert!(house.bodies.is_enough_staged().await.expect("reads"));
-    house.bodies.pack_once().await.expect("packs");
-    assert!(!house.bodies.is_enough_staged().await.expect("reads"));
+    assert!(fixture.bodies.is_enough_staged().await.expect("reads"));
+    fixture.bodies.pack_once().await.expect("packs");
+    assert!(!fixture.bodies.is_enough_staged().await.expect("reads"));
 }
 
 #[tokio::test]
 async fn packing_resumes_when_bucket_answers_again() {
-    let (house, switch) = Fixture::with_faults(BodyStoreConfig { cache_octets: 0, ..config() }).await;
-    let (bodies, (_leads, follows)) = (&house.bodies, watch::channel(true));
-    let packed = house.put(b"packed", owner(1)).await;
+    let (fixture, switch) = Fixture::with_faults(BodyStoreConfig { cache_octets: 0, ..config() }).await;
+    let (bodies, (_leads, follows)) = (&fixture.bodies, watch::channel(true));
+    let packed = fixture.put(b"packed", owner(1)).await;
     bodies.pack_once().await.expect("packs");
-    house.put(b"staged", owner(2)).await;
+    fixture.put(b"staged", owner(2)).await;
     let is_away = |writes, reads| {
         switch.away.store(writes, Ordering::SeqCst);
         switch.silent.store(reads, Ordering::SeqCst);
@@ -115,42 +116,43 @@ async fn packing_resumes_when_bucket_answers_again() {
 
 #[tokio::test]
 async fn corrupt_body_record_does_not_block_packing() {
-    let house = Fixture::new().await;
-    let (broken, whole) = (house.put(b"broken", owner(1)).await, house.put(b"whole", owner(2)).await);
-    let damage = house.db.run(async |tx| {
+    let fixture = Fixture::new().await;
+    let broken = fixture.put(b"broken", owner(1)).await;
+    let whole = fixture.put(b"whole", owner(2)).await;
+    let damage = fixture.db.run(async |tx| {
         tx.set(keys::body(broken), Bytes::from_static(b"?"));
         Ok(())
     });
     damage.await.expect("committed");
-    assert_eq!(house.bodies.pack_once().await.expect("packs").bodies, 1);
-    house.drop_reference(broken, owner(1)).await;
-    house.drop_reference(whole, owner(2)).await;
+    assert_eq!(fixture.bodies.pack_once().await.expect("packs").bodies, 1);
+    fixture.drop_reference(broken, owner(1)).await;
+    fixture.drop_reference(whole, owner(2)).await;
     for collected in [1, 0] {
-        assert_eq!(house.bodies.run_gc().await.expect("collects").bodies, collected);
+        assert_eq!(fixture.bodies.run_gc().await.expect("collects").bodies, collected);
     }
-    let left = house.bodies.page(&keys::candidates()).await.expect("reads");
+    let left = fixture.bodies.page(&keys::candidates()).await.expect("reads");
     assert_eq!(left.len(), 1, "the damaged body is checked again later");
 }
 
 #[tokio::test]
 async fn corrupt_segment_record_does_not_block_rewriting() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let mut living = Vec::new();
     for uid in [1, 3] {
-        living.push(house.put(b"living", owner(uid)).await);
-        let gone = house.put(&noise(uid.into(), 1_000), owner(uid + 1)).await;
-        house.bodies.pack_once().await.expect("packs");
-        house.drop_reference(gone, owner(uid + 1)).await;
+        living.push(fixture.put(b"living", owner(uid)).await);
+        let gone = fixture.put(&noise(uid.into(), 1_000), owner(uid + 1)).await;
+        fixture.bodies.pack_once().await.expect("packs");
+        fixture.drop_reference(gone, owner(uid + 1)).await;
     }
-    let damage = house.db.run(async |tx| {
-        let BodyLocation::Segment(segment, _) = house.bodies.record(tx, living[0]).await?.place else {
+    let damage = fixture.db.run(async |tx| {
+        let BodyLocation::Segment(segment, _) = fixture.bodies.record(tx, living[0]).await?.place else {
             panic!("the body is not in a segment")
         };
         tx.set(keys::segment(segment), Bytes::from_static(b"?"));
         Ok(())
     });
     damage.await.expect("committed");
-    assert_eq!(house.bodies.run_gc().await.expect("collects").rewritten, 1);
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 1);
 }
 
 #[tokio::test]
@@ -159,7 +161,8 @@ async fn staged_bodies_are_read_in_order_concurrently() {
     let [now, most] = [(); 2].map(|()| Arc::<AtomicUsize>::default());
     let seen = most.clone();
     let engine = InterceptedEngine::new(MemoryEngine::new(), move |call| {
-        let (now, most) = (now.clone(), seen.clone());
+        let now = now.clone();
+        let most = seen.clone();
         Box::pin(async move {
             if call == EngineCall::Get {
                 let place = now.fetch_add(1, Ordering::SeqCst) + 1;
@@ -175,17 +178,18 @@ async fn staged_bodies_are_read_in_order_concurrently() {
     });
     let folder = tempfile::tempdir().expect("a temporary folder");
     let segment_octets = 4 * PACKED_CONCURRENCY * OCTETS;
-    let house =
+    let fixture =
         Fixture::over(Database::new(engine), folder, BodyStoreConfig { segment_octets, ..config() }).await;
     let mut staged: Vec<BodyId> = Vec::new();
     for uid in 1..=10 * PACKED_CONCURRENCY as u32 {
-        staged.push(house.put(&noise(u64::from(uid), OCTETS), owner(uid)).await);
+        staged.push(fixture.put(&noise(u64::from(uid), OCTETS), owner(uid)).await);
     }
     staged.sort();
     most.store(0, Ordering::SeqCst);
-    let (mut left, mut read) = (keys::all_staged(), Vec::new());
+    let mut left = keys::all_staged();
+    let mut read = Vec::new();
     while !left.is_empty() {
-        let page = house.bodies.staged_page(&mut left).await.expect("reads");
+        let page = fixture.bodies.staged_page(&mut left).await.expect("reads");
         let octets = |body: &crate::bodies::packing::pack::PackableBody| {
             body.parts.iter().map(Bytes::len).sum::<usize>()
         };
@@ -203,10 +207,12 @@ async fn staged_bodies_are_read_in_order_concurrently() {
 async fn distant_node_packs_and_collects() {
     const BODIES: u32 = 300;
     let lifetime = TRANSACTION_LIFETIME / 50;
-    let (is_distant, begun) = (Arc::<AtomicBool>::default(), Arc::new(Mutex::new(Instant::now())));
+    let is_distant = Arc::<AtomicBool>::default();
+    let begun = Arc::new(Mutex::new(Instant::now()));
     let distant = is_distant.clone();
     let engine = InterceptedEngine::new(MemoryEngine::new(), move |call| {
-        let (is_distant, begun) = (distant.load(Ordering::SeqCst), begun.clone());
+        let is_distant = distant.load(Ordering::SeqCst);
+        let begun = begun.clone();
         Box::pin(async move {
             if !is_distant {
                 return Ok(());
@@ -221,65 +227,65 @@ async fn distant_node_packs_and_collects() {
         })
     });
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let house = Fixture::over(Database::new(engine), folder, config()).await;
+    let fixture = Fixture::over(Database::new(engine), folder, config()).await;
     let mut ids = Vec::new();
     for uid in 1..=BODIES {
-        ids.push(house.put(b"octets", owner(uid)).await);
+        ids.push(fixture.put(b"octets", owner(uid)).await);
     }
     is_distant.store(true, Ordering::SeqCst);
-    assert_eq!(house.bodies.pack_once().await.expect("packs").bodies, u64::from(BODIES));
+    assert_eq!(fixture.bodies.pack_once().await.expect("packs").bodies, u64::from(BODIES));
     is_distant.store(false, Ordering::SeqCst);
     for (id, uid) in ids.iter().zip(1..) {
-        house.drop_reference(*id, owner(uid)).await;
+        fixture.drop_reference(*id, owner(uid)).await;
     }
     is_distant.store(true, Ordering::SeqCst);
-    assert_eq!(house.bodies.run_gc().await.expect("collects").bodies, u64::from(BODIES));
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").bodies, u64::from(BODIES));
 }
 
 #[tokio::test]
 async fn staged_bodies_stay_readable_after_packing() {
-    let house = Fixture::with(BodyStoreConfig { segment_octets: 100_000, ..config() }).await;
+    let fixture = Fixture::with(BodyStoreConfig { segment_octets: 100_000, ..config() }).await;
     let mut bodies = Vec::new();
     for uid in 1..=40u32 {
         let octets = noise(u64::from(uid), uid as usize * 5000);
-        bodies.push((house.put(&octets, owner(uid)).await, octets));
+        bodies.push((fixture.put(&octets, owner(uid)).await, octets));
     }
-    let packed = house.bodies.pack_once().await.expect("packs");
+    let packed = fixture.bodies.pack_once().await.expect("packs");
     assert_eq!(packed.bodies, 40);
-    assert!((20..=40).contains(&packed.segments) && house.files().len() as u64 == packed.segments);
-    assert_eq!(house.bodies.pack_once().await.expect("packs").bodies, 0);
-    let reopened = house.reopened().await;
+    assert!((20..=40).contains(&packed.segments) && fixture.files().len() as u64 == packed.segments);
+    assert_eq!(fixture.bodies.pack_once().await.expect("packs").bodies, 0);
+    let reopened = fixture.reopened().await;
     for (id, octets) in &bodies {
         assert!(read(&reopened, *id).await.expect("reads") == *octets);
     }
     let ids = bodies.iter().map(|(id, _)| *id).collect();
     let many: Vec<BodyReader> =
-        house.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
+        fixture.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
     for (reader, (_, octets)) in many.iter().zip(&bodies) {
         assert!(read_whole(reader).await.expect("reads") == *octets);
     }
-    assert_eq!(house.verify().await, []);
+    assert_eq!(fixture.verify().await, []);
 }
 
 #[tokio::test]
 async fn many_bodies_of_one_segment_keep_their_order() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let mut bodies = Vec::new();
     for uid in 1..=200u32 {
         let octets = noise(u64::from(uid), 100);
-        bodies.push((house.put(&octets, owner(uid)).await, octets));
+        bodies.push((fixture.put(&octets, owner(uid)).await, octets));
     }
-    let packed = house.bodies.pack_once().await.expect("packs");
+    let packed = fixture.bodies.pack_once().await.expect("packs");
     assert_eq!((packed.bodies, packed.segments), (200, 1));
     bodies.reverse();
     for is_in_page_cache in [true, false] {
         if !is_in_page_cache {
-            let segment = std::fs::File::open(&house.files()[0]).expect("opens");
+            let segment = std::fs::File::open(&fixture.files()[0]).expect("opens");
             rustix::fs::fadvise(segment, 0, None, rustix::fs::Advice::DontNeed).expect("evicts");
         }
         let ids = bodies.iter().map(|(id, _)| *id).collect();
         let many: Vec<BodyReader> =
-            house.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
+            fixture.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
         assert_eq!(many.len(), bodies.len());
         for (reader, (_, octets)) in many.iter().zip(&bodies) {
             assert_eq!(reader.in_memory().map(|loaded| &loaded[..]), Some(&octets[..]));
@@ -289,20 +295,20 @@ async fn many_bodies_of_one_segment_keep_their_order() {
 
 #[tokio::test]
 async fn open_reader_survives_packing_and_rewriting() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let octets = noise(1, 200_000);
-    let kept = house.put(&octets, owner(1)).await;
-    let gone = house.put(&noise(2, 250_000), owner(2)).await;
-    let during_pack = house.reopened().await.open_body(kept).await.expect("opens");
-    house.bodies.pack_once().await.expect("packs");
+    let kept = fixture.put(&octets, owner(1)).await;
+    let gone = fixture.put(&noise(2, 250_000), owner(2)).await;
+    let during_pack = fixture.reopened().await.open_body(kept).await.expect("opens");
+    fixture.bodies.pack_once().await.expect("packs");
     assert!(read_whole(&during_pack).await.expect("reads the packed body") == octets);
-    let during_rewrite = house.reopened().await.open_body(kept).await.expect("opens");
-    let before = house.files();
-    house.drop_reference(gone, owner(2)).await;
-    house.settle().await;
-    assert_eq!(house.files().len(), 1);
-    assert_ne!(house.files(), before, "the segment was rewritten");
+    let during_rewrite = fixture.reopened().await.open_body(kept).await.expect("opens");
+    let before = fixture.files();
+    fixture.drop_reference(gone, owner(2)).await;
+    fixture.settle().await;
+    assert_eq!(fixture.files().len(), 1);
+    assert_ne!(fixture.files(), before, "the segment was rewritten");
     assert!(read_whole(&during_rewrite).await.expect("reads from the new segment") == octets);
-    assert!(matches!(read(&house.reopened().await, gone).await, Err(Error::NotFound(_))));
-    assert_eq!(house.verify().await, []);
+    assert!(matches!(read(&fixture.reopened().await, gone).await, Err(Error::NotFound(_))));
+    assert_eq!(fixture.verify().await, []);
 }

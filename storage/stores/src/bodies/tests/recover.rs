@@ -9,12 +9,14 @@ use crate::bodies::{BucketRecovery, Owner, RecoverableBody};
 
 #[tokio::test]
 async fn bodies_are_recoverable_from_bucket_alone() {
-    let house = Fixture::new().await;
-    let (short, long) = (noise(1, 90_000), noise(2, 900_000));
-    house.put(&short, owner(1)).await;
-    house.put(&long, Owner::Queue(sterna_storage_types::QueueId([7; 10]))).await;
-    house.bodies.pack_once().await.expect("packs");
-    let recovery = BucketRecovery::open(house.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let short = noise(1, 90_000);
+    let long = noise(2, 900_000);
+    fixture.put(&short, owner(1)).await;
+    fixture.put(&long, Owner::Queue(sterna_storage_types::QueueId([7; 10]))).await;
+    fixture.bodies.pack_once().await.expect("packs");
+    let recovery =
+        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
     let found: Vec<Vec<RecoverableBody>> = recovery.objects().try_collect().await.expect("footers");
     let mut found: Vec<RecoverableBody> = found.into_iter().flatten().collect();
     found.sort_by_key(RecoverableBody::size);
@@ -28,22 +30,23 @@ async fn bodies_are_recoverable_from_bucket_alone() {
         recovery.read(body, add).await.expect("reads");
         assert!(read == octets);
     }
-    assert!(BucketRecovery::open(house.objects.clone(), &Secret::new([1; 32])).await.is_err());
-    house.bodies.erase_domain_key(DOMAIN).await.expect("erased");
-    let recovery = BucketRecovery::open(house.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+    assert!(BucketRecovery::open(fixture.objects.clone(), &Secret::new([1; 32])).await.is_err());
+    fixture.bodies.erase_domain_key(DOMAIN).await.expect("erased");
+    let recovery =
+        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
     assert!(matches!(recovery.read(&found[0], |_| Ok(())).await, Err(Error::NotFound(_))));
 }
 
 #[tokio::test]
 async fn segment_lists_owners_of_neighbouring_bodies() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let mut expected = Vec::new();
     for number in 0..100_u32 {
         // Most bodies have one or two owners. A few have too many to read them with those of other bodies.
         let count = if number % 40 == 7 { 50 } else { 1 + number % 2 };
         let owners: Vec<Owner> = (1..=count).map(|uid| owner(100 * number + uid)).collect();
-        let staged = house.bodies.write(DOMAIN, &noise(1, 100 + number as usize)).await.expect("stages");
-        let commit = house.db.run(async |tx| {
+        let staged = fixture.bodies.write(DOMAIN, &noise(1, 100 + number as usize)).await.expect("stages");
+        let commit = fixture.db.run(async |tx| {
             for owner in &owners {
                 staged.commit_into(tx, *owner).await?;
             }
@@ -52,8 +55,9 @@ async fn segment_lists_owners_of_neighbouring_bodies() {
         commit.await.expect("commits");
         expected.push(owners);
     }
-    house.bodies.pack_once().await.expect("packs");
-    let recovery = BucketRecovery::open(house.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+    fixture.bodies.pack_once().await.expect("packs");
+    let recovery =
+        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
     let found: Vec<Vec<RecoverableBody>> = recovery.objects().try_collect().await.expect("footers");
     let mut found: Vec<RecoverableBody> = found.into_iter().flatten().collect();
     found.sort_by_key(RecoverableBody::size);
@@ -62,20 +66,20 @@ async fn segment_lists_owners_of_neighbouring_bodies() {
 
 #[tokio::test]
 async fn committed_bodies_survive_restart() {
-    let mut house = Fixture::on_disk(config()).await;
+    let mut fixture = Fixture::on_disk(config()).await;
     let mut bodies = Vec::new();
     for (uid, length) in [(1, 3_000), (2, 70_000), (3, 200_000), (4, 2_000_000)] {
         let octets = noise(uid, length);
-        bodies.push((house.put(&octets, owner(uid as u32)).await, octets));
+        bodies.push((fixture.put(&octets, owner(uid as u32)).await, octets));
     }
     for packs in [false, true] {
         if packs {
-            house.settle().await;
+            fixture.settle().await;
         }
-        house = house.restarted().await;
+        fixture = fixture.restarted().await;
         for (id, octets) in &bodies {
-            assert!(read(&house.bodies, *id).await.expect("reads") == *octets);
+            assert!(read(&fixture.bodies, *id).await.expect("reads") == *octets);
         }
-        assert_eq!(house.verify().await, []);
+        assert_eq!(fixture.verify().await, []);
     }
 }

@@ -20,33 +20,36 @@ fn flip(file: &std::path::Path, at: u64) {
 #[tokio::test]
 async fn damaged_bodies_are_reported_not_returned() {
     for length in [3000, 600_000] {
-        let house = Fixture::new().await;
-        let id = house.put(&noise(1, length), owner(1)).await;
-        house.bodies.pack_once().await.expect("packs");
-        let file = house.files().remove(0);
+        let fixture = Fixture::new().await;
+        let id = fixture.put(&noise(1, length), owner(1)).await;
+        fixture.bodies.pack_once().await.expect("packs");
+        let file = fixture.files().remove(0);
         let end = file.metadata().expect("a file").len();
         for at in [8, 1000, length as u64 - 1] {
             flip(&file, at);
-            assert!(matches!(read(&house.reopened().await, id).await, Err(Error::Corrupt(_))), "octet {at}");
-            let problems = house.verify().await;
+            assert!(
+                matches!(read(&fixture.reopened().await, id).await, Err(Error::Corrupt(_))),
+                "octet {at}"
+            );
+            let problems = fixture.verify().await;
             assert!(matches!(&problems[..], [Problem::Damaged { body, .. }] if *body == id), "{problems:?}");
             flip(&file, at);
         }
         flip(&file, end - 30);
-        assert!(matches!(house.verify().await[..], [Problem::Footer { .. }]));
+        assert!(matches!(fixture.verify().await[..], [Problem::Footer { .. }]));
         flip(&file, end - 30);
-        assert_eq!(house.verify().await, []);
+        assert_eq!(fixture.verify().await, []);
         std::fs::remove_file(&file).expect("removed");
-        assert!(matches!(read(&house.reopened().await, id).await, Err(Error::Corrupt(_))));
-        assert!(matches!(house.verify().await[..], [Problem::Damaged { .. }]));
+        assert!(matches!(read(&fixture.reopened().await, id).await, Err(Error::Corrupt(_))));
+        assert!(matches!(fixture.verify().await[..], [Problem::Damaged { .. }]));
     }
 }
 
 #[tokio::test]
 async fn verify_reports_damaged_dangling_and_orphaned_bodies() {
-    let house = Fixture::new().await;
-    let id = house.put(b"octets", owner(1)).await;
-    let damage = house.db.run(async |tx| {
+    let fixture = Fixture::new().await;
+    let id = fixture.put(b"octets", owner(1)).await;
+    let damage = fixture.db.run(async |tx| {
         let mut value = tx.get(&keys::body(id)).await?.expect("exists").to_vec();
         *value.last_mut().expect("not empty") ^= 1;
         tx.set(keys::body(id), value);
@@ -54,22 +57,22 @@ async fn verify_reports_damaged_dangling_and_orphaned_bodies() {
         Ok(())
     });
     damage.await.expect("committed");
-    let stranger = house.folder.path().join("objects/segments/00000000000000000000000000000000");
+    let stranger = fixture.folder.path().join("objects/segments/00000000000000000000000000000000");
     std::fs::write(&stranger, b"not ours").expect("written");
-    let problems = house.verify().await;
+    let problems = fixture.verify().await;
     assert!(
         matches!(&problems[..], [Problem::Damaged { .. }, Problem::Dangling { .. }, Problem::Orphan { .. }]),
         "{problems:?}"
     );
-    assert!(matches!(read(&house.reopened().await, id).await, Err(Error::Corrupt(_))));
+    assert!(matches!(read(&fixture.reopened().await, id).await, Err(Error::Corrupt(_))));
 }
 
 #[tokio::test]
 async fn verification_continues_after_damaged_segment_record() {
-    let house = Fixture::new().await;
-    let id = house.put(&noise(1, 3000), owner(1)).await;
-    house.bodies.pack_once().await.expect("packs");
-    let damage = house.db.run(async |tx| {
+    let fixture = Fixture::new().await;
+    let id = fixture.put(&noise(1, 3000), owner(1)).await;
+    fixture.bodies.pack_once().await.expect("packs");
+    let damage = fixture.db.run(async |tx| {
         let segments = KeyRange::prefix(&[subspace::SEGMENT]);
         let (record, _) = tx.range(segments, RangeOptions::default()).next().await?.expect("exists");
         tx.set(record, vec![0xff]);
@@ -77,16 +80,16 @@ async fn verification_continues_after_damaged_segment_record() {
         Ok(())
     });
     damage.await.expect("committed");
-    let problems = house.verify().await;
+    let problems = fixture.verify().await;
     assert!(matches!(&problems[..], [Problem::Dangling { .. }, Problem::Record { .. }]), "{problems:?}");
-    assert_eq!(read(&house.reopened().await, id).await.expect("reads"), noise(1, 3000));
+    assert_eq!(read(&fixture.reopened().await, id).await.expect("reads"), noise(1, 3000));
 }
 
 #[tokio::test]
 async fn bodies_of_erased_domain_pass_verification() {
-    let house = Fixture::new().await;
-    house.put(b"octets", owner(1)).await;
-    house.bodies.erase_domain_key(DOMAIN).await.expect("erased");
-    house.bodies.pack_once().await.expect("bodies of an erased domain are still packed");
-    assert_eq!(house.verify().await, []);
+    let fixture = Fixture::new().await;
+    fixture.put(b"octets", owner(1)).await;
+    fixture.bodies.erase_domain_key(DOMAIN).await.expect("erased");
+    fixture.bodies.pack_once().await.expect("bodies of an erased domain are still packed");
+    assert_eq!(fixture.verify().await, []);
 }

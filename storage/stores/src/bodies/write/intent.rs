@@ -31,7 +31,8 @@ impl UploadIntent {
 
 impl Drop for UploadIntent {
     fn drop(&mut self) {
-        let (bodies, name) = (self.bodies.clone(), self.name);
+        let bodies = self.bodies.clone();
+        let name = self.name;
         // If no Tokio runtime is running, nothing can be committed. Garbage collection then abandons the
         // upload after the upload timeout.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };

@@ -131,7 +131,9 @@ impl ObjectUpload {
 impl Drop for ObjectUpload {
     fn drop(&mut self) {
         let Some(parts) = self.parts.take() else { return };
-        let (bodies, name, sent) = (self.bodies.clone(), self.name, self.sent.take());
+        let bodies = self.bodies.clone();
+        let name = self.name;
+        let sent = self.sent.take();
         // If no Tokio runtime is running, nothing can be sent. Garbage collection then abandons the upload
         // after the upload timeout.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };

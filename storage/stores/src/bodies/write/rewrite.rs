@@ -42,7 +42,9 @@ impl BodyStore {
         let upload = async {
             let mut upload = ObjectUpload::begin(self.clone(), ObjectName::Segment(segment)).await?;
             let mut header = Header { domain, key: wrapped, size, frames: Default::default() };
-            let (mut sealer, mut sealed, count) = (Sealer::new(key), Vec::new(), frame_count(size));
+            let mut sealer = Sealer::new(key);
+            let mut sealed = Vec::new();
+            let count = frame_count(size);
             for number in 0..count {
                 let frame = &text[number * FRAME_OCTETS..text.len().min((number + 1) * FRAME_OCTETS)];
                 header.frames.push(sealer.seal(frame, number + 1 == count, &mut sealed));
@@ -62,7 +64,8 @@ impl BodyStore {
 
     /// Changes the body's record to the new segment, and gives up the body's former location.
     async fn point_to(&self, tx: &mut Transaction, segment: SegmentId, entry: &SegmentEntry) -> Result<()> {
-        let (id, name) = (entry.id, ObjectName::Segment(segment));
+        let id = entry.id;
+        let name = ObjectName::Segment(segment);
         if !is_uploading(tx, name).await? {
             return Err(Error::Unavailable("the upload took too long, and was abandoned".into()));
         }

@@ -249,7 +249,8 @@ impl BodyWriter {
         let mut waiting = Bytes::from(std::mem::take(&mut self.sealed));
         while !waiting.is_empty() && waiting.len() >= keep {
             let batch = waiting.split_to(waiting.len().min(BODY_PIECES_BATCH * BODY_PIECE_OCTETS));
-            let (id, from) = (self.id, *written);
+            let id = self.id;
+            let from = *written;
             let most = self.bodies.inner.config.max_fallback_octets;
             let inner = &self.bodies.inner;
             inner.db.run_idempotent(async |tx| write_pieces(tx, id, from, &batch, most).await).await?;

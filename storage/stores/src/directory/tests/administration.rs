@@ -41,8 +41,8 @@ fn roles_cover_only_lesser_ones() {
 #[tokio::test]
 async fn roles_are_listed_until_removed() {
     let directory = two_domains().await;
-    let (ann, bob) =
-        (account(&directory, "ann@a.example").await.id, account(&directory, "bob@a.example").await.id);
+    let ann = account(&directory, "ann@a.example").await.id;
+    let bob = account(&directory, "bob@a.example").await.id;
     assert_eq!(directory.admin_role(ann).await.expect("reads"), AdminRole::default());
     directory.set_admin_role(ann, &role(true, &[])).await.expect("set");
     directory.set_admin_role(bob, &role(false, &[1])).await.expect("set");
@@ -106,7 +106,8 @@ async fn deleted_app_password_ends_sessions() {
 async fn expired_app_password_ends_sessions_once() {
     let directory = two_domains().await;
     let ann = account(&directory, "ann@a.example").await;
-    let (created, expires) = (Timestamp::from_millis(1), Some(Timestamp::from_millis(10)));
+    let created = Timestamp::from_millis(1);
+    let expires = Some(Timestamp::from_millis(10));
     let restrictions = Restrictions { protocols: vec!["one".into()], expires };
     let new = AppPassword {
         id: [1; 16],

@@ -39,7 +39,8 @@ async fn account_subscriber_receives_only_its_changes() {
     let ann = account(&here, "ann@a.example").await;
     let bob = account(&here, "bob@a.example").await;
     let there = Directory::open(database).await.expect("opens");
-    let (mut of_ann, of_bob) = (there.subscribe_to(ann.id), there.subscribe_to(bob.id));
+    let mut of_ann = there.subscribe_to(ann.id);
+    let of_bob = there.subscribe_to(bob.id);
     let disable = |account: &mut Account| {
         account.enabled = false;
         Ok(())
@@ -88,7 +89,8 @@ async fn concurrent_readers_never_return_stale_account() {
     let ann = account(&directory, "ann@a.example").await;
     let readers: Vec<_> = (0..4)
         .map(|_| {
-            let (directory, id) = (directory.clone(), ann.id);
+            let directory = directory.clone();
+            let id = ann.id;
             tokio::spawn(async move {
                 let mut quota = Some(0);
                 while quota != Some(100) {

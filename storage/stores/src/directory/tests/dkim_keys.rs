@@ -45,7 +45,8 @@ async fn stored_dkim_keys_need_cluster_key() {
 
 #[tokio::test]
 async fn plaintext_dkim_keys_are_encrypted_once_all_nodes_read_them() {
-    let (engine, formats) = (MemoryEngine::new(), CommonFormat::of_cluster());
+    let engine = MemoryEngine::new();
+    let formats = CommonFormat::of_cluster();
     let database = Database::shared(engine, formats.clone());
     let directory = open(&database, 1).await;
     directory.create_domain(with_key("a.example")).await.expect("created");

@@ -74,7 +74,8 @@ async fn member_is_suspended_after_bounces_on_five_days() {
     let (directory, database) = empty().await;
     directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     group(&directory, "dev@a.example", true).await;
-    let (dev, bob) = (address("dev@a.example"), address("bob@x.example"));
+    let dev = address("dev@a.example");
+    let bob = address("bob@x.example");
     directory.add_group_members(&dev, std::slice::from_ref(&bob)).await.expect("added");
     let group = directory.group(&dev).await.expect("reads").expect("exists");
     let bounce = async || directory.record_member_bounce(&group, &bob).await.expect("recorded");
@@ -99,7 +100,8 @@ async fn concurrent_bounces_report_one_suspension() {
     let directory = Directory::open(database.clone()).await.expect("opens");
     directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     group(&directory, "dev@a.example", true).await;
-    let (dev, bob) = (address("dev@a.example"), address("bob@x.example"));
+    let dev = address("dev@a.example");
+    let bob = address("bob@x.example");
     directory.add_group_members(&dev, std::slice::from_ref(&bob)).await.expect("added");
     let group = directory.group(&dev).await.expect("reads").expect("exists");
     for _ in 1..LIST_BOUNCE_DAYS {

@@ -210,7 +210,8 @@ async fn directory_lists_are_paged() {
         account(&directory, &format!("{local_part}@a.example")).await;
         alias(&directory, &format!("{local_part}-alias@a.example"), &["x@else.example"]).await;
     }
-    let (mut after, mut seen) = (None, Vec::new());
+    let mut after = None;
+    let mut seen = Vec::new();
     loop {
         let page = directory.accounts(&name("a.example"), after.as_deref(), 3).await.expect("lists");
         seen.push(
@@ -233,8 +234,10 @@ async fn directory_lists_are_paged() {
 /// FoundationDB a transaction lasts five seconds at most.
 #[tokio::test]
 async fn page_among_many_others_needs_no_long_transaction() {
-    let (reads, is_counted) = (Arc::<AtomicUsize>::default(), Arc::<AtomicBool>::default());
-    let (done, counts) = (reads.clone(), is_counted.clone());
+    let reads = Arc::<AtomicUsize>::default();
+    let is_counted = Arc::<AtomicBool>::default();
+    let done = reads.clone();
+    let counts = is_counted.clone();
     let engine = InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |call| {
         match call {
             EngineCall::ReadVersion => done.store(0, Ordering::SeqCst),

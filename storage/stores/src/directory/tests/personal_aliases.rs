@@ -90,7 +90,8 @@ async fn personal_alias_ends_with_expiry_or_owner() {
 async fn alias_with_other_targets_does_not_expire() {
     let (directory, database, ann) = with_ann().await;
     let changed = |at: &str| Alias { address: address(at), targets: addresses(&["x@else.example"]) };
-    let (here, elsewhere) = (changed("one@a.example"), changed("two@a.example"));
+    let here = changed("one@a.example");
+    let elsewhere = changed("two@a.example");
     for at in ["one@a.example", "two@a.example"] {
         create(&directory, &ann, at, Some(1)).await.expect("created");
     }

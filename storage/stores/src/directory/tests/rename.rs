@@ -11,7 +11,8 @@ use crate::directory::{AppPassword, MemberToken, NewGroup, Restrictions};
 async fn with_member(member: &str) -> Directory {
     let directory = two_domains().await;
     account(&directory, "ann@a.example").await;
-    let (dev, owners) = (address("dev@b.example"), addresses(&["boss@b.example"]));
+    let dev = address("dev@b.example");
+    let owners = addresses(&["boss@b.example"]);
     directory.create_group(NewGroup { address: dev.clone(), is_list: true, owners }).await.expect("created");
     directory.add_group_members(&dev, &addresses(&[member])).await.expect("added");
     directory
@@ -35,7 +36,8 @@ async fn alias_is_no_interrupted_rename() {
 #[tokio::test]
 async fn rename_replaces_member_of_full_group() {
     let directory = with_member("ann@a.example").await;
-    let (dev, full) = (address("dev@b.example"), GROUP_MEMBERS as u32);
+    let dev = address("dev@b.example");
+    let full = GROUP_MEMBERS as u32;
     let group = directory.existing_group(&dev).await.expect("exists");
     let fill = directory.shared.database.run(async |tx| {
         set_members(tx, &group, full);
@@ -50,7 +52,9 @@ async fn rename_replaces_member_of_full_group() {
 #[tokio::test]
 async fn interrupted_rename_is_finished_once() {
     let directory = with_member("ann@a.example").await;
-    let (ann, anna, dev) = (address("ann@a.example"), address("anna@a.example"), address("dev@b.example"));
+    let ann = address("ann@a.example");
+    let anna = address("anna@a.example");
+    let dev = address("dev@b.example");
     let id = directory.account_by_address(&ann).await.expect("reads").expect("exists").id;
     directory.change_address(id, &anna).await.expect("changed");
     directory.rename_account(&ann, &anna).await.expect("finished");
@@ -70,8 +74,10 @@ async fn interrupted_rename_is_finished_once() {
 #[tokio::test]
 async fn expired_password_ends_sessions_once_despite_rename() {
     let directory = two_domains().await;
-    let (ann, anna) = (account(&directory, "ann@a.example").await, address("anna@a.example"));
-    let (name, created) = ("Phone".to_owned(), Timestamp::from_millis(1));
+    let ann = account(&directory, "ann@a.example").await;
+    let anna = address("anna@a.example");
+    let name = "Phone".to_owned();
+    let created = Timestamp::from_millis(1);
     let restrictions = Restrictions { protocols: Vec::new(), expires: Some(created) };
     let password = AppPassword { id: [1; 16], name, created, last_used: None, scram: None, restrictions };
     directory.put_app_password(ann.id, &password).await.expect("stored");

@@ -16,7 +16,8 @@ async fn one_of_competing_nodes_meets_precondition() {
         let node = Directory::open(database.clone()).await.expect("opens");
         let seen = node.account(ann.id).await.expect("reads").expect("exists");
         assert_eq!(seen.revision(), ann.revision());
-        let (node, id) = (node.only_if(Precondition::one_of([seen.revision()])), ann.id);
+        let node = node.only_if(Precondition::one_of([seen.revision()]));
+        let id = ann.id;
         changes.push(async move {
             let rename = |account: &mut Account| -> Result<()> {
                 account.name = format!("Ann {number}");

@@ -60,7 +60,8 @@ async fn domain_has_scripts_around_those_of_accounts() {
     }
     directory.activate_domain_script(domain, ScriptStage::Before, Some("first")).await.expect("activated");
     directory.activate_domain_script(domain, ScriptStage::After, Some("last")).await.expect("activated");
-    let (before, after) = (Some(script("first", "keep;")), Some(script("last", "stop;")));
+    let before = Some(script("first", "keep;"));
+    let after = Some(script("last", "stop;"));
     assert_eq!(*directory.domain_scripts(domain).await.expect("reads"), DomainScripts { before, after });
     let listed = directory.scripts(domain).await.expect("lists");
     let active: Vec<_> = listed.iter().map(|one| (one.is_active, one.is_active_after)).collect();

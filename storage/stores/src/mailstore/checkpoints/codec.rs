@@ -72,7 +72,8 @@ pub(in crate::mailstore) fn encode_blocks(snapshot: &Snapshot) -> impl Iterator<
 }
 
 pub(in crate::mailstore) fn encode(columns: &Columns, part: u32, table: &FlagSetTable) -> Vec<u8> {
-    let (mut numbers, mut sets) = (HashMap::<FlagSetId, u64>::new(), Vec::new());
+    let mut numbers = HashMap::<FlagSetId, u64>::new();
+    let mut sets = Vec::new();
     let flags = columns.flags.iter().map(|id| {
         let next = numbers.len() as u64;
         *numbers.entry(*id).or_insert_with(|| {
@@ -113,7 +114,8 @@ pub(in crate::mailstore) fn encode(columns: &Columns, part: u32, table: &FlagSet
 pub(in crate::mailstore) fn decode(
     value: &[u8],
     part: u32,
-    (table, keywords): (&mut FlagSetTable, &KeywordTable),
+    table: &mut FlagSetTable,
+    keywords: &KeywordTable,
 ) -> Result<Option<Vec<Run>>> {
     let mut from = Reader::versioned(value, VERSION)?;
     match from.u8()? {
@@ -146,11 +148,13 @@ pub(in crate::mailstore) fn decode(
     }
     // A `Run` ends wherever any of the three columns begins a new run.
     let mut runs = Vec::with_capacity(uids.len().max(steps.len()).max(flags.len()));
-    let (mut at, mut modseq) = ([0; 3], 0u64);
+    let mut at = [0; 3];
+    let mut modseq = 0u64;
     while let (Some((uid, a)), Some((step, b)), Some((set, c))) =
         (uids.get_mut(at[0]), steps.get_mut(at[1]), flags.get_mut(at[2]))
     {
-        let (length, flags) = ((*a).min(*b).min(*c), *sets.get(*set).ok_or_else(varint::corrupt)?);
+        let length = (*a).min(*b).min(*c);
+        let flags = *sets.get(*set).ok_or_else(varint::corrupt)?;
         let run = Run { uid: *uid, modseq: modseq.wrapping_add_signed(*step), length, step: *step, flags };
         runs.push(run);
         (*uid, modseq) = (uid.wrapping_add(length), run.modseq_at(length - 1));
@@ -168,7 +172,8 @@ fn read_runs<'a, T>(
     count: u32,
     read: fn(&mut Reader<'a>) -> Result<T>,
 ) -> Result<Vec<(T, u32)>> {
-    let (mut runs, mut left) = (Vec::new(), count);
+    let mut runs = Vec::new();
+    let mut left = count;
     while left > 0 {
         let value = read(from)?;
         let length = from.small::<u32>()?.checked_add(1).filter(|length| *length <= left);
@@ -201,7 +206,8 @@ mod tests {
     }
 
     fn snapshot_of(messages: &Messages) -> Snapshot {
-        let (mut table, mut columns) = (FlagSetTable::default(), Columns::default());
+        let mut table = FlagSetTable::default();
+        let mut columns = Columns::default();
         for (uid, (modseq, flags)) in messages {
             columns.push(*uid, *modseq, table.intern(flags, &KeywordTable::default()));
         }
@@ -216,7 +222,8 @@ mod tests {
         fn checkpoint_blocks_round_trip(
             runs in prop::collection::vec((1u32..12, 1u32..20, any::<u64>(), flags(), 0i64..3), 0..12),
         ) {
-            let (mut messages, mut uid) = (Messages::new(), 0);
+            let mut messages = Messages::new();
+            let mut uid = 0;
             for (gap, length, modseq, flags, step) in runs {
                 uid += gap;
                 for number in 0..length {
@@ -226,11 +233,12 @@ mod tests {
                 }
             }
             let snapshot = snapshot_of(&messages);
-            let (mut table, mut runs) = (FlagSetTable::default(), Vec::new());
+            let mut table = FlagSetTable::default();
+            let mut runs = Vec::new();
             let mut by_records = Vec::new();
             for (part, value) in encode_blocks(&snapshot) {
                 prop_assert!(value.len() <= CHECKPOINT_PART_OCTETS);
-                match decode(&value, part, (&mut table, &KeywordTable::default())).expect("decodes") {
+                match decode(&value, part, &mut table, &KeywordTable::default()).expect("decodes") {
                     Some(block) => runs.extend(block),
                     None => by_records.push(block_uids(part)),
                 }
@@ -245,7 +253,7 @@ mod tests {
         #[test]
         fn arbitrary_checkpoint_blocks_never_panic(value: Vec<u8>, part: u32, formed: bool) {
             let value = if formed { [&[VERSION, COLUMNS][..], &value].concat() } else { value };
-            if let Ok(Some(runs)) = decode(&value, part, (&mut FlagSetTable::default(), &KeywordTable::default())) {
+            if let Ok(Some(runs)) = decode(&value, part, &mut FlagSetTable::default(), &KeywordTable::default()) {
                 let columns = Columns::from_runs(&runs);
                 prop_assert!(columns.uids.iter().all(|uid| block_uids(part).contains(uid)));
                 prop_assert!(columns.uids.is_sorted_by(|uid, next| uid < next));

@@ -77,9 +77,10 @@ impl MailStore {
         // messages. A reader adds those messages by replaying the change log.
         writes.extend(stored.into_keys().map(|part| (keys::outline_part(mailbox, part), None)));
         let head = CheckpointHeader { modseq: snapshot.highest_modseq }.encode();
-        let (writer, mark) =
-            (keys::outline_writer(mailbox), Bytes::copy_from_slice(&rand::random::<[u8; 8]>()));
-        let (mut steps, mut is_first) = (writes.chunks(CHECKPOINT_STEP_PARTS).peekable(), true);
+        let writer = keys::outline_writer(mailbox);
+        let mark = Bytes::copy_from_slice(&rand::random::<[u8; 8]>());
+        let mut steps = writes.chunks(CHECKPOINT_STEP_PARTS).peekable();
+        let mut is_first = true;
         loop {
             let step = steps.next().unwrap_or_default();
             let head = steps.peek().is_none().then_some(&head);

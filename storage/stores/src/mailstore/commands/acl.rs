@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Re
 use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes, find, find_id, read_account};
 use crate::mailstore::sharing::account_rights::User;
-use crate::mailstore::sharing::acl::{Acl, Grantee, RightsChange};
+use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::{MailStore, MailboxName};
@@ -76,18 +76,12 @@ impl MailStore {
     /// Changes one entry of a mailbox's access control list. A mailbox without a list of its own first gets a
     /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the change
     /// would grant rights to an account of another domain.
-    pub async fn change_acl(
-        &self,
-        account: AccountId,
-        name: &MailboxName,
-        entry: (Grantee, bool),
-        change: RightsChange,
-    ) -> Result<()> {
+    pub async fn change_acl(&self, account: AccountId, name: &MailboxName, change: AclChange) -> Result<()> {
         let change = async |tx: &mut Transaction| {
             let domain = read_account(tx, account).await?.domain;
             let (mailbox, _) = find(tx, account, name).await?.ok_or_else(not_found)?;
             let mut acl = effective_acl(tx, account, name).await?.acl;
-            self.change_entry(tx, domain, &mut acl, (entry, change)).await?;
+            self.change_entry(tx, domain, &mut acl, change).await?;
             write_acl(tx, domain, mailbox, Some(&acl)).await
         };
         self.inner.db.run_idempotent(change).await
@@ -95,12 +89,7 @@ impl MailStore {
 
     /// Changes an entry in the list of the whole account and in the lists of all its mailboxes. May fail like
     /// [`Self::change_acl`]. The call can be repeated after an error.
-    pub async fn change_all_acls(
-        &self,
-        account: AccountId,
-        entry: (Grantee, bool),
-        change: RightsChange,
-    ) -> Result<()> {
+    pub async fn change_all_acls(&self, account: AccountId, change: AclChange) -> Result<()> {
         let mut lists = vec![keys::WHOLE_ACCOUNT];
         let others = self.acl_mailboxes(account).await?;
         lists.extend(others.into_iter().filter(|mailbox| *mailbox != keys::WHOLE_ACCOUNT));
@@ -114,7 +103,7 @@ impl MailStore {
                     return Ok(());
                 }
                 let mut acl = known.unwrap_or_default();
-                self.change_entry(tx, domain, &mut acl, (entry, change)).await?;
+                self.change_entry(tx, domain, &mut acl, change).await?;
                 write_acl(tx, domain, mailbox, Some(&acl)).await
             };
             self.inner.db.run_idempotent(change).await?;
@@ -138,11 +127,13 @@ impl MailStore {
         tx: &mut Transaction,
         domain: DomainId,
         acl: &mut Acl,
-        (entry, change): ((Grantee, bool), RightsChange),
+        change: AclChange,
     ) -> Result<()> {
         let before = acl.clone();
-        acl.change(entry, change)?;
-        let (Grantee::Account(user), false) = (entry.0, self.shares_across_domains()) else { return Ok(()) };
+        acl.change(change)?;
+        let (Grantee::Account(user), false) = (change.grantee, self.shares_across_domains()) else {
+            return Ok(());
+        };
         let gains = !before.granted_to(user).contains(acl.granted_to(user));
         if (gains || acl.names(user) && !before.names(user)) && self.domain(tx, user).await? != domain {
             return Err(Error::Denied(Self::WITHIN_DOMAIN.into()));

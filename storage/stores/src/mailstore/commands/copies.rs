@@ -14,7 +14,7 @@ impl MailStore {
     /// mailbox's snapshot.
     pub async fn copies(&self, account: AccountId, body: BodyId) -> Result<Vec<(MailboxId, Uid)>> {
         let mut tx = self.inner.db.begin();
-        let found = self.inner.bodies.messages_with(&mut tx, (body, account), COPIES_LISTED).await?;
+        let found = self.inner.bodies.messages_with(&mut tx, body, account, COPIES_LISTED).await?;
         Ok(found.into_iter().map(|(mailbox, uid)| (mailbox.mailbox, uid)).collect())
     }
 }

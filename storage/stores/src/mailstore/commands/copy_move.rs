@@ -55,17 +55,25 @@ pub struct CopyTarget {
     pub limits: Quota,
 }
 
+/// A copy that shares the body of `message`, with flags and a save date of its own.
+pub(super) struct SharedCopy<'a> {
+    pub(super) message: &'a StoredMessage,
+    pub(super) summary: &'a Bytes,
+    pub(super) flags: &'a Flags,
+    pub(super) save_date: Timestamp,
+}
+
 impl MailStore {
     /// Copies the messages in `uids` atomically, and skips UIDs that do not exist. May fail with `NotFound`,
     /// `OverQuota` or `TooLarge` (too many keywords).
     pub async fn copy(
         &self,
-        account: AccountId,
-        (from, to): (MailboxId, MailboxId),
+        from: MailboxKey,
+        to: MailboxId,
         uids: &UidSet,
         limits: Quota,
     ) -> Result<CopyUid> {
-        let [from, mailbox] = [from, to].map(|mailbox| MailboxKey { account, mailbox });
+        let mailbox = MailboxKey { account: from.account, mailbox: to };
         self.copy_to(from, CopyTarget { mailbox, flags: FlagMask::ALL, limits }, uids).await
     }
 
@@ -73,18 +81,18 @@ impl MailStore {
     /// if a copy to another domain needs too much memory for re-encrypting the bodies.
     pub async fn copy_to(&self, from: MailboxKey, to: CopyTarget, uids: &UidSet) -> Result<CopyUid> {
         let last = self.status(from.account, from.mailbox).await?.uid_next - 1;
-        let pick = MessageCursor::new(from, uids, last);
+        let cursor = MessageCursor::new(from, uids, last);
         if !self.have_same_domain(from.account, to.mailbox.account).await? {
-            return Box::pin(self.copy_resealed(pick, to)).await;
+            return Box::pin(self.copy_resealed(cursor, to)).await;
         }
         let turn = self.inner.locks.lock(to.mailbox).await;
-        let copy = async |tx: &mut Transaction| self.copy_in(tx, to, pick).await;
+        let copy = async |tx: &mut Transaction| self.copy_in(tx, to, cursor).await;
         match self.commit_exactly_once(&[to.mailbox], copy).await {
             Err(Error::TooLarge(why)) if why == TOO_MANY => {}
             copied => return copied,
         }
         drop(turn);
-        self.copy_block(to, pick).await
+        self.copy_block(to, cursor).await
     }
 
     async fn have_same_domain(&self, one: AccountId, other: AccountId) -> Result<bool> {
@@ -96,13 +104,13 @@ impl MailStore {
         &self,
         tx: &mut Transaction,
         to: CopyTarget,
-        pick: MessageCursor<'_>,
+        cursor: MessageCursor<'_>,
     ) -> Result<(CopyUid, CommitDeltas)> {
         let account = to.mailbox.account;
         let domain = self.domain(tx, account).await?;
         let mut edit = MailboxEdit::begin(tx, to.mailbox).await?;
         let (load, rest) =
-            MessageBatch::read(tx, pick, (SINGLE_COMMIT_MESSAGES, SINGLE_COMMIT_OCTETS)).await?;
+            MessageBatch::read(tx, cursor, SINGLE_COMMIT_MESSAGES, SINGLE_COMMIT_OCTETS).await?;
         if rest.is_some() {
             return Err(Error::TooLarge(TOO_MANY.into()));
         }
@@ -113,19 +121,20 @@ impl MailStore {
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
             copied.source.push(*uid);
             let flags = to.flags.restrict(&load.flags(&message.flags));
-            copied.target.push(self.copy_one(tx, &mut edit, (message, summary), (&flags, now)).await?);
+            let copy = SharedCopy { message, summary, flags: &flags, save_date: now };
+            copied.target.push(self.copy_one(tx, &mut edit, copy).await?);
         }
         Ok((copied, edit.finish(tx, domain).into_iter().collect()))
     }
 
-    /// Adds a message that shares the body of another one. The copy gets `save_date` as its save date.
+    /// Adds a message that shares the body of another one.
     pub(super) async fn copy_one(
         &self,
         tx: &mut Transaction,
         edit: &mut MailboxEdit,
-        (message, summary): (&StoredMessage, &Bytes),
-        (flags, save_date): (&Flags, Timestamp),
+        copy: SharedCopy<'_>,
     ) -> Result<Uid> {
+        let SharedCopy { message, summary, flags, save_date } = copy;
         let flags = edit.encode_flags(tx, flags).await?;
         let owner = Owner::Message { mailbox: edit.mailbox, uid: edit.next_uid()? };
         self.inner.bodies.add_reference(tx, message.body, owner);
@@ -135,13 +144,13 @@ impl MailStore {
         edit.insert(tx, StoredMessage { flags, save_date, ..message.clone() }, summary.clone())
     }
 
-    async fn copy_block(&self, to: CopyTarget, pick: MessageCursor<'_>) -> Result<CopyUid> {
+    async fn copy_block(&self, to: CopyTarget, cursor: MessageCursor<'_>) -> Result<CopyUid> {
         let _turn = self.inner.block_locks.lock(to.mailbox).await;
-        let source = load::read_counters(&mut self.inner.db.begin(), pick.mailbox).await?;
+        let source = load::read_counters(&mut self.inner.db.begin(), cursor.mailbox).await?;
         let mut block = self.begin_bulk_insert(to.mailbox, source.messages as usize).await?;
         let first = block.first_uid();
         let mut copied = CopyUid::default();
-        let filled = self.fill_from(&mut block, (pick, to.flags), &mut copied.source).await;
+        let filled = self.fill_from(&mut block, cursor, to.flags, &mut copied.source).await;
         copied.uid_validity = self.finish_bulk_insert(block, filled, to.limits).await?;
         copied.target = (first..).take(copied.source.len()).filter_map(Uid::new).collect();
         Ok(copied)
@@ -150,16 +159,17 @@ impl MailStore {
     async fn fill_from(
         &self,
         block: &mut BulkInsert,
-        (pick, kept): (MessageCursor<'_>, FlagMask),
+        cursor: MessageCursor<'_>,
+        kept: FlagMask,
         source: &mut Vec<Uid>,
     ) -> Result<()> {
-        let (now, mut pick) = (Timestamp::now(), Some(pick));
-        while let Some(next) = pick {
+        let now = Timestamp::now();
+        let mut cursor = Some(cursor);
+        while let Some(next) = cursor {
             let part = &*block;
             let fill = async |tx: &mut Transaction| {
                 let mut batch = part.batch(tx).await?;
-                let step = (TRANSFER_STEP_MESSAGES, BATCH_OCTETS);
-                let (load, rest) = MessageBatch::read(tx, next, step).await?;
+                let (load, rest) = MessageBatch::read(tx, next, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
                 let mailbox = part.mailbox_key();
                 for ((_, message), summary) in load.messages.iter().zip(&load.summaries) {
                     let flags = batch.store_flags(tx, &kept.restrict(&load.flags(&message.flags))).await?;
@@ -178,7 +188,7 @@ impl MailStore {
             let (batch, uids, rest) = self.run_exactly_once(fill).await?;
             block.add_committed(batch);
             source.extend(uids);
-            pick = rest;
+            cursor = rest;
         }
         Ok(())
     }
@@ -188,7 +198,8 @@ impl MailStore {
     pub async fn move_messages(
         &self,
         account: AccountId,
-        (from, to): (MailboxId, MailboxId),
+        from: MailboxId,
+        to: MailboxId,
         uids: &UidSet,
     ) -> Result<CopyUid> {
         let [from, mailbox] = [from, to].map(|mailbox| MailboxKey { account, mailbox });
@@ -203,19 +214,19 @@ impl MailStore {
         let uid_validity = self.status(to.mailbox.account, to.mailbox.mailbox).await?.uid_validity;
         let mut copied = CopyUid { uid_validity, ..CopyUid::default() };
         let scope = [from, to.mailbox];
-        let mut pick = Some(MessageCursor::new(from, uids, last));
+        let mut cursor = Some(MessageCursor::new(from, uids, last));
         let is_in_domain = self.have_same_domain(from.account, to.mailbox.account).await?;
         if is_in_domain {
             // A move within a domain does not change the domain's usage.
             to.limits.domain_octets = None;
         }
         if from.account != to.mailbox.account && to.limits != Quota::default() {
-            Box::pin(self.check_room(pick, to)).await?;
+            Box::pin(self.check_room(cursor, to)).await?;
         }
         if !is_in_domain {
-            return Box::pin(self.move_resealed(pick, to, copied)).await;
+            return Box::pin(self.move_resealed(cursor, to, copied)).await;
         }
-        while let Some(next) = pick {
+        while let Some(next) = cursor {
             let _turns = self.inner.locks.lock_pair(from, to.mailbox).await;
             let step = async |tx: &mut Transaction| self.move_batch(tx, to, next, uid_validity).await;
             let (part, rest) = match self.commit_exactly_once(&scope, step).await {
@@ -228,22 +239,22 @@ impl MailStore {
             };
             copied.source.extend(part.source);
             copied.target.extend(part.target);
-            pick = rest;
+            cursor = rest;
         }
         Ok(copied)
     }
 
     /// Checks whether the target's quota has room for all messages.
-    async fn check_room(&self, mut pick: Option<MessageCursor<'_>>, to: CopyTarget) -> Result<()> {
+    async fn check_room(&self, mut cursor: Option<MessageCursor<'_>>, to: CopyTarget) -> Result<()> {
         let mut octets = 0;
-        while let Some(next) = pick {
+        while let Some(next) = cursor {
             // Each batch has its own transaction, because reading a large mailbox can exceed a transaction's
             // lifetime.
             let (messages, rest) = next.read(&mut self.inner.db.begin(), BATCH_MESSAGES, true).await?;
             for (_, value) in messages {
                 octets += StoredMessage::decode(&value)?.size_octets;
             }
-            pick = rest;
+            cursor = rest;
         }
         self.check_quota(to.mailbox.account, octets, to.limits).await
     }
@@ -252,36 +263,37 @@ impl MailStore {
         &self,
         tx: &mut Transaction,
         to: CopyTarget,
-        pick: MessageCursor<'a>,
+        cursor: MessageCursor<'a>,
         uid_validity: u32,
     ) -> Result<((CopyUid, Option<MessageCursor<'a>>), CommitDeltas)> {
         let domain = self.domain(tx, to.mailbox.account).await?;
-        let mut source = MailboxEdit::begin(tx, pick.mailbox).await?;
+        let mut source = MailboxEdit::begin(tx, cursor.mailbox).await?;
         // A MOVE within one mailbox needs only one `MailboxEdit`.
         let mut target =
-            if pick.mailbox == to.mailbox { None } else { Some(MailboxEdit::begin(tx, to.mailbox).await?) };
+            if cursor.mailbox == to.mailbox { None } else { Some(MailboxEdit::begin(tx, to.mailbox).await?) };
         if target.as_ref().unwrap_or(&source).counters.uid_validity != uid_validity {
             // INBOX was renamed meanwhile, so this is no longer the target that the client named.
             return Err(Error::NotFound("mailbox".into()));
         }
-        let step = (TRANSFER_STEP_MESSAGES, BATCH_OCTETS);
-        let (load, rest) = MessageBatch::read(tx, pick, step).await?;
+        let (load, rest) = MessageBatch::read(tx, cursor, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
         let mut copied = CopyUid::default();
-        let moved = pick.mailbox.account == to.mailbox.account;
-        let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved });
+        let moved = cursor.mailbox.account == to.mailbox.account;
+        let now = Timestamp::now();
+        let gone = ExpungeInfo { at: tx.now().await?, moved };
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
             let into = target.as_mut().unwrap_or(&mut source);
             let flags = to.flags.restrict(&load.flags(&message.flags));
-            copied.target.push(self.copy_one(tx, into, (message, summary), (&flags, now)).await?);
+            let copy = SharedCopy { message, summary, flags: &flags, save_date: now };
+            copied.target.push(self.copy_one(tx, into, copy).await?);
             copied.source.push(*uid);
-            source.expunge(tx, &self.inner.bodies, (*uid, message.clone()), gone);
+            source.expunge(tx, &self.inner.bodies, *uid, gone.record(message.clone()));
         }
         if !copied.source.is_empty() {
-            schedule_purge(tx, pick.mailbox, gone.at);
+            schedule_purge(tx, cursor.mailbox, gone.at);
         }
-        let mut pushes: CommitDeltas = source.finish(tx, domain).into_iter().collect();
-        pushes.extend(target.and_then(|target| target.finish(tx, domain)));
-        Ok(((copied, rest), pushes))
+        let mut deltas: CommitDeltas = source.finish(tx, domain).into_iter().collect();
+        deltas.extend(target.and_then(|target| target.finish(tx, domain)));
+        Ok(((copied, rest), deltas))
     }
 }
 

@@ -27,24 +27,36 @@ struct Resealed {
     message: NewMessage,
 }
 
+/// Source and target of a move.
+#[derive(Clone, Copy)]
+struct MoveRoute {
+    from: MailboxKey,
+    to: CopyTarget,
+    /// UIDVALIDITY of the target when the move began.
+    uid_validity: u32,
+}
+
 impl MailStore {
     /// Copies all messages at once. Their bodies stay in memory until the commit. Fails with `TooLarge` if
     /// the bodies need too much memory.
-    pub(super) async fn copy_resealed(&self, pick: MessageCursor<'_>, to: CopyTarget) -> Result<CopyUid> {
-        let (mut resealed, mut held, mut pick) = (Vec::new(), 0, Some(pick));
-        while let Some(next) = pick {
+    pub(super) async fn copy_resealed(&self, cursor: MessageCursor<'_>, to: CopyTarget) -> Result<CopyUid> {
+        let mut resealed = Vec::new();
+        let mut held = 0;
+        let mut cursor = Some(cursor);
+        while let Some(next) = cursor {
             let (batch, rest) = self.reseal_batch(next, to).await?;
             held += batch.iter().map(|one| one.message.held_octets()).sum::<usize>();
             if held > RESEALED_COPY_OCTETS {
                 return Err(Error::TooLarge("too much data for one copy to another domain".into()));
             }
             resealed.extend(batch);
-            pick = rest;
+            cursor = rest;
         }
         let source = resealed.iter().map(|one| one.uid).collect();
         let messages = resealed.into_iter().map(|one| one.message).collect();
         let copied = self.append(to.mailbox.account, to.mailbox.mailbox, messages, to.limits).await?;
-        let (uid_validity, target) = (copied.uid_validity, copied.uids);
+        let uid_validity = copied.uid_validity;
+        let target = copied.uids;
         Ok(CopyUid { uid_validity, source, target, target_deleted: false })
     }
 
@@ -52,17 +64,17 @@ impl MailStore {
     /// UIDVALIDITY.
     pub(super) async fn move_resealed(
         &self,
-        mut pick: Option<MessageCursor<'_>>,
+        mut cursor: Option<MessageCursor<'_>>,
         to: CopyTarget,
         mut moved: CopyUid,
     ) -> Result<CopyUid> {
-        while let Some(next) = pick {
+        while let Some(next) = cursor {
             let from = next.mailbox;
             let (batch, rest) = self.reseal_batch(next, to).await?;
             let _turns = self.inner.locks.lock_pair(from, to.mailbox).await;
-            let (batch, expected) = (&batch, moved.uid_validity);
-            let step =
-                async |tx: &mut Transaction| self.move_resealed_batch(tx, (from, to), batch, expected).await;
+            let batch = &batch;
+            let route = MoveRoute { from, to, uid_validity: moved.uid_validity };
+            let step = async |tx: &mut Transaction| self.move_resealed_batch(tx, route, batch).await;
             let part: CopyUid = match self.commit_exactly_once(&[from, to.mailbox], step).await {
                 // Report the messages that were already moved.
                 Err(Error::NotFound(_)) if !moved.source.is_empty() => {
@@ -73,7 +85,7 @@ impl MailStore {
             };
             moved.source.extend(part.source);
             moved.target.extend(part.target);
-            pick = rest;
+            cursor = rest;
         }
         Ok(moved)
     }
@@ -81,10 +93,10 @@ impl MailStore {
     async fn move_resealed_batch(
         &self,
         tx: &mut Transaction,
-        (from, to): (MailboxKey, CopyTarget),
+        route: MoveRoute,
         batch: &[Resealed],
-        uid_validity: u32,
     ) -> Result<(CopyUid, CommitDeltas)> {
+        let MoveRoute { from, to, uid_validity } = route;
         let domains = (self.domain(tx, from.account).await?, self.domain(tx, to.mailbox.account).await?);
         let mut source = MailboxEdit::begin(tx, from).await?;
         let mut target = MailboxEdit::begin(tx, to.mailbox).await?;
@@ -95,7 +107,8 @@ impl MailStore {
         let octets = batch.iter().map(|one| one.message.size_octets()).sum();
         QuotaHeadroom::read(tx, to.mailbox.account, domains.1, to.limits).await?.reserve(octets)?;
         let mut moved = CopyUid::default();
-        let (now, gone) = (Timestamp::now(), ExpungeInfo { at: tx.now().await?, moved: false });
+        let now = Timestamp::now();
+        let gone = ExpungeInfo { at: tx.now().await?, moved: false };
         for one in batch {
             let Some(old) = tx.get(&keys::message(from, one.uid.get())).await? else { continue };
             let old = StoredMessage::decode(&old)?;
@@ -104,7 +117,7 @@ impl MailStore {
             }
             moved.target.push(self.insert_message(tx, &mut target, &one.message, now).await?);
             moved.source.push(one.uid);
-            source.expunge(tx, &self.inner.bodies, (one.uid, old), gone);
+            source.expunge(tx, &self.inner.bodies, one.uid, gone.record(old));
         }
         if !moved.source.is_empty() {
             schedule_purge(tx, from, gone.at);
@@ -117,17 +130,18 @@ impl MailStore {
     /// the last message read.
     async fn reseal_batch<'a>(
         &self,
-        pick: MessageCursor<'a>,
+        cursor: MessageCursor<'a>,
         to: CopyTarget,
     ) -> Result<(Vec<Resealed>, Option<MessageCursor<'a>>)> {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, to.mailbox.account).await?;
-        let step = (TRANSFER_STEP_MESSAGES, BATCH_OCTETS);
-        let (batch, mut rest) = MessageBatch::read(&mut tx, pick, step).await?;
-        let (mut resealed, mut written) = (Vec::new(), 0);
+        let (batch, mut rest) =
+            MessageBatch::read(&mut tx, cursor, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
+        let mut resealed = Vec::new();
+        let mut written = 0;
         for ((uid, stored), summary) in batch.messages.iter().zip(&batch.summaries) {
             if written >= BATCH_OCTETS {
-                rest = resealed.last().map(|last: &Resealed| pick.resume_after(last.uid));
+                rest = resealed.last().map(|last: &Resealed| cursor.resume_after(last.uid));
                 break;
             }
             let (local_header, summary) = decode_summary(summary)?;

@@ -13,6 +13,7 @@ use sterna_storage_types::{
 
 use super::copy_move::{BATCH_OCTETS, TRANSFER_STEP_MESSAGES};
 use super::list_messages::LISTING_STEP_RECORDS;
+use crate::mailstore::commands::copy_move::SharedCopy;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::keys;
@@ -48,6 +49,12 @@ pub struct DeletedMessage {
     pub at: Timestamp,
     /// Its metadata at the time of deletion. Pass this value to [`MailStore::read`] to open the message.
     pub record: MessageMetadata,
+}
+
+/// The mailbox to which messages are restored, and the quota of its account.
+struct RestoreTarget {
+    to: MailboxKey,
+    limits: Quota,
 }
 
 impl MailStore {
@@ -109,7 +116,8 @@ impl MailStore {
             let mut tx = store.inner.db.begin();
             let page = tx.range(left, page_options(is_descending)).collect().await?;
             let Some((last, _)) = page.last() else { return Ok(None) };
-            let (keywords, mut found) = (read_keywords(&mut tx, mailbox).await?, Vec::new());
+            let keywords = read_keywords(&mut tx, mailbox).await?;
+            let mut found = Vec::new();
             for (key, value) in &page {
                 if let ExpungedMessage { at, moved: false, message } = ExpungedMessage::decode(value)? {
                     let flags = keywords.decode_flags(&message.flags);
@@ -144,12 +152,14 @@ impl MailStore {
         let mut left = uids.to_vec();
         left.sort_unstable();
         left.dedup();
-        let (mut left, mut restored) = (&left[..], 0);
+        let mut left = &left[..];
+        let mut restored = 0;
         while !left.is_empty() {
             let batch = &left[..left.len().min(TRANSFER_STEP_MESSAGES)];
             let _turn = self.inner.locks.lock(to).await;
-            let restore =
-                async |tx: &mut Transaction| self.restore_batch(tx, (from, to), batch, limits).await;
+            let restore = async |tx: &mut Transaction| {
+                self.restore_batch(tx, from, batch, RestoreTarget { to, limits }).await
+            };
             let (count, last) = self.commit_exactly_once(&[to], restore).await?;
             restored += count;
             left = &left[left.partition_point(|uid| *uid <= last)..];
@@ -162,10 +172,11 @@ impl MailStore {
     async fn restore_batch(
         &self,
         tx: &mut Transaction,
-        (from, to): (MailboxKey, MailboxKey),
+        from: MailboxKey,
         uids: &[Uid],
-        limits: Quota,
+        target: RestoreTarget,
     ) -> Result<((u64, Uid), CommitDeltas)> {
+        let RestoreTarget { to, limits } = target;
         let domain = self.domain(tx, to.account).await?;
         let mut edit = MailboxEdit::begin(tx, to).await?;
         // These reads add conflict ranges, so that no purge can drop the bodies before the commit.
@@ -183,11 +194,15 @@ impl MailStore {
         let last = last.ok_or_else(|| Error::Corrupt("an expunged message has no summary".into()))?;
         let octets = found.iter().map(|(_, expunged)| expunged.message.size_octets).sum();
         QuotaHeadroom::read(tx, to.account, domain, limits).await?.reserve(octets)?;
-        let (keywords, now, count) = (read_keywords(tx, from).await?, Timestamp::now(), found.len() as u64);
+        let keywords = read_keywords(tx, from).await?;
+        let now = Timestamp::now();
+        let count = found.len() as u64;
         for ((uid, expunged), summary) in found.into_iter().zip(summaries) {
             let mut flags = keywords.decode_flags(&expunged.message.flags);
             flags.system = flags.system.minus(SystemFlags::EMPTY.with(SystemFlag::Deleted));
-            self.copy_one(tx, &mut edit, (&expunged.message, &summary), (&flags, now)).await?;
+            let copy =
+                SharedCopy { message: &expunged.message, summary: &summary, flags: &flags, save_date: now };
+            self.copy_one(tx, &mut edit, copy).await?;
             tx.set(keys::expunged(from, uid.get()), ExpungedMessage { moved: true, ..expunged }.encode());
         }
         Ok(((count, last), edit.finish(tx, domain).into_iter().collect()))

@@ -107,8 +107,8 @@ impl MailStore {
                 if target == MailboxTarget::Inbox && inbox_in(tx, account).await? != mailbox.mailbox {
                     return Ok((None, CommitDeltas::new()));
                 }
-                let (results, pushes) = self.deliver_in(tx, mailbox, deliveries).await?;
-                Ok((Some(results), pushes))
+                let (results, deltas) = self.deliver_in(tx, mailbox, deliveries).await?;
+                Ok((Some(results), deltas))
             };
             match self.commit_idempotent(&[mailbox], deliver).await {
                 Ok(Some(results)) => return Ok(results),
@@ -130,9 +130,11 @@ impl MailStore {
     ) -> Result<(Vec<Result<Delivered>>, CommitDeltas)> {
         let domain = self.domain(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-        let (now, kept_until) = (Timestamp::now(), tx.now().await?.plus(DELIVERY_RETENTION));
+        let now = Timestamp::now();
+        let kept_until = tx.now().await?.plus(DELIVERY_RETENTION);
         let mut room: Option<(Quota, QuotaHeadroom)> = None;
-        let (mut filed_octets, mut results) = (0, Vec::with_capacity(deliveries.len()));
+        let mut filed_octets = 0;
+        let mut results = Vec::with_capacity(deliveries.len());
         for delivery in deliveries {
             if let Some(earlier) = idempotency::load_result(tx, delivery.operation).await? {
                 // This delivery was already committed. If that commit ended with `CommitUnknown`, the message

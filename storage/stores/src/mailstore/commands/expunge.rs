@@ -19,7 +19,7 @@ use crate::mailstore::write::message_cursor::MessageCursor;
 
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]
-enum Doomed {
+enum ExpungeFilter {
     /// Messages with `\Deleted`.
     Marked,
     /// Messages that were added to the mailbox before this time.
@@ -41,8 +41,8 @@ impl MailStore {
         }
         let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
         let all = UidSet::all();
-        let pick = MessageCursor::new(mailbox, &all, counters.uid_next - 1);
-        Ok(self.expunge_all(mailbox, pick, Doomed::SavedBefore(time)).await?.len() as usize)
+        let cursor = MessageCursor::new(mailbox, &all, counters.uid_next - 1);
+        Ok(self.expunge_all(mailbox, cursor, ExpungeFilter::SavedBefore(time)).await?.len() as usize)
     }
 
     /// Removes the messages with `\Deleted` and returns their UIDs. If `uids` is given, considers only the
@@ -59,7 +59,8 @@ impl MailStore {
         if counters.deleted == 0 {
             return Ok(UidSet::new());
         }
-        let (all, last) = (UidSet::all(), counters.uid_next - 1);
+        let all = UidSet::all();
+        let last = counters.uid_next - 1;
         let wanted = uids.unwrap_or(&all);
         // An open mailbox has an in-memory view, which shows the messages that have `\Deleted`. With the
         // view, only those messages have to be read.
@@ -67,23 +68,24 @@ impl MailStore {
             Some(view) => Some(marked(&*view.refresh().await?, wanted)),
             None => None,
         };
-        let pick = MessageCursor::new(mailbox, known.as_ref().unwrap_or(wanted), last);
-        self.expunge_all(mailbox, pick, Doomed::Marked).await
+        let cursor = MessageCursor::new(mailbox, known.as_ref().unwrap_or(wanted), last);
+        self.expunge_all(mailbox, cursor, ExpungeFilter::Marked).await
     }
 
     async fn expunge_all(
         &self,
         mailbox: MailboxKey,
-        pick: MessageCursor<'_>,
-        doomed: Doomed,
+        cursor: MessageCursor<'_>,
+        filter: ExpungeFilter,
     ) -> Result<UidSet> {
-        let (mut pick, mut expunged) = (Some(pick), UidSet::new());
-        while let Some(next) = pick {
+        let mut cursor = Some(cursor);
+        let mut expunged = UidSet::new();
+        while let Some(next) = cursor {
             let _turn = self.inner.locks.lock(mailbox).await;
-            let expunge = async |tx: &mut Transaction| self.expunge_batch(tx, mailbox, next, doomed).await;
+            let expunge = async |tx: &mut Transaction| self.expunge_batch(tx, mailbox, next, filter).await;
             let (gone, rest) = self.commit_exactly_once(&[mailbox], expunge).await?;
             expunged.extend(gone);
-            pick = rest;
+            cursor = rest;
         }
         Ok(expunged)
     }
@@ -92,30 +94,32 @@ impl MailStore {
         &self,
         tx: &mut Transaction,
         mailbox: MailboxKey,
-        pick: MessageCursor<'a>,
-        doomed: Doomed,
+        cursor: MessageCursor<'a>,
+        filter: ExpungeFilter,
     ) -> Result<((Vec<Uid>, Option<MessageCursor<'a>>), CommitDeltas)> {
         let domain = self.domain(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-        let (messages, mut rest) = pick.read(tx, BATCH_MESSAGES, true).await?;
-        let (mut expunged, gone) = (Vec::new(), ExpungeInfo { at: tx.now().await?, moved: false });
+        let (messages, mut rest) = cursor.read(tx, BATCH_MESSAGES, true).await?;
+        let mut expunged = Vec::new();
+        let gone = ExpungeInfo { at: tx.now().await?, moved: false };
         for (uid, value) in messages {
             let message = StoredMessage::decode(&value)?;
-            let is_last = match doomed {
-                Doomed::Marked => edit.counters.deleted == 0,
-                Doomed::SavedBefore(time) => message.save_date >= time,
+            let is_last = match filter {
+                ExpungeFilter::Marked => edit.counters.deleted == 0,
+                ExpungeFilter::SavedBefore(time) => message.save_date >= time,
             };
             if is_last {
                 rest = None;
                 break;
             }
-            if matches!(doomed, Doomed::Marked) && !message.flags.system.contains(SystemFlag::Deleted) {
+            if matches!(filter, ExpungeFilter::Marked) && !message.flags.system.contains(SystemFlag::Deleted)
+            {
                 continue;
             }
-            edit.expunge(tx, &self.inner.bodies, (uid, message), gone);
+            edit.expunge(tx, &self.inner.bodies, uid, gone.record(message));
             expunged.push(uid);
             if tx.written_octets() >= BATCH_OCTETS {
-                rest = Some(pick.resume_after(uid));
+                rest = Some(cursor.resume_after(uid));
                 break;
             }
         }

@@ -20,6 +20,14 @@ pub const IMPORT_LOOKUPS: usize = 1_000;
 /// Result of each message in a transaction.
 type Outcomes = Vec<Result<ImportOutcome>>;
 
+/// What the messages of one transaction share.
+struct ImportBatch {
+    edit: MailboxEdit,
+    headroom: QuotaHeadroom,
+    /// Save date of the messages.
+    now: Timestamp,
+}
+
 impl MailStore {
     /// For each id, returns the content hash of the message with that id, or `None` if the account has not
     /// imported that message. Accepts at most [`IMPORT_LOOKUPS`] ids at once.
@@ -68,13 +76,14 @@ impl MailStore {
         let now = Timestamp::now();
         self.commit_exactly_once(&[mailbox], async |tx| {
             let domain = self.domain(tx, mailbox.account).await?;
-            let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-            let mut headroom = QuotaHeadroom::read(tx, mailbox.account, domain, limits).await?;
+            let edit = MailboxEdit::begin(tx, mailbox).await?;
+            let headroom = QuotaHeadroom::read(tx, mailbox.account, domain, limits).await?;
+            let mut batch = ImportBatch { edit, headroom, now };
             let mut outcomes = Vec::with_capacity(messages.len());
             for imported in messages {
-                outcomes.push(self.import_one(tx, &mut edit, &mut headroom, (imported, now)).await?);
+                outcomes.push(self.import_one(tx, &mut batch, imported).await?);
             }
-            Ok((outcomes, edit.finish(tx, domain).into_iter().collect()))
+            Ok((outcomes, batch.edit.finish(tx, domain).into_iter().collect()))
         })
         .await
     }
@@ -82,10 +91,10 @@ impl MailStore {
     async fn import_one(
         &self,
         tx: &mut Transaction,
-        edit: &mut MailboxEdit,
-        headroom: &mut QuotaHeadroom,
-        (imported, now): (&ImportedMessage, Timestamp),
+        batch: &mut ImportBatch,
+        imported: &ImportedMessage,
     ) -> Result<Result<ImportOutcome>> {
+        let ImportBatch { edit, headroom, now } = batch;
         let account = edit.mailbox.account;
         let record = ImportRecord { content: imported.content }.encode();
         let copy = keys::imported(account, imported.copy);
@@ -100,7 +109,7 @@ impl MailStore {
                 return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
             }
             headroom.reserve(message.size_octets())?;
-            self.insert_message(tx, edit, message, now).await?;
+            self.insert_message(tx, edit, message, *now).await?;
             tx.set(copy, record.clone());
             ImportOutcome::Stored
         } else {

@@ -229,7 +229,8 @@ pub(in crate::mailstore) async fn read_step(
     let range = keys::uids(space, mailbox, first, last);
     let limit = Some(LISTING_STEP_RECORDS);
     let mut pairs = tx.range(range, RangeOptions { limit, reverse: false, snapshot: true });
-    let (mut items, mut octets) = (Vec::new(), 0);
+    let mut items = Vec::new();
+    let mut octets = 0;
     while octets < LISTING_STEP_OCTETS
         && let Some((key, value)) = pairs.next().await?
     {

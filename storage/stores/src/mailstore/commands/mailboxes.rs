@@ -18,7 +18,7 @@ use crate::mailstore::records::mailbox::{
     CountersRecord, MailAccountRecord, MailboxRecord, NameAllowance, all_mailboxes, check_key_count, find,
     find_id, mailboxes_within, read_account, subtree,
 };
-use crate::mailstore::sharing::account_rights::AccountRights;
+use crate::mailstore::sharing::account_rights::{AccountRights, User};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
 use crate::mailstore::sharing::inheritance::{keep_rights_in_deletion, keep_rights_in_rename};
 use crate::mailstore::sharing::rights::Rights;
@@ -91,7 +91,8 @@ impl MailStore {
         account: AccountId,
         octets: usize,
     ) -> Result<Option<(Vec<Mailbox>, Vec<MailboxName>)>> {
-        let (mut tx, mut allowance) = (self.inner.db.begin(), NameAllowance(octets));
+        let mut tx = self.inner.db.begin();
+        let mut allowance = NameAllowance(octets);
         let Some(records) = mailboxes_within(&mut tx, account, &mut allowance).await? else {
             return Ok(None);
         };
@@ -162,7 +163,7 @@ impl MailStore {
         from: &MailboxName,
         to: &MailboxName,
     ) -> Result<()> {
-        self.rename_mailbox_for(account, account, (from, to)).await
+        self.rename_mailbox_for(account, account, from, to).await
     }
 
     /// Like [`Self::rename_mailbox`], on behalf of a user that need not be the owner. Fails with `Denied`
@@ -172,7 +173,8 @@ impl MailStore {
         &self,
         user: AccountId,
         account: AccountId,
-        (from, to): (&MailboxName, &MailboxName),
+        from: &MailboxName,
+        to: &MailboxName,
     ) -> Result<()> {
         if to.is_inferior_to(from) && !from.is_inbox() {
             return Err(Error::Invalid("a mailbox cannot move below itself".into()));
@@ -185,7 +187,8 @@ impl MailStore {
                 false => Err(Error::Denied("only its owner can rename INBOX".into())),
             };
         }
-        let (renamed, to) = (self.mailbox(account, from).await?, &to.composed());
+        let renamed = self.mailbox(account, from).await?;
+        let to = &to.composed();
         let from = &renamed.name;
         let rename = async |tx: &mut Transaction| {
             let mut record = read_account(tx, account).await?;
@@ -197,10 +200,11 @@ impl MailStore {
                 return Err(not_found());
             }
             if user != account {
-                self.check_may_move(tx, (user, account), &moving, to).await?;
+                let user = self.user(tx, user, account).await?;
+                Self::check_may_move(tx, user, account, &moving, to).await?;
             }
             let moved = MailboxKey { account, mailbox: renamed.id };
-            keep_rights_in_rename(tx, record.domain, moved, (from, to)).await?;
+            keep_rights_in_rename(tx, record.domain, moved, from, to).await?;
             // Clear all old names first, because a new name may equal the old name of another mailbox.
             moving.iter().for_each(|(_, mailbox)| tx.clear(keys::name(account, &mailbox.name)));
             create_superiors(tx, account, &mut record, to).await?;
@@ -226,13 +230,12 @@ impl MailStore {
     }
 
     async fn check_may_move(
-        &self,
         tx: &mut Transaction,
-        (user, account): (AccountId, AccountId),
+        user: User,
+        account: AccountId,
         moving: &[(MailboxId, MailboxRecord)],
         to: &MailboxName,
     ) -> Result<()> {
-        let user = self.user(tx, user, account).await?;
         let all = all_mailboxes(tx, account).await?;
         let names = all.iter().map(|(id, record)| (*id, &record.name));
         let rights = AccountRights::read(tx, user, account, names).await?;
@@ -251,7 +254,7 @@ impl MailStore {
         let old = MailboxKey { account, mailbox: self.mailbox(account, &inbox).await?.id };
         let _turn = self.inner.locks.lock(old).await;
         let rename = async |tx: &mut Transaction| {
-            let (from, _) = replace_mailbox(tx, account, (&inbox, to)).await?;
+            let (from, _) = replace_mailbox(tx, account, &inbox, to).await?;
             check_count(tx, account).await?;
             Ok(from)
         };
@@ -299,7 +302,8 @@ impl MailStore {
             tx.clear(key);
             tx.clear(DeferredTask::Block { mailbox }.key());
             tx.set(DeferredTask::Drain { mailbox }.key(), Bytes::new());
-            let (octets, messages) = (counters.size_octets as i64, i64::from(counters.messages));
+            let octets = counters.size_octets as i64;
+            let messages = i64::from(counters.messages);
             add_usage(tx, account, domain, -octets, -messages);
             let modseq = counters.highest_modseq;
             self.write_outbox(tx, mailbox, modseq, ModSeq(modseq.0 + 1));
@@ -369,7 +373,8 @@ pub(in crate::mailstore) fn insert_mailbox(
 pub(in crate::mailstore) async fn replace_mailbox(
     tx: &mut Transaction,
     account: AccountId,
-    (name, to): (&MailboxName, &MailboxName),
+    name: &MailboxName,
+    to: &MailboxName,
 ) -> Result<(MailboxKey, MailboxKey)> {
     let mut record = read_account(tx, account).await?;
     let (from, mut renamed) = find(tx, account, name).await?.ok_or_else(not_found)?;
@@ -378,7 +383,7 @@ pub(in crate::mailstore) async fn replace_mailbox(
     }
     create_superiors(tx, account, &mut record, to).await?;
     let acl = own_acl(tx, from).await?;
-    keep_rights_in_rename(tx, record.domain, from, (name, to)).await?;
+    keep_rights_in_rename(tx, record.domain, from, name, to).await?;
     let key = keys::counters(from);
     let mut moved = CountersRecord::decode(&tx.get(&key).await?.ok_or_else(not_found)?)?;
     let created = insert_mailbox(tx, account, &mut record, renamed.name.clone(), renamed.special_use.take());

@@ -20,7 +20,7 @@ impl MailStore {
         let view = self.open(mailbox.account, mailbox.mailbox).await?;
         for attempt in 1..=ATTEMPTS {
             let common = view.refresh().await?;
-            if self.begin_own_seen((mailbox, user), &common, attempt < ATTEMPTS).await? {
+            if self.begin_own_seen(mailbox, user, &common, attempt < ATTEMPTS).await? {
                 break;
             }
         }
@@ -41,7 +41,8 @@ impl MailStore {
     /// Returns `false` if `must_be_newest` is set and the mailbox has changed since the snapshot `common`.
     async fn begin_own_seen(
         &self,
-        (mailbox, user): (MailboxKey, AccountId),
+        mailbox: MailboxKey,
+        user: AccountId,
         common: &Snapshot,
         must_be_newest: bool,
     ) -> Result<bool> {

@@ -120,7 +120,8 @@ impl MailStore {
     /// Returns a value that changes whenever the result of [`Self::push_accounts`] changes, and a watch on
     /// that value.
     pub async fn watch_push_accounts(&self) -> Result<(Option<Bytes>, Watch)> {
-        let (mut tx, key) = (self.inner.db.begin(), key(REVISION).finish());
+        let mut tx = self.inner.db.begin();
+        let key = key(REVISION).finish();
         Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
     }
 
@@ -128,7 +129,8 @@ impl MailStore {
     /// count, its mailbox names, or its INBOX. The future may complete spuriously. It uses four watches.
     pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
         let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
-        let (mut tx, mut watches) = (self.inner.db.begin(), Vec::new());
+        let mut tx = self.inner.db.begin();
+        let mut watches = Vec::new();
         for key in [
             keys::push_subscriptions(account),
             keys::usage_messages(account),

@@ -11,33 +11,50 @@ use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{AppendUid, MailStore, NewMessage, Quota};
 
+/// A message that is replaced, and the message that takes its place.
+pub struct Replacement {
+    /// Mailbox of the old message.
+    pub from: MailboxId,
+    /// UID of the old message.
+    pub uid: Uid,
+    /// Mailbox of the new message.
+    pub to: MailboxId,
+    /// The new message.
+    pub message: NewMessage,
+}
+
+impl Replacement {
+    fn mailboxes(&self, account: AccountId) -> [MailboxKey; 2] {
+        [self.from, self.to].map(|mailbox| MailboxKey { account, mailbox })
+    }
+}
+
 impl MailStore {
-    /// Stores `message` in the mailbox `to` and removes the message `uid` of the mailbox `from`. Only the
-    /// difference in size between the two messages counts towards the quota. Fails with `NotFound` if either
-    /// mailbox or the old message does not exist.
+    /// Stores the new message and removes the old one. Only the difference in size between the two messages
+    /// counts towards the quota. Fails with `NotFound` if either mailbox or the old message does not exist.
     pub async fn replace(
         &self,
         account: AccountId,
-        (from, uid): (MailboxId, Uid),
-        (to, message): (MailboxId, NewMessage),
+        replacement: Replacement,
         limits: Quota,
     ) -> Result<AppendUid> {
-        message.check()?;
-        let [from, to] = [from, to].map(|mailbox| MailboxKey { account, mailbox });
+        replacement.message.check()?;
+        let [from, to] = replacement.mailboxes(account);
         let _turns = self.inner.locks.lock_pair(from, to).await;
-        let message = &message;
-        let replace =
-            async |tx: &mut Transaction| self.replace_in(tx, (from, uid), (to, message), limits).await;
+        let replacement = &replacement;
+        let replace = async |tx: &mut Transaction| self.replace_in(tx, account, replacement, limits).await;
         self.commit_exactly_once(&[from, to], replace).await
     }
 
     async fn replace_in(
         &self,
         tx: &mut Transaction,
-        (from, uid): (MailboxKey, Uid),
-        (to, message): (MailboxKey, &NewMessage),
+        account: AccountId,
+        replacement: &Replacement,
         limits: Quota,
     ) -> Result<(AppendUid, CommitDeltas)> {
+        let [from, to] = replacement.mailboxes(account);
+        let Replacement { uid, ref message, .. } = *replacement;
         let domain = self.domain(tx, from.account).await?;
         let mut source = MailboxEdit::begin(tx, from).await?;
         let mut target = if from == to { None } else { Some(MailboxEdit::begin(tx, to).await?) };
@@ -49,7 +66,7 @@ impl MailStore {
         let new = self.insert_message(tx, into, message, Timestamp::now()).await?;
         let uid_validity = into.counters.uid_validity;
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
-        source.expunge(tx, &self.inner.bodies, (uid, old), gone);
+        source.expunge(tx, &self.inner.bodies, uid, gone.record(old));
         schedule_purge(tx, from, gone.at);
         let mut deltas: CommitDeltas = source.finish(tx, domain).into_iter().collect();
         deltas.extend(target.and_then(|target| target.finish(tx, domain)));

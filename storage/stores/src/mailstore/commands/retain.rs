@@ -56,7 +56,8 @@ impl MailStore {
 
 /// Adds to the octets that the account has uploaded today.
 async fn count_upload(tx: &mut Transaction, account: AccountId, octets: u64) -> Result<()> {
-    let (key, today) = (keys::uploaded(account), tx.now().await?.day().to_le_bytes());
+    let key = keys::uploaded(account);
+    let today = tx.now().await?.day().to_le_bytes();
     let stored = tx.get(&key).await?;
     let before = stored.as_deref().and_then(|value| value.strip_prefix(&today)?.first_chunk().copied());
     let total = before.map_or(0, u64::from_le_bytes).saturating_add(octets);

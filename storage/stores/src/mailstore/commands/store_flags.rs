@@ -136,9 +136,9 @@ impl MailStore {
         store: StoreFlags<'_>,
     ) -> Result<StoreFlagsResult> {
         let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
-        let mut pick = Some(MessageCursor::new(mailbox, store.uids, counters.uid_next - 1));
+        let mut cursor = Some(MessageCursor::new(mailbox, store.uids, counters.uid_next - 1));
         let mut stored = StoreFlagsResult::default();
-        while let Some(next) = pick {
+        while let Some(next) = cursor {
             let _turn = self.inner.locks.lock(mailbox).await;
             let (batch, rest) = self
                 .commit_exactly_once(&[mailbox], async |tx: &mut Transaction| {
@@ -151,7 +151,7 @@ impl MailStore {
                 .await?;
             stored.changed.extend(batch.changed);
             stored.modified.extend(batch.modified.iter());
-            pick = rest;
+            cursor = rest;
         }
         Ok(stored)
     }
@@ -167,13 +167,14 @@ async fn store_batch(
     let mut own = match (own_seen, messages) {
         (Some(user), [(first, _), ..]) => {
             let last = messages.last().map_or(*first, |(last, _)| *last);
-            Some(OwnSeenEdit::read(tx, (edit.mailbox, user), (*first, last)).await?)
+            Some(OwnSeenEdit::read(tx, edit.mailbox, user, *first, last).await?)
         }
         _ => None,
     };
     let mut batch = StoreFlagsResult::default();
     for (uid, value) in messages {
-        let (uid, message) = (*uid, StoredMessage::decode(value)?);
+        let uid = *uid;
+        let message = StoredMessage::decode(value)?;
         let common_seen = message.flags.system.contains(SystemFlag::Seen);
         let (seen, modseq) = own.as_ref().map_or((common_seen, 0), |own| own.of(uid));
         if unchanged_since.is_some_and(|since| message.modseq.max(modseq) > since.0) {

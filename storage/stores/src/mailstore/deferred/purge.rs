@@ -44,7 +44,8 @@ impl MailStore {
         &self,
         day: u32,
         mailbox: MailboxKey,
-        (cutoff, now): (Timestamp, Timestamp),
+        cutoff: Timestamp,
+        now: Timestamp,
     ) -> Result<bool> {
         let mut range = keys::all_of_mailbox(subspace::EXPUNGED, mailbox);
         loop {
@@ -129,8 +130,13 @@ impl MailStore {
                 for (key, value) in &messages {
                     let Some(message) = unless_damaged(key, StoredMessage::decode(value))? else { continue };
                     let gone = ExpungeInfo { at: now, moved: false };
-                    let id = (mailbox, keys::uid_of(key)?);
-                    retain_expunged(tx, &self.inner.bodies, id, message, gone);
+                    retain_expunged(
+                        tx,
+                        &self.inner.bodies,
+                        mailbox,
+                        keys::uid_of(key)?,
+                        gone.record(message),
+                    );
                 }
                 schedule_purge(tx, mailbox, now);
                 let last = messages.last().filter(|_| messages.len() == DEFERRED_STEP_MESSAGES);

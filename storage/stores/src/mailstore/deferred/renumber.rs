@@ -17,7 +17,7 @@ impl MailStore {
     pub(in crate::mailstore) async fn renumber(&self, work: DeferredTask, old: MailboxKey) -> Result<bool> {
         let Some(new) = self.new_mailbox(work, old).await? else { return self.clear_task(work).await };
         loop {
-            let moved = self.move_messages(old.account, (old.mailbox, new), &UidSet::all()).await;
+            let moved = self.move_messages(old.account, old.mailbox, new, &UidSet::all()).await;
             let name = name_of(&mut self.inner.db.begin(), old).await?;
             // The user has deleted the old or the new mailbox.
             let Some(name) = name.filter(|_| !matches!(moved, Err(Error::NotFound(_)))) else {
@@ -52,7 +52,7 @@ impl MailStore {
             }
             let Some(name) = name_of(tx, old).await? else { return Ok(None) };
             let aside: MailboxName = format!("Renumbering {}", old.mailbox.0).parse()?;
-            let (_, new) = replace_mailbox(tx, old.account, (&name, &aside)).await?;
+            let (_, new) = replace_mailbox(tx, old.account, &name, &aside).await?;
             tx.set(work.key(), new.mailbox.0.to_le_bytes().to_vec());
             Ok(Some((new.mailbox, true)))
         };

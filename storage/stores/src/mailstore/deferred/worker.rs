@@ -118,7 +118,7 @@ impl MailStore {
 
     async fn work_on(&self, work: DeferredTask, now: Timestamp) -> Result<bool> {
         match work {
-            DeferredTask::Purge { day, mailbox } => self.purge(day, mailbox, (self.cutoff(now), now)).await,
+            DeferredTask::Purge { day, mailbox } => self.purge(day, mailbox, self.cutoff(now), now).await,
             DeferredTask::Drain { mailbox } => self.purge_mailbox(work, mailbox, now).await,
             DeferredTask::Erase { account } => self.purge_account(work, account).await,
             DeferredTask::Block { mailbox } => {
@@ -138,7 +138,8 @@ impl MailStore {
         let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);
         let shorten = async |tx: &mut Transaction| {
             let options = RangeOptions { reverse: true, ..step(CHANGE_LOG_COMMITS) };
-            let (mut oldest, mut count) = (None, 0);
+            let mut oldest = None;
+            let mut count = 0;
             let mut entries = tx.range(log.clone(), options);
             while let Some((key, _)) = entries.next().await? {
                 oldest = Some(key);

@@ -40,7 +40,8 @@ pub(in crate::mailstore) fn finish(tx: &mut Transaction, loss: u64) {
     tx.set(of_loss(loss).finish(), Bytes::new());
 }
 
-/// Returns the first loss after `loss` that has records, and whether they are complete.
+/// Returns the number of the first loss after `loss` whose recovery has written any key, and whether that
+/// recovery has recorded all mailboxes.
 async fn next_started(tx: &mut Transaction, loss: u64) -> Result<Option<(u64, bool)>> {
     let all = KeyRange::prefix(&KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).finish());
     let range = KeyRange::new(of_loss(loss + 1).finish(), all.end);

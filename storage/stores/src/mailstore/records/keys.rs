@@ -120,7 +120,8 @@ pub(in crate::mailstore) fn counters(mailbox: MailboxKey) -> Bytes {
 /// Returns the mailbox of a [`counters`] key, or `None` for the other keys of the subspace.
 pub(in crate::mailstore) fn counters_of(key: &[u8]) -> Option<MailboxKey> {
     let mut reader = KeyReader::new(key, subspace::COUNTERS).ok()?;
-    let (account, mailbox) = (AccountId(reader.u64().ok()?), MailboxId(reader.u64().ok()?));
+    let account = AccountId(reader.u64().ok()?);
+    let mailbox = MailboxId(reader.u64().ok()?);
     (reader.rest() == [0]).then_some(MailboxKey { account, mailbox })
 }
 

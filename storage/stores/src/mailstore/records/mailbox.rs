@@ -164,7 +164,8 @@ pub(in crate::mailstore) async fn check_key_count(
     what: &str,
 ) -> Result<()> {
     let options = RangeOptions { limit: Some(most + 1), ..RangeOptions::SNAPSHOT };
-    let (mut pairs, mut count) = (tx.range(range, options), 0);
+    let mut pairs = tx.range(range, options);
+    let mut count = 0;
     while pairs.next().await?.is_some() {
         count += 1;
     }

@@ -29,7 +29,7 @@ impl Record for OwnSeenState {
 }
 
 impl OwnSeenState {
-    pub(in crate::mailstore) fn add(&mut self, modseq: u64, (first, last): (u32, u32)) {
+    pub(in crate::mailstore) fn add(&mut self, modseq: u64, first: u32, last: u32) {
         if self.changes.len() >= KEPT_CHANGES {
             self.changes.remove(0);
         }
@@ -139,7 +139,8 @@ mod tests {
         fn block_keeps_latest_change_of_each_message(
             changes in prop::collection::vec((1024u32..2048, any::<bool>(), 1u64..5), 0..200),
         ) {
-            let (mut block, mut naive) = (SeenBlock::default(), std::collections::BTreeMap::new());
+            let mut block = SeenBlock::default();
+            let mut naive = std::collections::BTreeMap::new();
             for (uid, seen, modseq) in changes {
                 block.set([(uid, seen, modseq)]);
                 naive.insert(uid, (seen, modseq));
@@ -155,7 +156,7 @@ mod tests {
     fn state_names_changed_blocks() {
         let mut state = OwnSeenState::default();
         assert_eq!(state.changed_since(0), (0, u32::MAX));
-        (1..=40).for_each(|modseq| state.add(modseq * 10, (modseq as u32, modseq as u32 + 1)));
+        (1..=40).for_each(|modseq| state.add(modseq * 10, modseq as u32, modseq as u32 + 1));
         assert_eq!(state.changed_since(380), (39, 41));
         assert_eq!(state.changed_since(80), (0, u32::MAX));
     }

@@ -53,7 +53,8 @@ pub enum IndexReason {
 pub(in crate::mailstore) fn schedule_after_commit(
     tx: &mut Transaction,
     mailbox: MailboxKey,
-    (before, after): (u32, u32),
+    before: u32,
+    after: u32,
 ) {
     if before / INDEX_DUE_MESSAGES != after / INDEX_DUE_MESSAGES {
         tx.set(records::due(0, mailbox), Bytes::new());

@@ -111,7 +111,10 @@ impl MailStore {
                     .for_each(|doc| found.insert(doc));
             } else {
                 let texts = table.messages.iter().enumerate().filter_map(|(doc, message)| {
-                    let sections = (candidates.in_header.contains(doc), candidates.in_body.contains(doc));
+                    let sections = Sections {
+                        header: candidates.in_header.contains(doc),
+                        body: candidates.in_body.contains(doc),
+                    };
                     let range = text_range(message, sections)?;
                     wanted.contains(message.uid).then_some((doc, range))
                 });
@@ -165,11 +168,17 @@ impl MailStore {
     }
 }
 
-/// Returns the range of octets to read for the given sections (header, body) of a message's text.
-fn text_range(message: &IndexedMessage, (in_header, in_body): (bool, bool)) -> Option<Range<u64>> {
+/// The sections of a message's text that may contain a pattern.
+struct Sections {
+    header: bool,
+    body: bool,
+}
+
+/// Returns the range of octets to read for the given sections of a message's text.
+fn text_range(message: &IndexedMessage, sections: Sections) -> Option<Range<u64>> {
     let middle = message.start + u64::from(message.header_octets);
     let end = middle + u64::from(message.body_octets);
-    match (in_header, in_body) {
+    match (sections.header, sections.body) {
         (true, true) => Some(message.start..end),
         (true, false) => Some(message.start..middle),
         (false, true) => Some(middle..end),
@@ -184,7 +193,8 @@ fn batches(texts: Texts) -> Vec<Texts> {
     let mut batches: Vec<Texts> = Vec::new();
     for (doc, range) in texts {
         let joins = |batch: &&mut Texts| {
-            let (first, last) = (batch[0].1.start, batch[batch.len() - 1].1.end);
+            let first = batch[0].1.start;
+            let last = batch[batch.len() - 1].1.end;
             range.start - last <= INDEX_TEXT_GAP_OCTETS && range.end - first <= BODY_READ_AHEAD_OCTETS
         };
         match batches.last_mut().filter(joins) {

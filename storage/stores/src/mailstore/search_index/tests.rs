@@ -57,7 +57,8 @@ proptest! {
             let found = table.find(&pattern).expect("decodes");
             for (doc, (header, body)) in messages.iter().enumerate() {
                 for (text, found) in [(header, &found.in_header), (body, &found.in_body)] {
-                    let (expected, found) = (text.contains(needle), found.contains(doc));
+                    let expected = text.contains(needle);
+                    let found = found.contains(doc);
                     prop_assert!(found || !expected, "{needle:?} is not found in {text:?}");
                     prop_assert!(expected || !found || !pattern.is_exact, "{needle:?} is not in {text:?}");
                 }

@@ -151,7 +151,8 @@ impl WordTable {
         let count = self.messages.len();
         let mut found = Candidates { in_header: DocSet::none(count), in_body: DocSet::none(count) };
         let finder = memmem::Finder::new(term);
-        let (mut from, mut word) = (0, 0);
+        let mut from = 0;
+        let mut word = 0;
         while let Some(at) = finder.find(&self.words[from..]) {
             // The term may begin with the LF before the word.
             let at = from + at + usize::from(term.starts_with('\n'));
@@ -185,7 +186,9 @@ impl WordTable {
 
 fn messages(docs: &[u8], trailer: &Trailer) -> Result<Vec<IndexedMessage>> {
     let mut docs = Reader(docs);
-    let (mut messages, mut uid, mut start) = (Vec::new(), 0u32, 0u64);
+    let mut messages = Vec::new();
+    let mut uid = 0u32;
+    let mut start = 0u64;
     while !docs.is_empty() {
         let distance: u32 = docs.small()?;
         uid = uid.checked_add(distance).filter(|_| distance > 0).ok_or_else(corrupt)?;

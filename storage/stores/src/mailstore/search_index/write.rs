@@ -73,12 +73,15 @@ impl IndexPartWriter {
     /// another node has changed the mailbox's index meanwhile, and with `NotFound` if the mailbox was
     /// deleted.
     pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
-        let (messages, text_octets) = (self.table.messages(), self.table.text_octets());
+        let messages = self.table.messages();
+        let text_octets = self.table.text_octets();
         let table =
             tokio::task::spawn_blocking(|| self.table.finish()).await.map_err(std::io::Error::other)?;
         self.body.write(&table).await?;
         let body = self.body.finish().await?;
-        let (store, mailbox, text_version) = (self.store, self.mailbox, self.text_version);
+        let store = self.store;
+        let mailbox = self.mailbox;
+        let text_version = self.text_version;
         let commit = store.inner.db.run_idempotent(async |tx| {
             check_mailbox(tx, mailbox).await?;
             let record = PartRecord {

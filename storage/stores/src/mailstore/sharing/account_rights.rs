@@ -32,7 +32,8 @@ impl AccountRights {
         account: AccountId,
         mailboxes: impl Iterator<Item = (MailboxId, &'n MailboxName)>,
     ) -> Result<Self> {
-        let (mut whole_account, mut by_id) = (Rights::NONE, HashMap::new());
+        let mut whole_account = Rights::NONE;
+        let mut by_id = HashMap::new();
         let mut records = tx.range(keys::acls(account), RangeOptions::default());
         while let Some((key, value)) = records.next().await? {
             let rights = Acl::from(AclRecord::decode(&value)?).rights_of(user.account, user.is_in_domain);

@@ -41,6 +41,17 @@ pub enum RightsChange {
     Replace(Rights),
 }
 
+/// A change of the entry for one grantee.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AclChange {
+    /// The user or users to which the entry applies.
+    pub grantee: Grantee,
+    /// Whether the negative entry is meant.
+    pub is_negative: bool,
+    /// How the entry's rights change.
+    pub rights: RightsChange,
+}
+
 /// An access control list. If the list is empty, only the owner has rights.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Acl(Vec<AclEntry>);
@@ -78,14 +89,11 @@ impl Acl {
     }
 
     /// Changes an entry, or adds it. Fails with `TooLarge` if there would be too many entries.
-    pub(in crate::mailstore) fn change(
-        &mut self,
-        (grantee, is_negative): (Grantee, bool),
-        change: RightsChange,
-    ) -> Result<()> {
+    pub(in crate::mailstore) fn change(&mut self, change: AclChange) -> Result<()> {
+        let AclChange { grantee, is_negative, .. } = change;
         let at = self.0.iter().position(|entry| (entry.grantee, entry.is_negative) == (grantee, is_negative));
         let known = at.map_or(Rights::NONE, |at| self.0[at].rights);
-        let rights = match change {
+        let rights = match change.rights {
             RightsChange::Add(more) => known.union(more),
             RightsChange::Remove(less) => known.minus(less),
             RightsChange::Replace(rights) => rights,
@@ -141,15 +149,36 @@ mod tests {
     #[test]
     fn negative_rights_take_away_granted_ones() {
         let rights = |text: &str| text.parse::<Rights>().expect("valid");
-        let (ann, bob) = (AccountId(1), AccountId(2));
+        let ann = AccountId(1);
+        let bob = AccountId(2);
         let mut acl = Acl::default();
-        acl.change((Grantee::Domain, false), RightsChange::Replace(rights("lrs"))).expect("fits");
-        acl.change((Grantee::Account(ann), false), RightsChange::Add(rights("wi"))).expect("fits");
-        acl.change((Grantee::Account(ann), true), RightsChange::Replace(rights("s"))).expect("fits");
+        acl.change(AclChange {
+            grantee: Grantee::Domain,
+            is_negative: false,
+            rights: RightsChange::Replace(rights("lrs")),
+        })
+        .expect("fits");
+        acl.change(AclChange {
+            grantee: Grantee::Account(ann),
+            is_negative: false,
+            rights: RightsChange::Add(rights("wi")),
+        })
+        .expect("fits");
+        acl.change(AclChange {
+            grantee: Grantee::Account(ann),
+            is_negative: true,
+            rights: RightsChange::Replace(rights("s")),
+        })
+        .expect("fits");
         assert_eq!(acl.rights_of(ann, true), rights("lrwi"));
         assert_eq!(acl.rights_of(ann, false), rights("wi"));
         assert_eq!((acl.rights_of(bob, true), acl.rights_of(bob, false)), (rights("lrs"), Rights::NONE));
-        acl.change((Grantee::Account(ann), false), RightsChange::Remove(rights("iw"))).expect("fits");
+        acl.change(AclChange {
+            grantee: Grantee::Account(ann),
+            is_negative: false,
+            rights: RightsChange::Remove(rights("iw")),
+        })
+        .expect("fits");
         assert_eq!(acl.entries().len(), 2, "an entry without rights is removed");
         let again = Acl::from(AclRecord::decode(&AclRecord::from(&acl).encode()).expect("decodes"));
         assert_eq!(again, acl);
@@ -162,7 +191,11 @@ mod tests {
         let mut acl = Acl::default();
         for id in 0..=ACL_ENTRIES as u64 {
             let grantee = Grantee::Account(AccountId(id));
-            let changed = acl.change((grantee, false), RightsChange::Add(Rights::READ));
+            let changed = acl.change(AclChange {
+                grantee,
+                is_negative: false,
+                rights: RightsChange::Add(Rights::READ),
+            });
             assert_eq!(changed.is_ok(), id < ACL_ENTRIES as u64);
         }
     }

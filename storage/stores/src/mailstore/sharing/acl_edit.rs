@@ -59,7 +59,8 @@ pub(in crate::mailstore) async fn write_acl(
 ) -> Result<()> {
     let old = own_acl(tx, mailbox).await?.unwrap_or_default();
     let grantees = |acl: &Acl| acl.entries().iter().map(|entry| entry.grantee).collect::<Vec<_>>();
-    let (before, after) = (grantees(&old), new.map(grantees).unwrap_or_default());
+    let before = grantees(&old);
+    let after = new.map(grantees).unwrap_or_default();
     for gone in before.iter().filter(|grantee| !after.contains(grantee)) {
         tx.clear(grant_key(*gone, domain, mailbox));
     }

@@ -17,7 +17,8 @@ pub(in crate::mailstore) async fn keep_rights_in_rename(
     tx: &mut Transaction,
     domain: DomainId,
     mailbox: MailboxKey,
-    (from, to): (&MailboxName, &MailboxName),
+    from: &MailboxName,
+    to: &MailboxName,
 ) -> Result<()> {
     let before = effective_acl(tx, mailbox.account, from).await?;
     let target = effective_acl(tx, mailbox.account, to).await?;
@@ -26,17 +27,18 @@ pub(in crate::mailstore) async fn keep_rights_in_rename(
     }
     // Mailboxes may exist below the new name, even though no mailbox has that name yet. They must not
     // inherit from a mailbox that moves in above them.
-    if before.source == target.source && !has_other_inferiors(tx, mailbox.account, (from, to)).await? {
+    if before.source == target.source && !has_other_inferiors(tx, mailbox.account, from, to).await? {
         return Ok(());
     }
-    keep_rights_below(tx, domain, (mailbox.account, to), &target.acl).await
+    keep_rights_below(tx, domain, mailbox.account, to, &target.acl).await
 }
 
 /// Whether a mailbox exists below `to` that does not move with `from`.
 async fn has_other_inferiors(
     tx: &mut Transaction,
     account: AccountId,
-    (from, to): (&MailboxName, &MailboxName),
+    from: &MailboxName,
+    to: &MailboxName,
 ) -> Result<bool> {
     let below = subtree(tx, account, to).await?;
     Ok(below.iter().any(|(_, record)| record.name != *from && !record.name.is_inferior_to(from)))
@@ -51,7 +53,7 @@ pub(in crate::mailstore) async fn keep_rights_in_deletion(
     name: &MailboxName,
 ) -> Result<()> {
     let Some(acl) = own_acl(tx, mailbox).await? else { return Ok(()) };
-    keep_rights_below(tx, domain, (mailbox.account, name), &acl).await?;
+    keep_rights_below(tx, domain, mailbox.account, name, &acl).await?;
     write_acl(tx, domain, mailbox, None).await
 }
 
@@ -60,7 +62,8 @@ pub(in crate::mailstore) async fn keep_rights_in_deletion(
 async fn keep_rights_below(
     tx: &mut Transaction,
     domain: DomainId,
-    (account, name): (AccountId, &MailboxName),
+    account: AccountId,
+    name: &MailboxName,
     acl: &Acl,
 ) -> Result<()> {
     let mut inferiors = subtree(tx, account, name).await?;
@@ -70,7 +73,7 @@ async fn keep_rights_below(
     let mut with_list: HashSet<MailboxName> = HashSet::new();
     for (id, record) in inferiors {
         if !record.name.superiors().any(|superior| with_list.contains(&superior)) {
-            give_list(tx, domain, (account, id), acl).await?;
+            give_list(tx, domain, account, id, acl).await?;
             with_list.insert(record.name);
         }
     }
@@ -80,7 +83,8 @@ async fn keep_rights_below(
 async fn give_list(
     tx: &mut Transaction,
     domain: DomainId,
-    (account, mailbox): (AccountId, MailboxId),
+    account: AccountId,
+    mailbox: MailboxId,
     acl: &Acl,
 ) -> Result<()> {
     let mailbox = MailboxKey { account, mailbox };

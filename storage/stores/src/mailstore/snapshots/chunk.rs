@@ -201,7 +201,8 @@ impl RunGroup {
 
 /// Splits runs into chunks of the usual size.
 fn split_runs(runs: &[Run], table: &FlagSetTable) -> Vec<Arc<Chunk>> {
-    let (mut chunks, mut open) = (Vec::new(), RunGroup::default());
+    let mut chunks = Vec::new();
+    let mut open = RunGroup::default();
     let mut seal = |runs: &[Run]| chunks.push(Arc::new(Chunk::from_runs(runs, table)));
     for run in runs {
         open.push(*run, SNAPSHOT_CHUNK_MESSAGES, &mut seal);
@@ -317,8 +318,10 @@ mod tests {
         fn chunks_of_runs_equal_chunks_of_columns(
             shapes in prop::collection::vec((1u32..5, prop_oneof![1u32..4, 1u32..900, 1u32..9_000], 90_000u64..99_999, -3i64..4, 0u8..32), 0..12),
         ) {
-            let (mut table, mut writer) = (FlagSetTable::default(), RunWriter::default());
-            let (mut columns, mut uid) = (Columns::default(), 0);
+            let mut table = FlagSetTable::default();
+            let mut writer = RunWriter::default();
+            let mut columns = Columns::default();
+            let mut uid = 0;
             for (gap, length, modseq, step, system) in shapes {
                 let stored = StoredFlags { system: SystemFlags::from_bits(system), keywords: Default::default() };
                 let flags = table.intern(&stored, &KeywordTable::default());

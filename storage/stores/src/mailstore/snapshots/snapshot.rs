@@ -86,7 +86,9 @@ impl Snapshot {
 
     /// Replaces the messages.
     pub(in crate::mailstore) fn with_chunks(mut self, chunks: Vec<Arc<Chunk>>) -> Self {
-        let (mut messages, mut unseen, mut deleted) = (0, 0, 0);
+        let mut messages = 0;
+        let mut unseen = 0;
+        let mut deleted = 0;
         self.starts = Vec::with_capacity(chunks.len());
         for chunk in &chunks {
             self.starts.push(messages);
@@ -166,11 +168,11 @@ impl Snapshot {
     }
 
     fn message(&self, chunk: usize, at: usize) -> MessageEntry<'_> {
-        entry(self, self.chunks[chunk].columns(), (chunk, at))
+        entry(self, self.chunks[chunk].columns(), chunk, at)
     }
 
     fn messages_from(&self, chunk: usize, at: usize) -> Messages<'_> {
-        Messages::new(self, (chunk, at))
+        Messages::new(self, chunk, at)
     }
 
     fn position(&self, sequence: u32) -> Option<(usize, usize)> {
@@ -244,15 +246,17 @@ impl Snapshot {
     /// Returns the messages with UIDs in the set, ascending.
     pub fn messages_in<'a>(&'a self, set: &'a UidSet) -> impl Iterator<Item = MessageEntry<'a>> + 'a {
         let mut ranges = set.ranges();
-        let (mut messages, mut last) = (self.messages_from(self.chunks.len(), 0), Uid::MAX);
+        let mut messages = self.messages_from(self.chunks.len(), 0);
+        let mut last = Uid::MAX;
         std::iter::from_fn(move || {
             loop {
                 if let Some(message) = messages.next().filter(|message| message.uid <= last) {
                     return Some(message);
                 }
                 let range = ranges.next()?;
-                (messages, last) =
-                    (Messages::new(self, self.position_from_uid(range.start().get())), *range.end());
+                let (chunk, at) = self.position_from_uid(range.start().get());
+                messages = Messages::new(self, chunk, at);
+                last = *range.end();
             }
         })
     }
@@ -343,7 +347,7 @@ struct Messages<'a> {
 
 impl<'a> Messages<'a> {
     /// Begins with message number `at` of a chunk. Both count from 0.
-    fn new(snapshot: &'a Snapshot, (chunk, at): (usize, usize)) -> Self {
+    fn new(snapshot: &'a Snapshot, chunk: usize, at: usize) -> Self {
         Self { snapshot, chunk, columns: snapshot.chunks.get(chunk).map(|chunk| chunk.columns()), at }
     }
 }
@@ -354,9 +358,9 @@ impl<'a> Iterator for Messages<'a> {
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.at == self.columns?.uids.len() {
-            *self = Self::new(self.snapshot, (self.chunk + 1, 0));
+            *self = Self::new(self.snapshot, self.chunk + 1, 0);
         }
-        let message = entry(self.snapshot, self.columns?, (self.chunk, self.at));
+        let message = entry(self.snapshot, self.columns?, self.chunk, self.at);
         self.at += 1;
         Some(message)
     }
@@ -364,7 +368,7 @@ impl<'a> Iterator for Messages<'a> {
 
 /// Returns message number `at` of a chunk. `columns` are the columns of that chunk.
 #[inline]
-fn entry<'a>(snapshot: &'a Snapshot, columns: &Columns, (chunk, at): (usize, usize)) -> MessageEntry<'a> {
+fn entry<'a>(snapshot: &'a Snapshot, columns: &Columns, chunk: usize, at: usize) -> MessageEntry<'a> {
     MessageEntry {
         sequence: snapshot.starts[chunk] + at as u32 + 1,
         uid: Uid::new(columns.uids[at]).expect("no message has UID 0"),

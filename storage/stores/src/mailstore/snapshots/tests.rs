@@ -43,7 +43,8 @@ fn apply(snapshot: &Snapshot, model: &mut Model, step: &Step) -> Arc<Snapshot> {
     };
     let edit = match *step {
         Step::Append { count, flags } => {
-            let (first, last) = (next.uid_next, next.uid_next + count - 1);
+            let first = next.uid_next;
+            let last = next.uid_next + count - 1;
             model.extend((first..=last).map(|uid| (uid, (modseq, flags))));
             let edit = RangeEdit { first, last, modseq, flags: intern(flags) };
             next.uid_next = last + 1;
@@ -81,8 +82,10 @@ fn apply_each(
 }
 
 fn advance(next: Snapshot, modseq: u64, edits: Vec<RangeEdit>) -> Snapshot {
-    let (table, keywords) = (Arc::clone(&next.table), Arc::clone(&next.keywords));
-    let (uid_next, highest_modseq) = (next.uid_next, ModSeq(modseq));
+    let table = Arc::clone(&next.table);
+    let keywords = Arc::clone(&next.keywords);
+    let uid_next = next.uid_next;
+    let highest_modseq = ModSeq(modseq);
     next.advanced(SnapshotUpdate { edits, table, keywords, uid_next, highest_modseq })
 }
 
@@ -185,7 +188,8 @@ fn added_message_copies_only_one_chunk() {
 
 /// Returns a snapshot as it is loaded from a checkpoint. The first `seen` of its messages have `\Seen`.
 fn loaded(model: &mut Model, messages: u32, seen: u32) -> Arc<Snapshot> {
-    let (mut snapshot, mut writer) = (Snapshot::empty(1), RunWriter::default());
+    let mut snapshot = Snapshot::empty(1);
+    let mut writer = RunWriter::default();
     for (uid, length, bits) in [(1, seen, 1), (seen + 1, messages - seen, 0)] {
         let stored = StoredFlags { system: SystemFlags::from_bits(bits), ..Default::default() };
         let flags = Arc::make_mut(&mut snapshot.table).intern(&stored, &snapshot.keywords);

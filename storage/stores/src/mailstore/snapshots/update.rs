@@ -113,7 +113,8 @@ mod tests {
                 RangeEdit { first, last: first + more, modseq, flags: flags.map(FlagSetId) }
             }).collect();
             let each = |edit: &RangeEdit| {
-                let (modseq, flags) = (edit.modseq, edit.flags);
+                let modseq = edit.modseq;
+                let flags = edit.flags;
                 (edit.first..=edit.last).map(move |uid| (uid, (modseq, flags)))
             };
             let naive: BTreeMap<_, _> = edits.iter().flat_map(each).collect();

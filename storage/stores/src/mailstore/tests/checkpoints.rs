@@ -38,89 +38,92 @@ impl Fixture {
 
 #[tokio::test]
 async fn large_mailbox_opens_from_checkpoint() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let count = CHECKPOINT_MESSAGES.max(CHECKPOINT_CHECK_MESSAGES);
-    let messages = vec![house.message("the same body", Flags::default()).await; count as usize];
-    house.store.append(ACCOUNT, house.inbox, messages, Quota::default()).await.expect("appends");
-    assert!(house.outlined(house.inbox).await.is_none());
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(house.outlined(house.inbox).await.expect("was written").len(), count);
+    let messages = vec![fixture.message("the same body", Flags::default()).await; count as usize];
+    fixture.store.append(ACCOUNT, fixture.inbox, messages, Quota::default()).await.expect("appends");
+    assert!(fixture.outlined(fixture.inbox).await.is_none());
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(fixture.outlined(fixture.inbox).await.expect("was written").len(), count);
 
     // Change a record directly, without a mailbox commit. The checkpoint does not include this change, so the
     // result shows whether the record or the checkpoint was read.
-    let key = keys::message(mailbox_key(house.inbox), 5);
-    let value = house.db.begin().get(&key).await.expect("reads").expect("is there");
+    let key = keys::message(mailbox_key(fixture.inbox), 5);
+    let value = fixture.db.begin().get(&key).await.expect("reads").expect("is there");
     let mut message = StoredMessage::decode(&value).expect("decodes");
     message.flags.system = sterna_storage_types::SystemFlags::EMPTY.with(SystemFlag::Flagged);
-    house.write(key, Some(message.encode())).await;
-    assert!(house.opened_cold().await.iter().all(|(_, _, flags)| *flags == Flags::default()));
+    fixture.write(key, Some(message.encode())).await;
+    assert!(fixture.opened_cold().await.iter().all(|(_, _, flags)| *flags == Flags::default()));
 
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
-    house.add_flag(&uids(&[7, 8, 900]), deleted()).await;
-    house.store.expunge(ACCOUNT, house.inbox, Some(&uids(&[8]))).await.expect("expunges");
-    house.deliver("more").await;
-    house.add_flag(&uids(&[900]), seen()).await;
-    assert_eq!(house.opened_cold().await, flat(&view.snapshot()));
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
+    fixture.add_flag(&uids(&[7, 8, 900]), deleted()).await;
+    fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&uids(&[8]))).await.expect("expunges");
+    fixture.deliver("more").await;
+    fixture.add_flag(&uids(&[900]), seen()).await;
+    assert_eq!(fixture.opened_cold().await, flat(&view.snapshot()));
 }
 
 #[tokio::test]
 async fn corrupt_checkpoint_is_ignored() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 30, &Flags::default()).await;
-    house.add_flag(&uids(&[3, 4, 17]), seen()).await;
-    let expected = flat(&house.store.open(ACCOUNT, house.inbox).await.expect("opens").snapshot());
-    let head = keys::outline_head(mailbox_key(house.inbox));
-    let part = |number| keys::outline_part(mailbox_key(house.inbox), number);
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 30, &Flags::default()).await;
+    fixture.add_flag(&uids(&[3, 4, 17]), seen()).await;
+    let expected = flat(&fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens").snapshot());
+    let head = keys::outline_head(mailbox_key(fixture.inbox));
+    let part = |number| keys::outline_part(mailbox_key(fixture.inbox), number);
     let garbage = Some(Bytes::from_static(b"\x01\x00garbage"));
     let none = [(part(1), None), (part(2), garbage.clone()), (head, garbage)];
     for (key, value) in none {
-        house.outline(house.inbox).await;
-        assert!(house.outlined(house.inbox).await.is_some());
-        house.write(key.clone(), value).await;
-        assert_eq!(house.opened_cold().await, expected);
+        fixture.outline(fixture.inbox).await;
+        assert!(fixture.outlined(fixture.inbox).await.is_some());
+        fixture.write(key.clone(), value).await;
+        assert_eq!(fixture.opened_cold().await, expected);
         // Store the value of another block, which is well-formed but wrong under this key.
-        let other = house.db.begin().get(&part(0)).await.expect("reads");
-        house.write(part(3), other).await;
-        assert_eq!(house.opened_cold().await, expected);
+        let other = fixture.db.begin().get(&part(0)).await.expect("reads");
+        fixture.write(part(3), other).await;
+        assert_eq!(fixture.opened_cold().await, expected);
     }
-    house.outline(house.inbox).await;
-    house.check().await;
+    fixture.outline(fixture.inbox).await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn checkpoint_older_than_change_log_is_ignored() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 20, &Flags::default()).await;
-    house.outline(house.inbox).await;
-    house.add_flag(&uids(&[2]), seen()).await;
-    assert!(house.outlined(house.inbox).await.is_some());
-    let newest = house.store.status(ACCOUNT, house.inbox).await.expect("exists").highest_modseq;
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 20, &Flags::default()).await;
+    fixture.outline(fixture.inbox).await;
+    fixture.add_flag(&uids(&[2]), seen()).await;
+    assert!(fixture.outlined(fixture.inbox).await.is_some());
+    let newest = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").highest_modseq;
     let low_water = Bytes::copy_from_slice(&newest.0.to_le_bytes());
-    house.write(keys::trimmed_through(mailbox_key(house.inbox)), Some(low_water)).await;
-    house.write(keys::change(mailbox_key(house.inbox), newest, 0), None).await;
-    assert!(house.outlined(house.inbox).await.is_none());
-    house.check().await;
+    fixture.write(keys::trimmed_through(mailbox_key(fixture.inbox)), Some(low_water)).await;
+    fixture.write(keys::change(mailbox_key(fixture.inbox), newest, 0), None).await;
+    assert!(fixture.outlined(fixture.inbox).await.is_none());
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn deleted_mailbox_gets_no_checkpoint() {
-    let house = Fixture::new().await;
-    let mailbox = house.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates").id;
-    house.append(mailbox, 10, &Flags::default()).await;
-    let (place, work) = (mailbox_key(mailbox), DeferredTask::Outline { mailbox: mailbox_key(mailbox) });
-    house.write(work.key(), Some(Bytes::new())).await;
-    house.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
-    assert!(matches!(house.store.write_checkpoint(place, None).await, Err(Error::NotFound(_))));
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert!(house.db.begin().get(&work.key()).await.expect("reads").is_none());
-    assert!(house.db.begin().get(&keys::outline_head(mailbox_key(mailbox))).await.expect("reads").is_none());
+    let fixture = Fixture::new().await;
+    let mailbox = fixture.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates").id;
+    fixture.append(mailbox, 10, &Flags::default()).await;
+    let place = mailbox_key(mailbox);
+    let work = DeferredTask::Outline { mailbox: mailbox_key(mailbox) };
+    fixture.write(work.key(), Some(Bytes::new())).await;
+    fixture.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
+    assert!(matches!(fixture.store.write_checkpoint(place, None).await, Err(Error::NotFound(_))));
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert!(fixture.db.begin().get(&work.key()).await.expect("reads").is_none());
+    assert!(
+        fixture.db.begin().get(&keys::outline_head(mailbox_key(mailbox))).await.expect("reads").is_none()
+    );
 }
 
 // The mailbox after each commit, by MODSEQ.
 type History = Arc<Mutex<HashMap<u64, Vec<(u32, u64, Flags)>>>>;
 
-async fn change_for_a_while(house: &Fixture, history: &History) {
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+async fn change_for_a_while(fixture: &Fixture, history: &History) {
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let remember = || {
         let snapshot = view.snapshot();
         history.lock().insert(snapshot.highest_modseq.0, flat(&snapshot));
@@ -129,10 +132,10 @@ async fn change_for_a_while(house: &Fixture, history: &History) {
     for round in 0..60u32 {
         let some: UidSet = (1..400).filter(|value| value % 11 == round % 11).filter_map(Uid::new).collect();
         match round % 4 {
-            0 => house.add_flag(&some, deleted()).await,
-            1 => house.add_flag(&some, "$Key".parse().map(tagged).expect("an atom")).await,
-            2 => drop(house.store.expunge(ACCOUNT, house.inbox, Some(&some)).await.expect("expunges")),
-            _ => drop(house.deliver("more").await),
+            0 => fixture.add_flag(&some, deleted()).await,
+            1 => fixture.add_flag(&some, "$Key".parse().map(tagged).expect("an atom")).await,
+            2 => drop(fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&some)).await.expect("expunges")),
+            _ => drop(fixture.deliver("more").await),
         }
         remember();
         tokio::task::yield_now().await;
@@ -143,16 +146,18 @@ fn tagged(keyword: sterna_storage_types::Keyword) -> Flags {
     Flags { keywords: [keyword].into(), ..Flags::default() }
 }
 
-async fn read_while_it_changes(house: Fixture) {
-    house.append(house.inbox, 300, &Flags::default()).await;
-    let (house, history) = (Arc::new(house), History::default());
+async fn read_while_it_changes(fixture: Fixture) {
+    fixture.append(fixture.inbox, 300, &Flags::default()).await;
+    let fixture = Arc::new(fixture);
+    let history = History::default();
     let stop = Arc::new(AtomicBool::new(false));
     let reader = tokio::spawn({
-        let (house, stop) = (house.clone(), stop.clone());
+        let fixture = fixture.clone();
+        let stop = stop.clone();
         async move {
             let mut seen = Vec::new();
             while !stop.load(Ordering::Acquire) {
-                let snapshot = load::load(&house.db, mailbox_key(house.inbox)).await.expect("reads");
+                let snapshot = load::load(&fixture.db, mailbox_key(fixture.inbox)).await.expect("reads");
                 seen.push((snapshot.highest_modseq.0, flat(&snapshot)));
                 tokio::task::yield_now().await;
             }
@@ -160,22 +165,23 @@ async fn read_while_it_changes(house: Fixture) {
         }
     });
     let outliner = tokio::spawn({
-        let (house, stop) = (house.clone(), stop.clone());
+        let fixture = fixture.clone();
+        let stop = stop.clone();
         async move {
-            let head = keys::outline_head(mailbox_key(house.inbox));
+            let head = keys::outline_head(mailbox_key(fixture.inbox));
             while !stop.load(Ordering::Acquire) {
-                let known = house.db.begin().get(&head).await.expect("reads");
+                let known = fixture.db.begin().get(&head).await.expect("reads");
                 // Alternately delete and write the checkpoint, so that the reader sometimes has to load the
                 // mailbox from the message records.
                 match known {
-                    Some(_) => house.write(head.clone(), None).await,
-                    None => house.outline(house.inbox).await,
+                    Some(_) => fixture.write(head.clone(), None).await,
+                    None => fixture.outline(fixture.inbox).await,
                 }
                 tokio::task::yield_now().await;
             }
         }
     });
-    change_for_a_while(&house, &history).await;
+    change_for_a_while(&fixture, &history).await;
     stop.store(true, Ordering::Release);
     outliner.await.expect("joins");
     let seen = reader.await.expect("joins");
@@ -183,7 +189,7 @@ async fn read_while_it_changes(house: Fixture) {
     for (modseq, messages) in seen {
         assert_eq!(Some(&messages), history.lock().get(&modseq), "as of MODSEQ {modseq}");
     }
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11,34 +11,38 @@ use sterna_storage_types::{Error, ModSeq, OperationId};
 use tokio::time::Instant;
 
 use super::*;
+use crate::mailstore::Replacement;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 
 #[tokio::test]
 async fn keywords_per_message_are_limited() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 1, &Flags::default()).await;
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 1, &Flags::default()).await;
     let some = |numbers: std::ops::Range<usize>| Flags {
         keywords: numbers.map(|number| format!("k{number}").parse().expect("an atom")).collect(),
         ..Flags::default()
     };
     let all = uids(&[1]);
     let add = async |flags: Flags| {
-        house.store.store_flags(ACCOUNT, house.inbox, &all, &FlagChange::Add(flags), None).await
+        fixture.store.store_flags(ACCOUNT, fixture.inbox, &all, &FlagChange::Add(flags), None).await
     };
     add(some(0..KEYWORDS_PER_MESSAGE)).await.expect("fit");
     assert!(matches!(add(some(200..201)).await, Err(Error::TooLarge(_))));
     add(some(0..1)).await.expect("adds nothing new");
-    house.check().await;
+    fixture.check().await;
 }
 
 /// Each round trip to the voters takes 20 ms, as it would from another region.
 #[tokio::test]
 async fn distant_node_changes_and_copies_scattered_messages() {
     const MESSAGES: u32 = 600;
-    let (is_distant, begun) = (Arc::<AtomicBool>::default(), Arc::new(Mutex::new(Instant::now())));
-    let (distant, since) = (is_distant.clone(), begun.clone());
+    let is_distant = Arc::<AtomicBool>::default();
+    let begun = Arc::new(Mutex::new(Instant::now()));
+    let distant = is_distant.clone();
+    let since = begun.clone();
     let engine = InterceptedEngine::new(MemoryEngine::new(), move |call| {
-        let (is_distant, since) = (distant.load(Ordering::SeqCst), since.clone());
+        let is_distant = distant.load(Ordering::SeqCst);
+        let since = since.clone();
         Box::pin(async move {
             if is_distant {
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -49,19 +53,21 @@ async fn distant_node_changes_and_copies_scattered_messages() {
             if since.lock().elapsed() > TRANSACTION_LIFETIME { Err(Error::TooOld) } else { Ok(()) }
         })
     });
-    let house = Fixture::over(Database::new(engine), config()).await;
-    house.append(house.inbox, MESSAGES as usize, &Flags::default()).await;
+    let fixture = Fixture::over(Database::new(engine), config()).await;
+    fixture.append(fixture.inbox, MESSAGES as usize, &Flags::default()).await;
     let scattered: UidSet = (1..=MESSAGES).step_by(2).map(uid).collect();
     tokio::time::pause();
     is_distant.store(true, Ordering::SeqCst);
     let change = FlagChange::Add(seen());
-    let stored = house.store.store_flags(ACCOUNT, house.inbox, &scattered, &change, None).await;
+    let stored = fixture.store.store_flags(ACCOUNT, fixture.inbox, &scattered, &change, None).await;
     assert_eq!(stored.expect("stores").changed.len(), MESSAGES as usize / 2);
-    let to = (house.inbox, house.archive);
-    let copied = house.store.copy(ACCOUNT, to, &scattered, Quota::default()).await.expect("copies");
+    let from = fixture.inbox;
+    let to = fixture.archive;
+    let copied =
+        fixture.store.copy(mailbox_key(from), to, &scattered, Quota::default()).await.expect("copies");
     assert_eq!(copied.source, scattered.iter().collect::<Vec<_>>());
     is_distant.store(false, Ordering::SeqCst);
-    house.check().await;
+    fixture.check().await;
 }
 
 fn tagged(keyword: &str) -> Flags {
@@ -70,76 +76,77 @@ fn tagged(keyword: &str) -> Flags {
 
 #[tokio::test]
 async fn delivered_message_returns_unchanged() {
-    let house = Fixture::new().await;
-    let delivered = house.deliver("Subject: x\r\n\r\nbody\r\n").await;
-    let record = house.store.record(ACCOUNT, house.inbox, delivered.uid).await.expect("is there");
+    let fixture = Fixture::new().await;
+    let delivered = fixture.deliver("Subject: x\r\n\r\nbody\r\n").await;
+    let record = fixture.store.record(ACCOUNT, fixture.inbox, delivered.uid).await.expect("is there");
     let whole = b"Delivered-To: a@example.org\r\nSubject: x\r\n\r\nbody\r\n";
     assert_eq!((record.size_octets, record.local_header_octets), (whole.len() as u64, 29));
-    let reader = house.store.read(&record).await.expect("opens");
+    let reader = fixture.store.read(&record).await.expect("opens");
     assert_eq!(&reader.read_all(0..u64::MAX).await.expect("reads")[..], whole);
     for (start, end) in [(0, 5), (10, 40), (29, 33), (40, 1000), (1000, 2000), (7, 7)] {
         let part = reader.read_all(start..end).await.expect("reads");
         let wanted = &whole[(start as usize).min(whole.len())..(end as usize).min(whole.len())];
         assert_eq!(&part[..], wanted, "{start}..{end}");
     }
-    let summary = house.store.summary(ACCOUNT, house.inbox, delivered.uid).await.expect("reads");
+    let summary = fixture.store.summary(ACCOUNT, fixture.inbox, delivered.uid).await.expect("reads");
     assert_eq!(summary.as_deref(), Some(&b"summary of Subject: x\r\n\r\nbody\r\n"[..]));
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn repeated_delivery_stores_one_message() {
-    let house = Fixture::new().await;
-    let mut once = delivery(house.message("once", Flags::default()).await);
+    let fixture = Fixture::new().await;
+    let mut once = delivery(fixture.message("once", Flags::default()).await);
     once.operation = OperationId::derived(&[b"once"]);
-    let first = house.store.deliver(once.clone()).await.expect("delivers");
-    let (second, third) = tokio::join!(house.store.deliver(once.clone()), house.store.deliver(once));
+    let first = fixture.store.deliver(once.clone()).await.expect("delivers");
+    let (second, third) = tokio::join!(fixture.store.deliver(once.clone()), fixture.store.deliver(once));
     assert_eq!((second.expect("repeats"), third.expect("repeats")), (first, first));
-    assert_eq!(house.store.status(ACCOUNT, house.inbox).await.expect("exists").messages, 1);
+    assert_eq!(fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").messages, 1);
 }
 
 #[tokio::test]
 async fn failed_delivery_does_not_affect_others() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let mut deliveries = Vec::new();
     for number in 0..20 {
-        let mut delivery = delivery(house.message("x", Flags::default()).await);
+        let mut delivery = delivery(fixture.message("x", Flags::default()).await);
         if number % 5 == 0 {
             delivery.limits.account_octets = Some(1);
         }
-        deliveries.push(house.store.deliver(delivery));
+        deliveries.push(fixture.store.deliver(delivery));
     }
     let results = futures::future::join_all(deliveries).await;
     let refused = results.iter().filter(|result| matches!(result, Err(Error::OverQuota(_)))).count();
     assert_eq!((refused, results.iter().filter(|result| result.is_ok()).count()), (4, 16));
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn append_and_copy_respect_quota() {
-    let house = Fixture::new().await;
-    let one = house.message("0123456789", Flags::default()).await;
+    let fixture = Fixture::new().await;
+    let one = fixture.message("0123456789", Flags::default()).await;
     let size = one.size_octets();
     let limits = Quota { account_octets: Some(size * 2), domain_octets: Some(size * 3) };
     let append = async || {
-        let messages = vec![house.message("0123456789", Flags::default()).await];
-        house.store.append(ACCOUNT, house.inbox, messages, limits).await
+        let messages = vec![fixture.message("0123456789", Flags::default()).await];
+        fixture.store.append(ACCOUNT, fixture.inbox, messages, limits).await
     };
     assert!(append().await.is_ok() && append().await.is_ok());
     assert!(matches!(append().await, Err(Error::OverQuota(_))));
-    let copied = house.store.copy(ACCOUNT, (house.inbox, house.archive), &UidSet::all(), limits).await;
+    let copied =
+        fixture.store.copy(mailbox_key(fixture.inbox), fixture.archive, &UidSet::all(), limits).await;
     assert!(matches!(copied, Err(Error::OverQuota(_))));
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn store_flags_respects_unchanged_since() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 3, &Flags::default()).await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 3, &Flags::default()).await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let before = view.snapshot();
     let store = async |set: &[u32], change, since| {
-        house.store.store_flags(ACCOUNT, house.inbox, &uids(set), &change, since).await.expect("stores")
+        fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids(set), &change, since).await.expect("stores")
     };
     let first = store(&[1, 9], FlagChange::Add(tagged("$Work")), None).await;
     assert_eq!(first.changed.len(), 1);
@@ -154,72 +161,78 @@ async fn store_flags_respects_unchanged_since() {
     store(&[1], FlagChange::Remove(tagged("$work")), None).await;
     store(&[1], FlagChange::Replace(deleted()), None).await;
     assert_eq!(**view.snapshot().by_sequence(1).expect("there").flags, deleted());
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn expunged_message_stays_readable_while_retained() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 3, &deleted()).await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 3, &deleted()).await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let told = view.snapshot();
-    let gone = house.store.expunge(ACCOUNT, house.inbox, Some(&uids(&[2, 7]))).await.expect("expunges");
+    let gone = fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&uids(&[2, 7]))).await.expect("expunges");
     assert_eq!(gone, uids(&[2]));
-    let record = house.store.record(ACCOUNT, house.inbox, uid(2)).await;
+    let record = fixture.store.record(ACCOUNT, fixture.inbox, uid(2)).await;
     assert!(matches!(record, Err(sterna_storage_types::Error::NotFound(_))), "{record:?}");
-    assert_eq!(house.store.summary(ACCOUNT, house.inbox, uid(2)).await.expect("reads"), None);
-    let record = house.store.record_with_expunged(ACCOUNT, house.inbox, uid(2)).await.expect("is kept");
-    let reader = house.store.read(&record).await.expect("opens");
+    assert_eq!(fixture.store.summary(ACCOUNT, fixture.inbox, uid(2)).await.expect("reads"), None);
+    let record = fixture.store.record_with_expunged(ACCOUNT, fixture.inbox, uid(2)).await.expect("is kept");
+    let reader = fixture.store.read(&record).await.expect("opens");
     assert!(reader.read_all(0..1000).await.expect("reads").ends_with(b"message 1"));
-    assert!(house.store.summary_with_expunged(ACCOUNT, house.inbox, uid(2)).await.expect("reads").is_some());
+    assert!(
+        fixture.store.summary_with_expunged(ACCOUNT, fixture.inbox, uid(2)).await.expect("reads").is_some()
+    );
     let newer = view.snapshot();
     assert_eq!(told.diff(&newer).expunged, [2]);
     assert_eq!(told.without_expunges(&newer).len(), 3);
-    assert_eq!(house.store.expunge(ACCOUNT, house.inbox, None).await.expect("expunges"), uids(&[1, 3]));
-    let vanished = house.store.vanished(ACCOUNT, house.inbox, ModSeq(0)).await.expect("reads");
+    assert_eq!(fixture.store.expunge(ACCOUNT, fixture.inbox, None).await.expect("expunges"), uids(&[1, 3]));
+    let vanished = fixture.store.vanished(ACCOUNT, fixture.inbox, ModSeq(0)).await.expect("reads");
     assert_eq!(vanished, (uids(&[1, 2, 3]), true));
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn copy_shares_body_and_move_removes_source() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 4, &tagged("$Work")).await;
-    let between = (house.inbox, house.archive);
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 4, &tagged("$Work")).await;
+    let from = fixture.inbox;
+    let to = fixture.archive;
     let copied =
-        house.store.copy(ACCOUNT, between, &uids(&[1, 3, 9]), Quota::default()).await.expect("copies");
+        fixture.store.copy(mailbox_key(from), to, &uids(&[1, 3, 9]), Quota::default()).await.expect("copies");
     assert_eq!((copied.source, copied.target), (vec![uid(1), uid(3)], vec![uid(1), uid(2)]));
-    let moved = house.store.move_messages(ACCOUNT, between, &uids(&[2, 3])).await.expect("moves");
+    let moved = fixture.store.move_messages(ACCOUNT, from, to, &uids(&[2, 3])).await.expect("moves");
     assert_eq!((moved.source, moved.target), (vec![uid(2), uid(3)], vec![uid(3), uid(4)]));
-    let record = house.store.record(ACCOUNT, house.archive, uid(2)).await.expect("is there");
+    let record = fixture.store.record(ACCOUNT, fixture.archive, uid(2)).await.expect("is there");
     assert_eq!(record.flags, tagged("$Work"));
     assert_eq!(
         record.body,
-        house.store.record_with_expunged(ACCOUNT, house.inbox, uid(3)).await.expect("is kept").body
+        fixture.store.record_with_expunged(ACCOUNT, fixture.inbox, uid(3)).await.expect("is kept").body
     );
     // Messages copied or moved within one mailbox get new UIDs.
-    let itself = (house.inbox, house.inbox);
-    let again = house.store.copy(ACCOUNT, itself, &UidSet::all(), Quota::default()).await.expect("copies");
+    let from = fixture.inbox;
+    let to = fixture.inbox;
+    let again =
+        fixture.store.copy(mailbox_key(from), to, &UidSet::all(), Quota::default()).await.expect("copies");
     assert_eq!((again.source.len(), again.target), (2, vec![uid(5), uid(6)]));
-    let again = house.store.move_messages(ACCOUNT, itself, &uids(&[1])).await.expect("moves");
+    let again = fixture.store.move_messages(ACCOUNT, from, to, &uids(&[1])).await.expect("moves");
     assert_eq!(again.target, [uid(7)]);
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens").snapshot();
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens").snapshot();
     assert_eq!(view.messages().map(|message| message.uid.get()).collect::<Vec<_>>(), [4, 5, 6, 7]);
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn large_copy_becomes_visible_atomically() {
     const COUNT: usize = 2_500;
-    let house = Fixture::new().await;
-    let message = house.message("the same body", seen()).await;
+    let fixture = Fixture::new().await;
+    let message = fixture.message("the same body", seen()).await;
     let mut messages = vec![message; COUNT];
     messages[COUNT - 1].flags = tagged("$Last");
     let appended =
-        house.store.append(ACCOUNT, house.inbox, messages, Quota::default()).await.expect("appends");
+        fixture.store.append(ACCOUNT, fixture.inbox, messages, Quota::default()).await.expect("appends");
     assert_eq!(appended.uids.len(), COUNT);
-    let view = house.store.open(ACCOUNT, house.archive).await.expect("opens");
-    let (store, archive) = (house.store.clone(), house.archive);
+    let view = fixture.store.open(ACCOUNT, fixture.archive).await.expect("opens");
+    let store = fixture.store.clone();
+    let archive = fixture.archive;
     let watched = tokio::spawn(async move {
         let mut newest = view.subscribe();
         loop {
@@ -233,48 +246,50 @@ async fn large_copy_becomes_visible_atomically() {
             }
         }
     });
-    let between = (house.inbox, house.archive);
+    let from = fixture.inbox;
+    let to = fixture.archive;
     let all = UidSet::all();
-    let copy = house.store.copy(ACCOUNT, between, &all, Quota::default());
-    let mut meanwhile = delivery(house.message("meanwhile", Flags::default()).await);
+    let copy = fixture.store.copy(mailbox_key(from), to, &all, Quota::default());
+    let mut meanwhile = delivery(fixture.message("meanwhile", Flags::default()).await);
     meanwhile.target = MailboxTarget::SpecialUse(SpecialUse::Archive);
-    let (copied, delivered) = tokio::join!(copy, house.store.deliver(meanwhile));
-    let (copied, delivered) = (copied.expect("copies"), delivered.expect("delivers"));
-    assert_eq!((copied.target.len(), delivered.mailbox), (COUNT, house.archive));
+    let (copied, delivered) = tokio::join!(copy, fixture.store.deliver(meanwhile));
+    let copied = copied.expect("copies");
+    let delivered = delivered.expect("delivers");
+    assert_eq!((copied.target.len(), delivered.mailbox), (COUNT, fixture.archive));
     let snapshot = watched.await.expect("joins");
     assert_eq!(snapshot.by_uid(copied.target[COUNT - 1]).expect("there").flags.keywords.len(), 1);
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn remote_view_catches_up_from_change_log() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 1_200, &Flags::default()).await;
-    let other = house.other_node();
-    let view = other.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 1_200, &Flags::default()).await;
+    let other = fixture.other_node();
+    let view = other.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let before = view.snapshot();
     let add = FlagChange::Add(tagged("$New"));
-    house.store.store_flags(ACCOUNT, house.inbox, &uids(&[5]), &add, None).await.expect("stores");
+    fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids(&[5]), &add, None).await.expect("stores");
     let add = FlagChange::Add(deleted());
-    house.store.store_flags(ACCOUNT, house.inbox, &uids(&[5, 6]), &add, None).await.expect("stores");
-    house.store.expunge(ACCOUNT, house.inbox, Some(&uids(&[6]))).await.expect("expunges");
-    house.deliver("more").await;
+    fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids(&[5, 6]), &add, None).await.expect("stores");
+    fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&uids(&[6]))).await.expect("expunges");
+    fixture.deliver("more").await;
     assert!(Arc::ptr_eq(&before, &view.snapshot()));
     let after = view.refresh().await.expect("reads");
     let changes = before.diff(&after);
     assert_eq!((changes.expunged, changes.flags, changes.added), (vec![6], vec![5], 1));
     // The mailbox was not loaded again: the unchanged chunks are shared with the earlier snapshot.
     assert!(after.chunks.iter().any(|chunk| before.chunks.iter().any(|known| Arc::ptr_eq(chunk, known))));
-    let own = house.store.open(ACCOUNT, house.inbox).await.expect("opens").snapshot();
+    let own = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens").snapshot();
     assert_eq!(flat(&after), flat(&own));
 }
 
 #[tokio::test]
 async fn subscribers_wake_on_commit() {
-    let house = Fixture::new().await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let mut newest = view.subscribe();
-    let delivered = house.deliver("wake up").await;
+    let delivered = fixture.deliver("wake up").await;
     // The view is updated before the caller gets the result.
     assert!(newest.has_changed().expect("view is open"));
     newest.mark_unchanged();
@@ -283,21 +298,21 @@ async fn subscribers_wake_on_commit() {
 
 #[tokio::test]
 async fn open_view_knows_keywords_of_failed_commands() {
-    let house = Fixture::new().await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let flags = tagged("$Label");
     let change = FlagChange::Add(flags.clone());
-    let none = house.store.store_flags(ACCOUNT, house.inbox, &uids(&[1]), &change, None).await;
+    let none = fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids(&[1]), &change, None).await;
     assert_eq!(none.expect("stores"), StoreFlagsResult::default());
     // Simulate a bulk insert that was rolled back after it had added the keyword.
-    let filling = house.db.run(async |tx| {
+    let filling = fixture.db.run(async |tx| {
         let mut keywords = crate::mailstore::write::mailbox_edit::KeywordTableEdit::default();
-        keywords.store(tx, mailbox_key(house.inbox), &flags).await?;
-        drop(keywords.save(tx, mailbox_key(house.inbox)));
+        keywords.store(tx, mailbox_key(fixture.inbox), &flags).await?;
+        drop(keywords.save(tx, mailbox_key(fixture.inbox)));
         Ok(())
     });
     filling.await.expect("commits");
-    house.append(house.inbox, 1, &flags).await;
+    fixture.append(fixture.inbox, 1, &flags).await;
     let snapshot = view.refresh().await.expect("reads");
     let seen: Vec<_> = snapshot.messages().map(|message| Flags::clone(message.flags)).collect();
     assert_eq!(seen, [flags]);
@@ -305,46 +320,51 @@ async fn open_view_knows_keywords_of_failed_commands() {
 
 #[tokio::test]
 async fn batch_read_returns_same_messages() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let mut records = Vec::new();
-    for (mailbox, kind) in [(house.inbox, "in"), (house.archive, "archived")] {
+    for (mailbox, kind) in [(fixture.inbox, "in"), (fixture.archive, "archived")] {
         let mut messages = Vec::new();
         for number in 0..150 {
-            let mut message = house.message(&format!("text {number}"), Flags::default()).await;
+            let mut message = fixture.message(&format!("text {number}"), Flags::default()).await;
             let prefix = if number % 5 == 3 { String::new() } else { format!("X-Kind: {kind} {number}\r\n") };
             message.local_header = prefix.into();
             messages.push(message);
         }
-        house.store.append(ACCOUNT, mailbox, messages, Quota::default()).await.expect("appends");
+        fixture.store.append(ACCOUNT, mailbox, messages, Quota::default()).await.expect("appends");
         let listed: Vec<_> =
-            house.store.records(ACCOUNT, mailbox, Uid::MIN..=Uid::MAX).try_collect().await.expect("reads");
+            fixture.store.records(ACCOUNT, mailbox, Uid::MIN..=Uid::MAX).try_collect().await.expect("reads");
         records.extend(listed.into_iter().map(|(_, record)| record));
     }
     // Expunged messages remain readable; the two mailboxes have the same UIDs.
     let change = FlagChange::Add(deleted());
-    house.store.store_flags(ACCOUNT, house.inbox, &uids(&[1, 40, 41]), &change, None).await.expect("stores");
-    house.store.expunge(ACCOUNT, house.inbox, None).await.expect("expunges");
+    fixture
+        .store
+        .store_flags(ACCOUNT, fixture.inbox, &uids(&[1, 40, 41]), &change, None)
+        .await
+        .expect("stores");
+    fixture.store.expunge(ACCOUNT, fixture.inbox, None).await.expect("expunges");
     records.sort_by_key(|record| record.uid);
     for order in [records.iter().collect::<Vec<_>>(), records.iter().rev().collect()] {
         let many: Vec<MessageReader> =
-            house.store.read_many(&order, 4_000).try_collect().await.expect("reads");
+            fixture.store.read_many(&order, 4_000).try_collect().await.expect("reads");
         assert_eq!(many.len(), 300);
         for (record, reader) in order.iter().zip(many) {
-            let alone = house.store.read(record).await.expect("reads");
+            let alone = fixture.store.read(record).await.expect("reads");
             let octets = reader.read_all(0..u64::MAX).await.expect("reads");
             assert_eq!((reader.len(), reader.prefix()), (record.size_octets, alone.prefix()));
             assert_eq!(octets, alone.read_all(0..u64::MAX).await.expect("reads"));
         }
     }
     let gone = MessageMetadata { body: sterna_storage_types::BodyId([0; 16]), ..records[0].clone() };
-    let outcomes: Vec<_> = house.store.read_many(&[&gone, &records[1]], 4_000).collect().await;
+    let outcomes: Vec<_> = fixture.store.read_many(&[&gone, &records[1]], 4_000).collect().await;
     assert!(matches!(outcomes[..], [Err(sterna_storage_types::Error::NotFound(_)), Ok(_)]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_message_is_recent_once() {
     let fixture = Fixture::new().await;
-    let (one, other) = (&fixture.store, fixture.other_node());
+    let one = &fixture.store;
+    let other = fixture.other_node();
     fixture.append(fixture.inbox, 3, &Flags::default()).await;
     assert_eq!(one.first_recent(ACCOUNT, fixture.inbox).await.expect("reads"), 1);
     let claims = (0..16).map(|at| {
@@ -367,48 +387,58 @@ async fn replace_counts_only_growth() {
     let used = fixture.store.usage(ACCOUNT).await.expect("reads").octets;
     let message = fixture.message("message 9", Flags::default()).await;
     let limits = Quota { account_octets: Some(used), domain_octets: None };
-    let replace = async |from, to| fixture.store.replace(ACCOUNT, from, (to, message.clone()), limits).await;
-    let added = replace((fixture.archive, old), fixture.archive).await.expect("the same size");
+    let replace = async |from, uid, to| {
+        let replacement = Replacement { from, uid, to, message: message.clone() };
+        fixture.store.replace(ACCOUNT, replacement, limits).await
+    };
+    let added = replace(fixture.archive, old, fixture.archive).await.expect("the same size");
     assert_eq!(added.uids, [uid(3)]);
-    assert!(matches!(replace((fixture.archive, old), fixture.inbox).await, Err(Error::NotFound(_))));
-    let moved = replace((fixture.archive, uid(3)), fixture.inbox).await.expect("the same size");
+    assert!(matches!(replace(fixture.archive, old, fixture.inbox).await, Err(Error::NotFound(_))));
+    let moved = replace(fixture.archive, uid(3), fixture.inbox).await.expect("the same size");
     assert_eq!(moved.uids, [uid(1)]);
     let left = fixture.store.status(ACCOUNT, fixture.archive).await.expect("exists").messages;
     assert_eq!((left, fixture.store.usage(ACCOUNT).await.expect("reads").octets), (1, used));
     let larger = fixture.message("a longer message", Flags::default()).await;
-    let refused =
-        fixture.store.replace(ACCOUNT, (fixture.inbox, uid(1)), (fixture.inbox, larger), limits).await;
+    let refused = fixture
+        .store
+        .replace(
+            ACCOUNT,
+            Replacement { from: fixture.inbox, uid: uid(1), to: fixture.inbox, message: larger },
+            limits,
+        )
+        .await;
     assert!(matches!(refused, Err(Error::OverQuota(_))));
     fixture.check().await;
 }
 
 #[tokio::test]
 async fn retained_file_is_read_but_not_listed() {
-    let house = Fixture::over(Database::new(MemoryEngine::new()), MailStoreConfig::default()).await;
-    let before = house.store.status(ACCOUNT, house.inbox).await.expect("reads");
-    let file = house.message("a file", Flags::default()).await;
-    let uid = house.store.retain(ACCOUNT, house.inbox, file).await.expect("stored");
-    assert!(house.store.record(ACCOUNT, house.inbox, uid).await.is_err());
-    let record = house.store.record_with_expunged(ACCOUNT, house.inbox, uid).await.expect("is there");
-    let text = house.store.read(&record).await.expect("opens").read_all(0..u64::MAX).await.expect("reads");
+    let fixture = Fixture::over(Database::new(MemoryEngine::new()), MailStoreConfig::default()).await;
+    let before = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("reads");
+    let file = fixture.message("a file", Flags::default()).await;
+    let uid = fixture.store.retain(ACCOUNT, fixture.inbox, file).await.expect("stored");
+    assert!(fixture.store.record(ACCOUNT, fixture.inbox, uid).await.is_err());
+    let record = fixture.store.record_with_expunged(ACCOUNT, fixture.inbox, uid).await.expect("is there");
+    let text = fixture.store.read(&record).await.expect("opens").read_all(0..u64::MAX).await.expect("reads");
     assert!(text.ends_with(b"a file"), "{text:?}");
-    let after = house.store.status(ACCOUNT, house.inbox).await.expect("reads");
+    let after = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("reads");
     assert_eq!((after.messages, after.highest_modseq), (before.messages, before.highest_modseq));
-    let next = house.append(house.inbox, 1, &Flags::default()).await;
+    let next = fixture.append(fixture.inbox, 1, &Flags::default()).await;
     assert!(!next.contains(&uid), "the upload's UID is not reused");
-    assert_eq!(house.store.copies(ACCOUNT, record.body).await.expect("reads"), []);
-    house.check().await;
+    assert_eq!(fixture.store.copies(ACCOUNT, record.body).await.expect("reads"), []);
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn changes_are_listed_by_commit() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 3, &Flags::default()).await;
-    let since = house.store.status(ACCOUNT, house.inbox).await.expect("reads").highest_modseq;
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 3, &Flags::default()).await;
+    let since = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("reads").highest_modseq;
     let flagged = FlagChange::Add(Flags::system(&[SystemFlag::Flagged]));
-    house.store.store_flags(ACCOUNT, house.inbox, &uids(&[2]), &flagged, None).await.expect("stored");
-    house.store.move_messages(ACCOUNT, (house.inbox, house.archive), &uids(&[1])).await.expect("moved");
-    let changes = house.store.changes(ACCOUNT, house.inbox, since).await.expect("reads").expect("complete");
+    fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids(&[2]), &flagged, None).await.expect("stored");
+    fixture.store.move_messages(ACCOUNT, fixture.inbox, fixture.archive, &uids(&[1])).await.expect("moved");
+    let changes =
+        fixture.store.changes(ACCOUNT, fixture.inbox, since).await.expect("reads").expect("complete");
     let seen: Vec<_> = changes.iter().map(|change| (change.first, change.last, change.is_expunged)).collect();
     assert_eq!(seen, [(2, 2, false), (1, 1, true)]);
     assert!(changes[0].modseq < changes[1].modseq);

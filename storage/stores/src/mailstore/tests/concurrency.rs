@@ -18,20 +18,20 @@ async fn store_and_expunge(store: MailStore, inbox: MailboxId) -> BTreeSet<u32> 
     gone
 }
 
-async fn deliver_many(house: &Fixture, store: &MailStore, number: usize) -> Vec<u32> {
+async fn deliver_many(fixture: &Fixture, store: &MailStore, number: usize) -> Vec<u32> {
     let mut filed = Vec::new();
     for _ in 0..DELIVERIES {
-        let message = house.message(&format!("from {number}"), Flags::default()).await;
+        let message = fixture.message(&format!("from {number}"), Flags::default()).await;
         filed.push(store.deliver(delivery(message)).await.expect("delivers").uid.get());
     }
     assert!(filed.is_sorted(), "a later delivery has a greater UID: {filed:?}");
     filed
 }
 
-async fn run(house: Fixture) {
+async fn run(fixture: Fixture) {
     // The second node causes real conflicts, because the two nodes do not share mailbox locks.
-    let other = house.other_node();
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let other = fixture.other_node();
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let mut newest = view.subscribe();
     let watcher = tokio::spawn(async move {
         let mut last = view.snapshot();
@@ -41,21 +41,21 @@ async fn run(house: Fixture) {
             last = next;
         }
     });
-    let expunger = tokio::spawn(store_and_expunge(house.store.clone(), house.inbox));
+    let expunger = tokio::spawn(store_and_expunge(fixture.store.clone(), fixture.inbox));
     let deliverers = (0..DELIVERERS).map(|number| {
-        let store = if number % 4 == 0 { &other } else { &house.store };
-        deliver_many(&house, store, number)
+        let store = if number % 4 == 0 { &other } else { &fixture.store };
+        deliver_many(&fixture, store, number)
     });
     let filed: Vec<u32> = futures::future::join_all(deliverers).await.into_iter().flatten().collect();
     let gone = expunger.await.expect("joins");
     let distinct: BTreeSet<_> = filed.iter().copied().collect();
     assert_eq!(distinct.len(), DELIVERERS * DELIVERIES);
-    let records = house.store.records(ACCOUNT, house.inbox, Uid::MIN..=Uid::MAX);
+    let records = fixture.store.records(ACCOUNT, fixture.inbox, Uid::MIN..=Uid::MAX);
     let there: Vec<_> = records.try_collect().await.expect("reads");
     let there: BTreeSet<_> = there.iter().map(|(uid, _)| uid.get()).collect();
     assert_eq!(there.union(&gone).copied().collect::<BTreeSet<_>>(), distinct);
     assert!(there.is_disjoint(&gone));
-    house.check().await;
+    fixture.check().await;
     watcher.abort();
 }
 

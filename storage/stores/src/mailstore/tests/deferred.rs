@@ -38,92 +38,105 @@ impl Fixture {
 
 #[tokio::test]
 async fn expunged_messages_are_deleted_after_retention() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 3, &deleted()).await;
-    house.append(house.inbox, 1, &seen()).await;
-    house.store.expunge(ACCOUNT, house.inbox, None).await.expect("expunges");
-    assert_eq!((house.keys_in(b'Y').await, house.keys_in(b'E').await, house.keys_in(b'R').await), (3, 4, 4));
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
-    assert_eq!((house.keys_in(b'Y').await, house.keys_in(b'E').await, house.keys_in(b'R').await), (0, 1, 1));
-    assert_eq!(house.keys_in(b'Z').await, 0);
-    let record = house.store.record_with_expunged(ACCOUNT, house.inbox, uid(1)).await;
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 3, &deleted()).await;
+    fixture.append(fixture.inbox, 1, &seen()).await;
+    fixture.store.expunge(ACCOUNT, fixture.inbox, None).await.expect("expunges");
+    assert_eq!(
+        (fixture.keys_in(b'Y').await, fixture.keys_in(b'E').await, fixture.keys_in(b'R').await),
+        (3, 4, 4)
+    );
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    assert_eq!(
+        (fixture.keys_in(b'Y').await, fixture.keys_in(b'E').await, fixture.keys_in(b'R').await),
+        (0, 1, 1)
+    );
+    assert_eq!(fixture.keys_in(b'Z').await, 0);
+    let record = fixture.store.record_with_expunged(ACCOUNT, fixture.inbox, uid(1)).await;
     assert!(matches!(record, Err(Error::NotFound(_))));
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn expunged_messages_are_kept_during_retention() {
     let config = MailStoreConfig { restore_window: Duration::from_secs(14 * 86_400), ..config() };
-    let house = Fixture::over(Database::new(MemoryEngine::new()), config).await;
-    house.append(house.inbox, 2, &deleted()).await;
-    house.store.expunge(ACCOUNT, house.inbox, None).await.expect("expunges");
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
-    assert!(house.store.record_with_expunged(ACCOUNT, house.inbox, uid(2)).await.is_ok());
-    house.store.run_due_tasks(Timestamp::now().plus(Duration::from_secs(16 * 86_400))).await.expect("works");
-    assert_eq!(house.keys_in(b'Y').await, 0);
+    let fixture = Fixture::over(Database::new(MemoryEngine::new()), config).await;
+    fixture.append(fixture.inbox, 2, &deleted()).await;
+    fixture.store.expunge(ACCOUNT, fixture.inbox, None).await.expect("expunges");
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    assert!(fixture.store.record_with_expunged(ACCOUNT, fixture.inbox, uid(2)).await.is_ok());
+    fixture
+        .store
+        .run_due_tasks(Timestamp::now().plus(Duration::from_secs(16 * 86_400)))
+        .await
+        .expect("works");
+    assert_eq!(fixture.keys_in(b'Y').await, 0);
 }
 
 #[tokio::test]
 async fn deleted_mailbox_is_emptied_then_removed() {
-    let house = Fixture::new().await;
-    let mailbox = house.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates").id;
-    let before = house.keys_in(b'F').await;
-    house.append(mailbox, 5, &seen()).await;
-    house.outline(mailbox).await;
-    house.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!((house.keys_in(b'M').await, house.keys_in(b'Y').await, house.keys_in(b'C').await), (0, 5, 0));
-    assert_eq!(house.keys_in(b'g').await, 0);
-    assert!(house.store.record_with_expunged(ACCOUNT, mailbox, uid(3)).await.is_ok());
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    let fixture = Fixture::new().await;
+    let mailbox = fixture.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates").id;
+    let before = fixture.keys_in(b'F').await;
+    fixture.append(mailbox, 5, &seen()).await;
+    fixture.outline(mailbox).await;
+    fixture.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(
+        (fixture.keys_in(b'M').await, fixture.keys_in(b'Y').await, fixture.keys_in(b'C').await),
+        (0, 5, 0)
+    );
+    assert_eq!(fixture.keys_in(b'g').await, 0);
+    assert!(fixture.store.record_with_expunged(ACCOUNT, mailbox, uid(3)).await.is_ok());
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
     for space in [b'Y', b'E', b'R', b'Z', b'X'] {
-        assert_eq!(house.keys_in(space).await, 0, "{}", char::from(space));
+        assert_eq!(fixture.keys_in(space).await, 0, "{}", char::from(space));
     }
-    assert_eq!(house.keys_in(b'F').await, before - 1);
-    house.check().await;
+    assert_eq!(fixture.keys_in(b'F').await, before - 1);
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn deleted_account_leaves_no_keys() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 3, &deleted()).await;
-    house.outline(house.inbox).await;
-    house.store.expunge(ACCOUNT, house.inbox, Some(&uids(&[1]))).await.expect("expunges");
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 3, &deleted()).await;
+    fixture.outline(fixture.inbox).await;
+    fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&uids(&[1]))).await.expect("expunges");
     let id = ImportId([7; 16]);
-    let message = Some(house.message("imported", seen()).await);
+    let message = Some(fixture.message("imported", seen()).await);
     let imported = [ImportedMessage { copy: id, source: id, content: id, message }];
-    house.store.import(ACCOUNT, house.inbox, &imported, Quota::default()).await.expect("imports");
-    assert_eq!(house.keys_in(b'J').await, 1);
-    house.store.delete_account(ACCOUNT).await.expect("deletes");
-    assert_eq!(house.store.domain_usage(DOMAIN).await.expect("reads"), 0);
-    let late = house.store.deliver(delivery(house.message("late", seen()).await)).await;
+    fixture.store.import(ACCOUNT, fixture.inbox, &imported, Quota::default()).await.expect("imports");
+    assert_eq!(fixture.keys_in(b'J').await, 1);
+    fixture.store.delete_account(ACCOUNT).await.expect("deletes");
+    assert_eq!(fixture.store.domain_usage(DOMAIN).await.expect("reads"), 0);
+    let late = fixture.store.deliver(delivery(fixture.message("late", seen()).await)).await;
     assert!(matches!(late, Err(Error::NotFound(_))));
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
     for space in b"AFGMECYKfRXZgJ" {
-        assert_eq!(house.keys_in(*space).await, 0, "{}", char::from(*space));
+        assert_eq!(fixture.keys_in(*space).await, 0, "{}", char::from(*space));
     }
 }
 
 #[tokio::test]
 async fn damaged_record_does_not_keep_other_deleted_mail() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 3, &deleted()).await;
-    house.append(house.archive, 3, &deleted()).await;
-    house.store.expunge(ACCOUNT, house.archive, None).await.expect("expunges");
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 3, &deleted()).await;
+    fixture.append(fixture.archive, 3, &deleted()).await;
+    fixture.store.expunge(ACCOUNT, fixture.archive, None).await.expect("expunges");
     let damage = async |tx: &mut sterna_storage_kv::Transaction| {
-        tx.set(keys::message(mailbox_key(house.inbox), 2), vec![0xff]);
-        tx.set(keys::expunged(mailbox_key(house.archive), 2), vec![0xff]);
+        tx.set(keys::message(mailbox_key(fixture.inbox), 2), vec![0xff]);
+        tx.set(keys::expunged(mailbox_key(fixture.archive), 2), vec![0xff]);
         // This damaged key sorts before the other tasks.
-        tx.set(DeferredTask::Drain { mailbox: mailbox_key(house.inbox) }.key().slice(..2), Bytes::new());
+        tx.set(DeferredTask::Drain { mailbox: mailbox_key(fixture.inbox) }.key().slice(..2), Bytes::new());
         Ok(())
     };
-    house.db.run(damage).await.expect("written");
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
-    assert_eq!(house.keys_in(b'Y').await, 1, "only the damaged record remains");
-    house.store.delete_account(ACCOUNT).await.expect("deletes");
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
-    assert_eq!((house.keys_in(b'M').await, house.keys_in(b'Y').await), (0, 0));
-    assert_eq!(house.keys_in(b'R').await, 2, "damaged records keep their body references");
+    fixture.db.run(damage).await.expect("written");
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    assert_eq!(fixture.keys_in(b'Y').await, 1, "only the damaged record remains");
+    fixture.store.delete_account(ACCOUNT).await.expect("deletes");
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    assert_eq!((fixture.keys_in(b'M').await, fixture.keys_in(b'Y').await), (0, 0));
+    assert_eq!(fixture.keys_in(b'R').await, 2, "damaged records keep their body references");
 }
 
 /// More keys than one `clear_range` may clear.
@@ -131,27 +144,27 @@ const MANY: u64 = CLEAR_RANGE_KEYS as u64 + 1;
 
 #[tokio::test]
 async fn deferred_work_of_any_length_completes() {
-    let house = Fixture::on_disk().await;
-    let mailbox = house.store.create_mailbox(ACCOUNT, &named("busy"), None).await.expect("creates").id;
+    let fixture = Fixture::on_disk().await;
+    let mailbox = fixture.store.create_mailbox(ACCOUNT, &named("busy"), None).await.expect("creates").id;
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in 1..=MANY {
             let (key, offset) = outbox_key(mailbox_key(MailboxId(number)));
             tx.set_versionstamped_key(key, offset, vec![1]);
             tx.set(keys::change(mailbox_key(mailbox), ModSeq(number), 0), vec![1]);
-            tx.set(keys::summary(mailbox_key(house.inbox), number as u32), vec![1]);
+            tx.set(keys::summary(mailbox_key(fixture.inbox), number as u32), vec![1]);
         }
         Ok(())
     };
-    house.db.run(fill).await.expect("fills");
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(house.keys_in(b'X').await, 0);
-    house.store.delete_mailbox(ACCOUNT, &named("busy")).await.expect("deletes");
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(house.keys_in(b'C').await, 0);
-    house.store.delete_account(ACCOUNT).await.expect("deletes");
-    house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
-    assert_eq!(house.keys_in(b'E').await, 0);
-    house.db.close().await;
+    fixture.db.run(fill).await.expect("fills");
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(fixture.keys_in(b'X').await, 0);
+    fixture.store.delete_mailbox(ACCOUNT, &named("busy")).await.expect("deletes");
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(fixture.keys_in(b'C').await, 0);
+    fixture.store.delete_account(ACCOUNT).await.expect("deletes");
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    assert_eq!(fixture.keys_in(b'E').await, 0);
+    fixture.db.close().await;
 }
 
 /// The purges of all mailboxes become due at the same midnight, so many purges can be waiting at once.
@@ -166,8 +179,8 @@ async fn purges_do_not_delay_other_tasks() {
         })
     });
     let config = MailStoreConfig { task_interval: Duration::from_millis(1), ..config() };
-    let house = Fixture::over(Database::new(engine), config).await;
-    let trim = DeferredTask::Trim { mailbox: mailbox_key(house.archive) }.key();
+    let fixture = Fixture::over(Database::new(engine), config).await;
+    let trim = DeferredTask::Trim { mailbox: mailbox_key(fixture.archive) }.key();
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in 1..=4_000 {
             tx.set(
@@ -178,14 +191,15 @@ async fn purges_do_not_delay_other_tasks() {
         tx.set(trim.clone(), Bytes::new());
         Ok(())
     };
-    house.db.run(fill).await.expect("fills");
-    let (tasks, stop) = (tokio_util::task::TaskTracker::new(), tokio_util::sync::CancellationToken::new());
-    house.store.spawn_workers(&tasks, stop.clone());
-    while house.db.begin().get(&trim).await.expect("reads").is_some() {
+    fixture.db.run(fill).await.expect("fills");
+    let tasks = tokio_util::task::TaskTracker::new();
+    let stop = tokio_util::sync::CancellationToken::new();
+    fixture.store.spawn_workers(&tasks, stop.clone());
+    while fixture.db.begin().get(&trim).await.expect("reads").is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    assert!(house.keys_in(b'Z').await > 0, "the trim task must not wait for all purges");
-    while house.keys_in(b'Z').await > 0 {
+    assert!(fixture.keys_in(b'Z').await > 0, "the trim task must not wait for all purges");
+    while fixture.keys_in(b'Z').await > 0 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     stop.cancel();
@@ -197,8 +211,8 @@ async fn purges_do_not_delay_other_tasks() {
 /// the retention time.
 #[tokio::test]
 async fn account_with_many_mailboxes_is_deleted() {
-    let house = Fixture::on_disk().await;
-    house.store.delete_account(ACCOUNT).await.expect("deletes");
+    let fixture = Fixture::on_disk().await;
+    fixture.store.delete_account(ACCOUNT).await.expect("deletes");
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in 1..=MANY {
             tx.set(keys::mailbox(mailbox_key(MailboxId(number))), vec![1]);
@@ -206,16 +220,17 @@ async fn account_with_many_mailboxes_is_deleted() {
         }
         Ok(())
     };
-    house.db.run(fill).await.expect("fills");
-    assert_eq!(house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works"), 1);
-    assert_eq!((house.keys_in(b'F').await, house.keys_in(b'K').await), (0, 0));
-    house.db.close().await;
+    fixture.db.run(fill).await.expect("fills");
+    assert_eq!(fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works"), 1);
+    assert_eq!((fixture.keys_in(b'F').await, fixture.keys_in(b'K').await), (0, 0));
+    fixture.db.close().await;
 }
 
 #[tokio::test]
 async fn long_change_log_is_trimmed() {
-    let house = Fixture::on_disk().await;
-    let (kept, mailbox) = (CHANGE_LOG_COMMITS as u64, house.archive);
+    let fixture = Fixture::on_disk().await;
+    let kept = CHANGE_LOG_COMMITS as u64;
+    let mailbox = fixture.archive;
     for half in [1..=kept, kept + 1..=kept + MANY] {
         let fill = async |tx: &mut sterna_storage_kv::Transaction| {
             for number in half.clone() {
@@ -224,130 +239,137 @@ async fn long_change_log_is_trimmed() {
             tx.set(DeferredTask::Trim { mailbox: mailbox_key(mailbox) }.key(), Bytes::new());
             Ok(())
         };
-        house.db.run(fill).await.expect("fills");
+        fixture.db.run(fill).await.expect("fills");
     }
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(house.keys_in(b'C').await as u64, kept - 1, "the change log is trimmed to the newest changes");
-    let low_water = house.db.begin().get(&keys::trimmed_through(mailbox_key(mailbox))).await.expect("reads");
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(
+        fixture.keys_in(b'C').await as u64,
+        kept - 1,
+        "the change log is trimmed to the newest changes"
+    );
+    let low_water =
+        fixture.db.begin().get(&keys::trimmed_through(mailbox_key(mailbox))).await.expect("reads");
     assert_eq!(low_water.as_deref(), Some(&(MANY + 1).to_le_bytes()[..]));
-    assert_eq!(house.keys_in(b'Z').await, 0);
-    house.db.close().await;
+    assert_eq!(fixture.keys_in(b'Z').await, 0);
+    fixture.db.close().await;
 }
 
 #[tokio::test]
 async fn abandoned_bulk_insert_is_rolled_back() {
-    let house = Fixture::new().await;
-    let block = house.store.begin_bulk_insert(mailbox_key(house.inbox), 10).await.expect("reserves");
-    let second = house.store.begin_bulk_insert(mailbox_key(house.inbox), 10).await;
+    let fixture = Fixture::new().await;
+    let block = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("reserves");
+    let second = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await;
     assert!(matches!(second, Err(Error::Overloaded(_))));
     // Deliveries continue below the reserved UIDs.
-    house.deliver("meanwhile").await;
-    let (place, abandoned) = (mailbox_key(house.inbox), block.reservation());
-    house.store.roll_back_bulk_insert(place, abandoned).await.expect("clears");
-    let late = house.store.finish_bulk_insert(block, Ok(()), Quota::default()).await;
+    fixture.deliver("meanwhile").await;
+    let place = mailbox_key(fixture.inbox);
+    let abandoned = block.reservation();
+    fixture.store.roll_back_bulk_insert(place, abandoned).await.expect("clears");
+    let late = fixture.store.finish_bulk_insert(block, Ok(()), Quota::default()).await;
     assert!(matches!(late, Err(Error::Overloaded(_))));
-    assert_eq!(house.keys_in(b'Z').await, 0);
-    let next = house
+    assert_eq!(fixture.keys_in(b'Z').await, 0);
+    let next = fixture
         .store
-        .begin_bulk_insert(mailbox_key(house.inbox), 10)
+        .begin_bulk_insert(mailbox_key(fixture.inbox), 10)
         .await
         .expect("no bulk insert is in progress");
     // Another node resumes its rollback of the old bulk insert.
-    house.other_node().roll_back_bulk_insert(place, abandoned).await.expect("has nothing to clear");
-    house
+    fixture.other_node().roll_back_bulk_insert(place, abandoned).await.expect("has nothing to clear");
+    fixture
         .store
         .finish_bulk_insert(next, Ok(()), Quota::default())
         .await
         .expect("the rollback did not affect the new bulk insert");
-    house.check().await;
+    fixture.check().await;
 }
 
 /// A mailbox that has used up its UIDs returns a temporary error, so senders keep their mail and retry.
 #[tokio::test]
 async fn mailbox_without_uids_refuses_mail_for_now() {
-    let house = Fixture::new().await;
-    house.set_next_uid(house.inbox, u32::MAX - 2_000).await;
-    let block = house.store.begin_bulk_insert(mailbox_key(house.inbox), 10).await.expect("the gap shrinks");
-    house.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
-    house.set_next_uid(house.inbox, u32::MAX).await;
-    let refused = house.store.deliver(delivery(house.message("late", seen()).await)).await;
+    let fixture = Fixture::new().await;
+    fixture.set_next_uid(fixture.inbox, u32::MAX - 2_000).await;
+    let block =
+        fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("the gap shrinks");
+    fixture.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
+    fixture.set_next_uid(fixture.inbox, u32::MAX).await;
+    let refused = fixture.store.deliver(delivery(fixture.message("late", seen()).await)).await;
     assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");
 }
 
 #[tokio::test]
 async fn mailbox_short_of_uids_is_renumbered() {
-    let house = Fixture::new().await;
-    let folder = house.store.create_mailbox(ACCOUNT, &named("Lists"), None).await.expect("creates").id;
-    for (mailbox, name) in [(house.inbox, "INBOX"), (folder, "Lists")] {
-        house.append(mailbox, 3, &seen()).await;
-        let before = house.store.mailbox(ACCOUNT, &named(name)).await.expect("exists");
-        house.set_next_uid(mailbox, u32::MAX - 1).await;
-        house.append(mailbox, 1, &seen()).await;
-        house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-        let after = house.store.mailbox(ACCOUNT, &named(name)).await.expect("exists");
+    let fixture = Fixture::new().await;
+    let folder = fixture.store.create_mailbox(ACCOUNT, &named("Lists"), None).await.expect("creates").id;
+    for (mailbox, name) in [(fixture.inbox, "INBOX"), (folder, "Lists")] {
+        fixture.append(mailbox, 3, &seen()).await;
+        let before = fixture.store.mailbox(ACCOUNT, &named(name)).await.expect("exists");
+        fixture.set_next_uid(mailbox, u32::MAX - 1).await;
+        fixture.append(mailbox, 1, &seen()).await;
+        fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+        let after = fixture.store.mailbox(ACCOUNT, &named(name)).await.expect("exists");
         assert!(after.uid_validity > before.uid_validity, "{after:?}");
-        assert_eq!(house.append(after.id, 1, &seen()).await, [uid(5)]);
+        assert_eq!(fixture.append(after.id, 1, &seen()).await, [uid(5)]);
     }
     let names: Vec<_> =
-        house.store.mailboxes(ACCOUNT).await.expect("lists").into_iter().map(|one| one.name).collect();
+        fixture.store.mailboxes(ACCOUNT).await.expect("lists").into_iter().map(|one| one.name).collect();
     assert!(!names.iter().any(|name| name.as_str().starts_with("Renumbering")), "{names:?}");
-    assert_eq!(house.deliver("next").await.uid, uid(6));
-    house.check().await;
+    assert_eq!(fixture.deliver("next").await.uid, uid(6));
+    fixture.check().await;
 }
 
 /// The user renames INBOX before the background task has renumbered it.
 #[tokio::test]
 async fn renamed_inbox_without_uids_accepts_mail() {
-    let house = Fixture::new().await;
-    house.set_next_uid(house.inbox, u32::MAX).await;
-    house.store.rename_mailbox(ACCOUNT, &MailboxName::inbox(), &named("Old")).await.expect("renames");
-    assert_eq!(house.deliver("next").await.uid, uid(1));
-    house.check().await;
+    let fixture = Fixture::new().await;
+    fixture.set_next_uid(fixture.inbox, u32::MAX).await;
+    fixture.store.rename_mailbox(ACCOUNT, &MailboxName::inbox(), &named("Old")).await.expect("renames");
+    assert_eq!(fixture.deliver("next").await.uid, uid(1));
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn empty_bulk_insert_changes_nothing() {
-    let house = Fixture::new().await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let before = view.snapshot();
-    let block = house.store.begin_bulk_insert(mailbox_key(house.inbox), 10).await.expect("reserves");
-    house.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
-    let after = house.store.status(ACCOUNT, house.inbox).await.expect("exists");
+    let block = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("reserves");
+    fixture.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
+    let after = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists");
     assert_eq!((after.uid_next, after.highest_modseq), (before.uid_next, before.highest_modseq));
-    assert_eq!(house.keys_in(b'Z').await, 0);
-    house.check().await;
+    assert_eq!(fixture.keys_in(b'Z').await, 0);
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn outbox_entries_of_earlier_versions_are_deleted() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     // Outbox entries as earlier versions wrote them. Key: shard, versionstamp, account, mailbox. Value:
     // version 1, MODSEQ before and after.
     let write = async |tx: &mut sterna_storage_kv::Transaction| {
         for shard in [0, 7, 15] {
-            let ids = [ACCOUNT.0.to_be_bytes(), house.inbox.0.to_be_bytes()].concat();
+            let ids = [ACCOUNT.0.to_be_bytes(), fixture.inbox.0.to_be_bytes()].concat();
             tx.set([&[b'X', shard], &[shard; 10][..], &ids].concat(), vec![1, 4, 5]);
         }
         Ok(())
     };
-    house.db.run(write).await.expect("writes");
-    assert_eq!(house.keys_in(b'X').await, 3);
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(house.keys_in(b'X').await, 0);
+    fixture.db.run(write).await.expect("writes");
+    assert_eq!(fixture.keys_in(b'X').await, 3);
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(fixture.keys_in(b'X').await, 0);
 }
 
 #[tokio::test]
 async fn outbox_is_written_only_for_a_reader() {
-    let house = Fixture::new().await;
-    house.append(house.inbox, 1, &seen()).await;
-    house.deliver("unread").await;
-    assert_eq!(house.keys_in(b'X').await, 0);
-    house.store.register_outbox_reader();
-    house.append(house.inbox, 1, &seen()).await;
-    house.deliver("read").await;
-    house.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates");
-    house.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
-    assert_eq!(house.keys_in(b'X').await, 3);
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(house.keys_in(b'X').await, 3, "only the reader deletes outbox keys");
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 1, &seen()).await;
+    fixture.deliver("unread").await;
+    assert_eq!(fixture.keys_in(b'X').await, 0);
+    fixture.store.register_outbox_reader();
+    fixture.append(fixture.inbox, 1, &seen()).await;
+    fixture.deliver("read").await;
+    fixture.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates");
+    fixture.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
+    assert_eq!(fixture.keys_in(b'X').await, 3);
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert_eq!(fixture.keys_in(b'X').await, 3, "only the reader deletes outbox keys");
 }

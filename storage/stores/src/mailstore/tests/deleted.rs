@@ -24,7 +24,8 @@ impl Fixture {
 #[tokio::test]
 async fn expunged_messages_return_once_with_their_flags() {
     let fixture = Fixture::new().await;
-    let (store, inbox) = (&fixture.store, fixture.inbox);
+    let store = &fixture.store;
+    let inbox = fixture.inbox;
     let mut flags = seen();
     flags.keywords.insert("work".parse().expect("a keyword"));
     let marked = Flags { system: flags.system.union(deleted().system), ..flags.clone() };
@@ -32,7 +33,7 @@ async fn expunged_messages_return_once_with_their_flags() {
     let gone = fixture.append(inbox, count, &marked).await;
     let moved = fixture.append(inbox, 1, &seen()).await;
     let other = store.create_mailbox(ACCOUNT, &named("Other"), None).await.expect("made").id;
-    store.move_messages(ACCOUNT, (inbox, other), &moved.iter().copied().collect()).await.expect("moved");
+    store.move_messages(ACCOUNT, inbox, other, &moved.iter().copied().collect()).await.expect("moved");
     store.expunge(ACCOUNT, inbox, None).await.expect("expunged");
     assert_eq!(fixture.restorable(inbox).await, gone);
     let newest = store.deleted_messages(mailbox_key(inbox), Some(gone[2]), true);
@@ -87,10 +88,11 @@ async fn deleted_mailbox_can_be_restored_at_once() {
 #[tokio::test]
 async fn legal_hold_stops_purge_until_it_ends() {
     let fixture = Fixture::new().await;
-    let (store, inbox) = (&fixture.store, fixture.inbox);
+    let store = &fixture.store;
+    let inbox = fixture.inbox;
     let work = store.create_mailbox(ACCOUNT, &named("Work"), None).await.expect("made").id;
-    let (in_inbox, in_work) =
-        (fixture.append(inbox, 2, &deleted()).await, fixture.append(work, 2, &seen()).await);
+    let in_inbox = fixture.append(inbox, 2, &deleted()).await;
+    let in_work = fixture.append(work, 2, &seen()).await;
     store.expunge(ACCOUNT, inbox, None).await.expect("expunged");
     let since = store.begin_hold(ACCOUNT, "case 1").await.expect("held").since;
     assert_eq!(store.begin_hold(ACCOUNT, "case 2").await.expect("held").since, since);

@@ -8,7 +8,8 @@ use super::*;
 use crate::mailstore::commands::logins::{RECENT_LOGIN_RETENTION, RECENT_LOGINS};
 
 fn login(host: u8, seconds: i64) -> RecentLogin {
-    let (source, at) = (Ipv4Addr::new(192, 0, 2, host).into(), Timestamp::from_secs(seconds));
+    let source = Ipv4Addr::new(192, 0, 2, host).into();
+    let at = Timestamp::from_secs(seconds);
     RecentLogin { protocol: "one".into(), source, credential: Credential::Password, at }
 }
 

@@ -8,51 +8,56 @@ fn id(text: &str) -> ImportId {
     ImportId(*blake3::hash(text.as_bytes()).as_bytes().first_chunk().expect("a hash has 32 octets"))
 }
 
-async fn imported(house: &Fixture, name: &str, text: &str) -> ImportedMessage {
-    let message = Some(house.message(text, seen()).await);
+async fn imported(fixture: &Fixture, name: &str, text: &str) -> ImportedMessage {
+    let message = Some(fixture.message(text, seen()).await);
     ImportedMessage { copy: id(&format!("{name} copy")), source: id(name), content: id(text), message }
 }
 
 #[tokio::test]
 async fn repeated_import_stores_each_message_once() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let import = async |messages: &[ImportedMessage]| {
-        let outcomes = house.store.import(ACCOUNT, house.inbox, messages, Quota::default()).await;
+        let outcomes = fixture.store.import(ACCOUNT, fixture.inbox, messages, Quota::default()).await;
         outcomes.expect("imports").into_iter().map(|one| one.expect("valid")).collect::<Vec<_>>()
     };
-    let first = [imported(&house, "a", "one").await, imported(&house, "b", "two").await];
+    let first = [imported(&fixture, "a", "one").await, imported(&fixture, "b", "two").await];
     assert_eq!(import(&first).await, [ImportOutcome::Stored; 2]);
-    let third = imported(&house, "c", "three").await;
+    let third = imported(&fixture, "c", "three").await;
     let again = [first[0].clone(), third.clone(), first[1].clone(), third];
     let [existed, stored] = [ImportOutcome::Existed, ImportOutcome::Stored];
     assert_eq!(import(&again).await, [existed, stored, existed, existed]);
-    let known = house.store.imported(ACCOUNT, &[id("a"), id("unknown"), id("c copy")]).await.expect("reads");
+    let known =
+        fixture.store.imported(ACCOUNT, &[id("a"), id("unknown"), id("c copy")]).await.expect("reads");
     assert_eq!(known, [Some(id("one")), None, Some(id("three"))]);
 
     // The same message from another source.
     let elsewhere = ImportedMessage { source: id("elsewhere"), message: None, ..first[0].clone() };
     let missing = ImportedMessage { copy: id("missing"), ..elsewhere.clone() };
     assert_eq!(import(&[elsewhere, missing]).await, [existed, ImportOutcome::TextNeeded]);
-    assert_eq!(house.store.imported(ACCOUNT, &[id("elsewhere")]).await.expect("reads"), [Some(id("one"))]);
-    assert_eq!(house.store.status(ACCOUNT, house.inbox).await.expect("exists").messages, 3);
+    assert_eq!(fixture.store.imported(ACCOUNT, &[id("elsewhere")]).await.expect("reads"), [Some(id("one"))]);
+    assert_eq!(fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").messages, 3);
 
-    house.store.forget_imports(ACCOUNT).await.expect("forgets");
+    fixture.store.forget_imports(ACCOUNT).await.expect("forgets");
     assert_eq!(import(&first).await, [stored; 2]);
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn import_respects_quota_and_can_be_continued() {
-    let house = Fixture::new().await;
-    let messages = [imported(&house, "a", "0123456789").await, imported(&house, "b", "0123456789").await];
+    let fixture = Fixture::new().await;
+    let messages = [imported(&fixture, "a", "0123456789").await, imported(&fixture, "b", "0123456789").await];
     let size = messages[0].message.as_ref().expect("has a text").size_octets();
     let import = async |octets| {
         let limits = Quota { account_octets: Some(octets), domain_octets: None };
-        house.store.import(ACCOUNT, house.inbox, &messages, limits).await
+        fixture.store.import(ACCOUNT, fixture.inbox, &messages, limits).await
     };
     assert!(matches!(import(size).await, Err(Error::OverQuota(_))));
-    assert_eq!(house.store.usage(ACCOUNT).await.expect("reads").messages, 0, "the failed batch stores none");
+    assert_eq!(
+        fixture.store.usage(ACCOUNT).await.expect("reads").messages,
+        0,
+        "the failed batch stores none"
+    );
     assert_eq!(import(size * 2).await.expect("fits").len(), 2);
     assert!(import(0).await.expect("nothing new").iter().all(Result::is_ok));
-    house.check().await;
+    fixture.check().await;
 }

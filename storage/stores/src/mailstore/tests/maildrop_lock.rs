@@ -11,7 +11,8 @@ async fn maildrop_lock_ends_with_heartbeat_or_account() {
     let Fixture { store, db, bodies, _folder, .. } = Fixture::new().await;
     let start =
         async || Queue::open(db.clone(), bodies.clone(), QueueConfig::default()).await.expect("opens");
-    let (one, two) = (start().await, start().await);
+    let one = start().await;
+    let two = start().await;
     let lock = async |node: &Queue| store.lock_maildrop(ACCOUNT, node.incarnation()).await;
     let unlock =
         async |node: &Queue| store.unlock_maildrop(ACCOUNT, node.incarnation()).await.expect("commits");

@@ -11,17 +11,17 @@ fn change(user: Option<AccountId>, name: &str, value: Option<usize>) -> Metadata
 
 #[tokio::test]
 async fn annotations_of_mailbox_are_limited() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let set = async |user, changes: &[(String, Option<usize>)]| {
         let changes: Vec<_> = changes.iter().map(|(name, value)| change(user, name, *value)).collect();
-        house.store.change_metadata(ACCOUNT, Some(house.inbox), &changes).await
+        fixture.store.change_metadata(ACCOUNT, Some(fixture.inbox), &changes).await
     };
     let many = |count: usize, octets| (0..count).map(move |at| (format!("/vendor/{at}"), Some(octets)));
     let full: Vec<_> = many(METADATA_ENTRIES, 1).collect();
     set(None, &full).await.expect("stored");
     let more = [("/vendor/0".to_owned(), Some(2)), ("/more".to_owned(), Some(1))];
     assert!(matches!(set(None, &more).await, Err(Error::TooLarge(_))));
-    let known = house.store.metadata(ACCOUNT, Some(house.inbox), ACCOUNT).await.expect("reads");
+    let known = fixture.store.metadata(ACCOUNT, Some(fixture.inbox), ACCOUNT).await.expect("reads");
     assert!(known.len() == METADATA_ENTRIES && known.iter().all(|entry| entry.value.len() == 1));
     set(Some(ACCOUNT), &more).await.expect("a user has a limit of its own");
     let long: Vec<_> = many(METADATA_OCTETS / METADATA_VALUE_OCTETS, METADATA_VALUE_OCTETS).collect();
@@ -30,17 +30,17 @@ async fn annotations_of_mailbox_are_limited() {
 
 #[tokio::test]
 async fn annotations_are_removed_with_their_mailbox() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let set = async |mailbox| {
         let changes = [change(None, "/comment", Some(3)), change(Some(ACCOUNT), "/comment", Some(4))];
-        house.store.change_metadata(ACCOUNT, mailbox, &changes).await
+        fixture.store.change_metadata(ACCOUNT, mailbox, &changes).await
     };
-    set(Some(house.archive)).await.expect("stored");
+    set(Some(fixture.archive)).await.expect("stored");
     set(None).await.expect("the account has annotations too");
-    house.store.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deleted");
-    assert!(matches!(set(Some(house.archive)).await, Err(Error::NotFound(_))));
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    let left = house.store.metadata(ACCOUNT, Some(house.archive), ACCOUNT).await.expect("reads");
+    fixture.store.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deleted");
+    assert!(matches!(set(Some(fixture.archive)).await, Err(Error::NotFound(_))));
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    let left = fixture.store.metadata(ACCOUNT, Some(fixture.archive), ACCOUNT).await.expect("reads");
     assert_eq!(left, []);
-    assert_eq!(house.store.metadata(ACCOUNT, None, ACCOUNT).await.expect("reads").len(), 2);
+    assert_eq!(fixture.store.metadata(ACCOUNT, None, ACCOUNT).await.expect("reads").len(), 2);
 }

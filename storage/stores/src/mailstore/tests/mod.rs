@@ -71,7 +71,8 @@ impl Fixture {
         db.run(create).await.expect("creates");
         let id =
             async |name: &str| store.mailbox(ACCOUNT, &named(name)).await.expect("a standard mailbox").id;
-        let (inbox, archive) = (id("INBOX").await, id("Archive").await);
+        let inbox = id("INBOX").await;
+        let archive = id("Archive").await;
         Self { store, bodies, db, inbox, archive, _folder: folder, _engine: None }
     }
 
@@ -169,7 +170,9 @@ impl Fixture {
 }
 
 pub(super) fn delivery(message: NewMessage) -> Delivery {
-    let (operation, target, limits) = (OperationId::random(), MailboxTarget::Inbox, Quota::default());
+    let operation = OperationId::random();
+    let target = MailboxTarget::Inbox;
+    let limits = Quota::default();
     Delivery { operation, account: ACCOUNT, target, message, limits }
 }
 

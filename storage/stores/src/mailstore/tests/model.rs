@@ -89,7 +89,8 @@ pub(super) struct Done {
 }
 
 fn command() -> impl Strategy<Value = Command> {
-    let (mailbox, set) = (0usize..3, (1u32..30, 0u32..12));
+    let mailbox = 0usize..3;
+    let set = (1u32..30, 0u32..12);
     // The quota allows no message, allows some messages, or is unlimited.
     let room = prop::option::weighted(0.3, 0u64..400);
     let unchanged = prop::option::weighted(0.3, 1u32..30);
@@ -115,7 +116,8 @@ fn given() -> impl Strategy<Value = Given> {
 
 /// Generates APPEND and COPY commands that are so large that they need a bulk insert.
 fn large() -> impl Strategy<Value = Given> {
-    let (mailbox, room) = (0usize..3, prop::option::weighted(0.2, 0u64..4_000));
+    let mailbox = 0usize..3;
+    let room = prop::option::weighted(0.2, 0u64..4_000);
     let command = prop_oneof![
         (mailbox.clone(), any::<u8>(), room.clone()).prop_map(|(mailbox, flags, room)| Command::Append {
             mailbox,
@@ -134,7 +136,8 @@ fn large() -> impl Strategy<Value = Given> {
 }
 
 pub(super) fn step() -> impl Strategy<Value = Step> {
-    let (mailbox, second) = (0usize..3, any::<bool>());
+    let mailbox = 0usize..3;
+    let second = any::<bool>();
     prop_oneof![
         8 => given().prop_map(Step::One),
         8 => (given(), given()).prop_map(|(one, other)| Step::Two(one, other)),
@@ -276,7 +279,8 @@ pub(super) fn expected(mailboxes: &mut Mailboxes, done: &Done, size: u64) -> Out
             Outcome::Filed((0..*count).map(|_| mailboxes[*mailbox].file(flags_of(*flags), size)).collect())
         }
         Command::Store { mailbox, set, .. } => {
-            let (naive, change) = (&mut mailboxes[*mailbox], done.command.change());
+            let naive = &mut mailboxes[*mailbox];
+            let change = done.command.change();
             let is_newer = |uid: &u32| done.since.is_some_and(|since| naive.messages[uid].modseq > since);
             let (failed, named): (Vec<_>, Vec<_>) = naive.within(*set).into_iter().partition(is_newer);
             Outcome::Stored(named.into_iter().filter(|uid| naive.change(*uid, &change)).collect(), failed)
@@ -332,7 +336,8 @@ pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usiz
 pub(super) fn copied_between(
     mailboxes: &mut Mailboxes,
     done: &Done,
-    (early, late): (&Mailboxes, &Mailboxes),
+    early: &Mailboxes,
+    late: &Mailboxes,
     found: &Mailboxes,
 ) -> bool {
     let (Command::Copy { from, to, set, .. }, Outcome::Copied(source, target)) =

@@ -12,7 +12,7 @@ use super::model::*;
 use super::*;
 
 struct Run {
-    house: Fixture,
+    fixture: Fixture,
     second: MailStore,
     // Set if commits may have an unknown outcome while commands run.
     engine: Option<Arc<FaultyEngine>>,
@@ -32,22 +32,25 @@ const TURNS: u32 = 3;
 const DOUBTFUL: u32 = 15;
 
 impl Run {
-    async fn new(house: Fixture, summary_octets: usize) -> Self {
-        let other = house.store.create_mailbox(ACCOUNT, &last(), None).await.expect("creates").id;
-        let (second, ids) = (house.other_node(), [house.inbox, house.archive, other]);
-        let size = house.message(TEXT, Flags::default()).await.size_octets();
-        let (naive, past, views) = (Mailboxes::default(), Default::default(), Vec::new());
-        let mut run = Self { house, second, engine: None, ids, naive, past, summary_octets, size, views };
+    async fn new(fixture: Fixture, summary_octets: usize) -> Self {
+        let other = fixture.store.create_mailbox(ACCOUNT, &last(), None).await.expect("creates").id;
+        let second = fixture.other_node();
+        let ids = [fixture.inbox, fixture.archive, other];
+        let size = fixture.message(TEXT, Flags::default()).await.size_octets();
+        let naive = Mailboxes::default();
+        let past = Default::default();
+        let views = Vec::new();
+        let mut run = Self { fixture, second, engine: None, ids, naive, past, summary_octets, size, views };
         run.settle(&[]).await;
         run
     }
 
     fn node(&self, second: bool) -> &MailStore {
-        if second { &self.second } else { &self.house.store }
+        if second { &self.second } else { &self.fixture.store }
     }
 
     async fn message(&self, flags: Flags) -> NewMessage {
-        let message = self.house.message(TEXT, flags).await;
+        let message = self.fixture.message(TEXT, flags).await;
         NewMessage { summary: Bytes::from(vec![b's'; self.summary_octets]), ..message }
     }
 
@@ -92,7 +95,9 @@ impl Run {
                 Ok(Outcome::Filed(numbers(filed.uids)))
             }
             Command::Store { mailbox, set, .. } => {
-                let (mailbox, set, since) = (self.ids[*mailbox], set_of(*set), since.map(ModSeq));
+                let mailbox = self.ids[*mailbox];
+                let set = set_of(*set);
+                let since = since.map(ModSeq);
                 let stored = store.store_flags(ACCOUNT, mailbox, &set, &command.change(), since).await?;
                 let changed = stored.changed.iter().map(|(uid, _)| *uid);
                 Ok(Outcome::Stored(numbers(changed), numbers(stored.modified.iter())))
@@ -103,12 +108,15 @@ impl Run {
                 Ok(Outcome::Expunged(numbers(gone.iter())))
             }
             Command::Copy { from, to, set, room } => {
-                let (set, between) = (set_of(*set), (self.ids[*from], self.ids[*to]));
-                store.copy(ACCOUNT, between, &set, self.limits(*room)).await.map(copied)
+                let set = set_of(*set);
+                store
+                    .copy(mailbox_key(self.ids[*from]), self.ids[*to], &set, self.limits(*room))
+                    .await
+                    .map(copied)
             }
             Command::Move { from, to, set } => {
-                let (set, between) = (set_of(*set), (self.ids[*from], self.ids[*to]));
-                store.move_messages(ACCOUNT, between, &set).await.map(copied)
+                let set = set_of(*set);
+                store.move_messages(ACCOUNT, self.ids[*from], self.ids[*to], &set).await.map(copied)
             }
             Command::Delete => store.delete_mailbox(ACCOUNT, &last()).await.map(|()| Outcome::Deleted),
         }
@@ -128,11 +136,11 @@ impl Run {
             }
             Step::Return { mailbox, ago } => self.come_back(mailbox, ago).await,
             Step::Outline { mailbox } => {
-                self.house.outline(self.ids[mailbox]).await;
+                self.fixture.outline(self.ids[mailbox]).await;
                 self.settle(&[]).await;
             }
             Step::Work => {
-                self.house.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+                self.fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
                 self.settle(&[]).await;
             }
         }
@@ -150,7 +158,7 @@ impl Run {
             for (_, view) in gone {
                 assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));
             }
-            let made = self.house.store.create_mailbox(ACCOUNT, &last(), None).await.expect("creates");
+            let made = self.fixture.store.create_mailbox(ACCOUNT, &last(), None).await.expect("creates");
             self.ids[LAST] = made.id;
             self.naive[LAST] = Naive::default();
             self.past[LAST].clear();
@@ -195,7 +203,7 @@ impl Run {
             let Some(other) = order.get(1 - at).filter(|_| is_block.is_some()) else { return false };
             let mut late = self.naive.clone();
             expected(&mut late, other, self.size);
-            if !copied_between(&mut mailboxes, done, (&self.naive, &late), found) {
+            if !copied_between(&mut mailboxes, done, &self.naive, &late, found) {
                 return false;
             }
         }
@@ -206,7 +214,7 @@ impl Run {
     async fn look(&self) -> Mailboxes {
         let mut mailboxes = Mailboxes::default();
         for (at, id) in self.ids.iter().enumerate() {
-            let view = match self.house.store.open(ACCOUNT, *id).await {
+            let view = match self.fixture.store.open(ACCOUNT, *id).await {
                 Err(Error::NotFound(_)) => {
                     mailboxes[at].is_deleted = true;
                     continue;
@@ -223,7 +231,8 @@ impl Run {
                 assert_eq!(flat(&held.refresh().await.expect("is open")), flat(&view));
             }
             let kept = |message: MessageEntry<'_>| {
-                let (flags, modseq) = (Flags::clone(message.flags), message.modseq.0);
+                let flags = Flags::clone(message.flags);
+                let modseq = message.modseq.0;
                 (message.uid.get(), Kept { flags, size: self.size, modseq })
             };
             mailboxes[at].messages = view.messages().map(kept).collect();
@@ -238,13 +247,15 @@ impl Run {
     async fn come_back(&self, mailbox: usize, ago: usize) {
         let past = &self.past[mailbox];
         let known = &past[past.len().saturating_sub(1 + ago)];
-        let (since, id) = (ModSeq(known.highest_modseq), self.ids[mailbox]);
+        let since = ModSeq(known.highest_modseq);
+        let id = self.ids[mailbox];
         let (vanished, is_complete) = self.second.vanished(ACCOUNT, id, since).await.expect("reads");
         let now = self.second.open(ACCOUNT, id).await.expect("opens").snapshot();
         let mut client = known.messages.clone();
         client.retain(|number, _| !vanished.contains(uid(*number)));
         for message in now.changed_since(since) {
-            let (flags, modseq) = (Flags::clone(message.flags), message.modseq.0);
+            let flags = Flags::clone(message.flags);
+            let modseq = message.modseq.0;
             client.insert(message.uid.get(), Kept { flags, size: self.size, modseq });
         }
         assert!(is_complete);
@@ -254,16 +265,16 @@ impl Run {
     /// Checks that the counters match the records. Also purges all deleted messages, and checks that only
     /// existing messages still hold bodies.
     async fn end(self) {
-        self.house.check().await;
+        self.fixture.check().await;
         // Run the tasks twice. The first run may itself expunge messages, which are purged only on a later
         // day.
         for days in [0, 2] {
             let later = Fixture::in_two_days().plus(Duration::from_secs(days * 86_400));
-            self.house.store.run_due_tasks(later).await.expect("works");
+            self.fixture.store.run_due_tasks(later).await.expect("works");
         }
         let there: usize = self.naive.iter().map(|naive| naive.messages.len()).sum();
         for (space, keys) in [(b'M', there), (b'E', there), (b'R', there), (b'Y', 0), (b'Z', 0)] {
-            assert_eq!(self.house.keys_in(space).await, keys, "{}", char::from(space));
+            assert_eq!(self.fixture.keys_in(space).await, keys, "{}", char::from(space));
         }
     }
 }
@@ -308,8 +319,8 @@ fn unsteadily(seed: u64, summary_octets: usize, steps: Vec<Step>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.expect("a runtime").block_on(async {
         let engine = FaultyEngine::new(seed);
-        let house = Fixture::over(Database::new(engine.clone()), config()).await;
-        let mut run = Run::new(house, summary_octets).await;
+        let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+        let mut run = Run::new(fixture, summary_octets).await;
         engine.set_max_yields(TURNS);
         run.engine = Some(engine);
         for step in steps {
@@ -326,7 +337,7 @@ fn durably(steps: Vec<Step>) {
         for step in steps {
             run.step(step).await;
         }
-        let db = run.house.db.clone();
+        let db = run.fixture.db.clone();
         run.end().await;
         db.close().await;
     });

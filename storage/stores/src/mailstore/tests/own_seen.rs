@@ -39,7 +39,7 @@ struct Client {
 }
 
 struct Run {
-    house: Fixture,
+    fixture: Fixture,
     second: MailStore,
     clients: [Client; 3],
     /// Messages with `\Seen`, as each user sees them. `\Flagged` is the same for all.
@@ -51,34 +51,38 @@ struct Run {
 
 impl Run {
     async fn new() -> Self {
-        let house = Fixture::new().await;
+        let fixture = Fixture::new().await;
         let seen = Flags::system(&[SystemFlag::Seen]);
-        house.append(house.inbox, 2, &seen).await;
-        house.append(house.inbox, 2, &Flags::default()).await;
-        let (second, mailbox) = (house.other_node(), mailbox_key(house.inbox));
+        fixture.append(fixture.inbox, 2, &seen).await;
+        fixture.append(fixture.inbox, 2, &Flags::default()).await;
+        let second = fixture.other_node();
+        let mailbox = mailbox_key(fixture.inbox);
         for user in USERS {
-            house.store.open_with_own_seen(mailbox, user).await.expect("opens");
+            fixture.store.open_with_own_seen(mailbox, user).await.expect("opens");
         }
         let seen = std::array::from_fn(|_| [1, 2].into());
-        let (clients, flagged, present) = (Default::default(), BTreeSet::new(), [1, 2, 3, 4].into());
-        Self { house, second, clients, seen, flagged, present, uid_next: 5 }
+        let clients = Default::default();
+        let flagged = BTreeSet::new();
+        let present = [1, 2, 3, 4].into();
+        Self { fixture, second, clients, seen, flagged, present, uid_next: 5 }
     }
 
     async fn view(&self, client: usize, store: &MailStore) -> UserView {
-        let mailbox = mailbox_key(self.house.inbox);
+        let mailbox = mailbox_key(self.fixture.inbox);
         match USERS.get(client) {
             Some(user) => store.open_with_own_seen(mailbox, *user).await.expect("opens"),
-            None => UserView::common(store.open(ACCOUNT, self.house.inbox).await.expect("opens")),
+            None => UserView::common(store.open(ACCOUNT, self.fixture.inbox).await.expect("opens")),
         }
     }
 
     async fn step(&mut self, step: &Step, on_second: bool) {
-        let store = if on_second { self.second.clone() } else { self.house.store.clone() };
-        let (mailbox, uids) = (self.house.inbox, |uid| UidSet::from_iter(Uid::new(uid)));
+        let store = if on_second { self.second.clone() } else { self.fixture.store.clone() };
+        let mailbox = self.fixture.inbox;
+        let uids = |uid| UidSet::from_iter(Uid::new(uid));
         match *step {
             Step::Add { seen } => {
                 let flags = if seen { Flags::system(&[SystemFlag::Seen]) } else { Flags::default() };
-                let message = self.house.message("new", flags).await;
+                let message = self.fixture.message("new", flags).await;
                 store.append(ACCOUNT, mailbox, vec![message], Quota::default()).await.expect("appends");
                 self.present.insert(self.uid_next);
                 if seen {
@@ -98,7 +102,8 @@ impl Run {
                 assert_eq!(stored.changed.len(), usize::from(changes), "{step:?}");
             }
             Step::Expunge { uid } => {
-                let (deleted, uids) = (FlagChange::Add(Flags::system(&[SystemFlag::Deleted])), uids(uid));
+                let deleted = FlagChange::Add(Flags::system(&[SystemFlag::Deleted]));
+                let uids = uids(uid);
                 store.store_flags(ACCOUNT, mailbox, &uids, &deleted, None).await.expect("stores");
                 store.expunge(ACCOUNT, mailbox, Some(&uids)).await.expect("expunges");
                 self.present.remove(&uid);
@@ -125,7 +130,7 @@ impl Run {
         let unseen = self.present.difference(&self.seen[client]).count();
         assert_eq!(snapshot.unseen() as usize, unseen);
         if let Some(user) = USERS.get(client) {
-            let counted = store.unseen_by(mailbox_key(self.house.inbox), *user).await.expect("reads");
+            let counted = store.unseen_by(mailbox_key(self.fixture.inbox), *user).await.expect("reads");
             assert_eq!(counted, Some(unseen as u32));
         }
     }

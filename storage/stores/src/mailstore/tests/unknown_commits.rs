@@ -14,8 +14,8 @@ fn in_doubt(seed: u64, test: impl AsyncFn(Fixture, &FaultyEngine)) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async {
         let engine = FaultyEngine::new(seed);
-        let house = Fixture::over(Database::new(engine.clone()), config()).await;
-        test(house, &engine).await;
+        let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+        test(fixture, &engine).await;
     });
 }
 
@@ -43,49 +43,49 @@ proptest! {
     }
 }
 
-async fn flags_and_expunges(house: Fixture, engine: &FaultyEngine) {
-    house.append(house.inbox, 12, &Flags::default()).await;
+async fn flags_and_expunges(fixture: Fixture, engine: &FaultyEngine) {
+    fixture.append(fixture.inbox, 12, &Flags::default()).await;
     let some = uids(&[2, 3, 5, 7, 11]);
     engine.set_unknown_rate(DOUBTFUL, 50);
     for round in 1..=6u32 {
-        let before = house.store.status(ACCOUNT, house.inbox).await.expect("exists").highest_modseq;
+        let before = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").highest_modseq;
         let keyword = Flags { keywords: [format!("round{round}").parse().expect("valid")].into(), ..seen() };
         let change = FlagChange::Add(keyword);
-        let store = house.store.store_flags(ACCOUNT, house.inbox, &some, &change, Some(before));
+        let store = fixture.store.store_flags(ACCOUNT, fixture.inbox, &some, &change, Some(before));
         let stored = store.await.expect("stores");
         assert_eq!(stored.changed.len(), 5);
         assert!(
             stored.modified.is_empty(),
             "a retry must not count its first attempt as another client's change"
         );
-        let after = house.store.status(ACCOUNT, house.inbox).await.expect("exists").highest_modseq;
+        let after = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").highest_modseq;
         assert_eq!(after.0, before.0 + 1);
     }
     for value in [2, 3, 5, 7, 11] {
         let marked = uids(&[value]);
         let change = FlagChange::Add(deleted());
-        house.store.store_flags(ACCOUNT, house.inbox, &marked, &change, None).await.expect("stores");
-        assert_eq!(house.store.expunge(ACCOUNT, house.inbox, None).await.expect("expunges"), marked);
+        fixture.store.store_flags(ACCOUNT, fixture.inbox, &marked, &change, None).await.expect("stores");
+        assert_eq!(fixture.store.expunge(ACCOUNT, fixture.inbox, None).await.expect("expunges"), marked);
     }
-    house.check().await;
+    fixture.check().await;
 }
 
-async fn deliveries(house: Fixture, engine: &FaultyEngine) {
+async fn deliveries(fixture: Fixture, engine: &FaultyEngine) {
     engine.set_unknown_rate(DOUBTFUL, 50);
     let mut filed = Vec::new();
     for round in 0..4 {
         let text = |number: u32| format!("message {number} of round {round}");
-        let deliver = async |number: u32| house.deliver(&text(number)).await.uid.get();
+        let deliver = async |number: u32| fixture.deliver(&text(number)).await.uid.get();
         filed.extend(futures::future::join_all((0..5).map(deliver)).await);
     }
     filed.sort_unstable();
     assert_eq!(filed, (1..=20).collect::<Vec<_>>());
-    house.check().await;
+    fixture.check().await;
 }
 
-async fn mailboxes(house: Fixture, engine: &FaultyEngine) {
+async fn mailboxes(fixture: Fixture, engine: &FaultyEngine) {
     engine.set_unknown_rate(DOUBTFUL, 50);
-    let store = &house.store;
+    let store = &fixture.store;
     for round in 0..4 {
         let [made, renamed, kept] =
             ["made", "renamed", "kept"].map(|name| named(&format!("{name}/in round {round}")));
@@ -101,27 +101,29 @@ async fn mailboxes(house: Fixture, engine: &FaultyEngine) {
         let kept = store.mailbox(ACCOUNT, &kept).await.expect("was renamed");
         assert_eq!((kept.id, kept.subscribed), (inbox, true));
     }
-    house.check().await;
+    fixture.check().await;
     store.delete_account(ACCOUNT).await.expect("is there");
 }
 
-async fn hidden_blocks(house: Fixture, engine: &FaultyEngine) {
+async fn hidden_blocks(fixture: Fixture, engine: &FaultyEngine) {
     const COUNT: usize = 90;
     let summary = Bytes::from(vec![b's'; 60_000]);
-    let message = NewMessage { summary, ..house.message("one of many", seen()).await };
-    let (size, messages) = (message.size_octets(), vec![message; COUNT]);
+    let message = NewMessage { summary, ..fixture.message("one of many", seen()).await };
+    let size = message.size_octets();
+    let messages = vec![message; COUNT];
     engine.set_unknown_rate(DOUBTFUL, 50);
     let limits = |most: usize| Quota { account_octets: Some(most as u64 * size), domain_octets: None };
-    let filed = house.store.append(ACCOUNT, house.inbox, messages, limits(COUNT)).await.expect("files");
+    let filed = fixture.store.append(ACCOUNT, fixture.inbox, messages, limits(COUNT)).await.expect("files");
     assert_eq!(filed.uids.len(), COUNT);
-    let between = (house.inbox, house.archive);
-    let copy = async |most| house.store.copy(ACCOUNT, between, &UidSet::all(), limits(most)).await;
+    let from = fixture.inbox;
+    let to = fixture.archive;
+    let copy = async |most| fixture.store.copy(mailbox_key(from), to, &UidSet::all(), limits(most)).await;
     // A rejected copy leaves nothing behind, so that the next copy can begin.
     assert!(matches!(copy(2 * COUNT - 1).await, Err(Error::OverQuota(_))));
     assert_eq!(copy(2 * COUNT).await.expect("copies").target.len(), COUNT);
-    house.check().await;
+    fixture.check().await;
     for space in [b'M', b'E', b'R'] {
-        assert_eq!(house.keys_in(space).await, 2 * COUNT, "{}", char::from(space));
+        assert_eq!(fixture.keys_in(space).await, 2 * COUNT, "{}", char::from(space));
     }
 }
 
@@ -131,28 +133,28 @@ async fn hidden_blocks(house: Fixture, engine: &FaultyEngine) {
 async fn delivery_succeeds_after_repeated_unknown_commits() {
     let engine = FaultyEngine::new(1);
     let config = MailStoreConfig { single_node: true, ..config() };
-    let house = Fixture::over(Database::new(engine.clone()), config).await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::over(Database::new(engine.clone()), config).await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     for (number, (lost, away)) in (1..).zip([(0, 0), (1, 0), (2, 0), (6, 0), (0, 5), (2, 2)]) {
-        let message = house.message(&format!("after {lost} lost, each away {away}"), seen()).await;
+        let message = fixture.message(&format!("after {lost} lost, each away {away}"), seen()).await;
         let lost = std::iter::repeat_n(CommitFault::Unknown { done: false }, lost);
         engine.script_commits(lost.chain([CommitFault::Unknown { done: true }]), away);
-        let delivered = house.store.deliver(delivery(message)).await.expect("delivers");
+        let delivered = fixture.store.deliver(delivery(message)).await.expect("delivers");
         assert_eq!((delivered.uid.get(), engine.ends_left()), (number, 0));
         assert_eq!(view.refresh().await.expect("is open").len(), number);
     }
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn unresolved_commit_returns_commit_unknown() {
     let engine = FaultyEngine::new(1);
-    let house = Fixture::over(Database::new(engine.clone()), config()).await;
-    let message = house.message("perhaps", seen()).await;
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let message = fixture.message("perhaps", seen()).await;
     engine.set_unknown_rate(100, 100);
     let begun = std::time::Instant::now();
-    let append = house.store.append(ACCOUNT, house.inbox, vec![message.clone()], Quota::default());
-    let (filed, delivered) = tokio::join!(append, house.store.deliver(delivery(message)));
+    let append = fixture.store.append(ACCOUNT, fixture.inbox, vec![message.clone()], Quota::default());
+    let (filed, delivered) = tokio::join!(append, fixture.store.deliver(delivery(message)));
     assert!(matches!(filed, Err(Error::CommitUnknown)), "{filed:?}");
     assert!(matches!(delivered, Err(Error::CommitUnknown)), "{delivered:?}");
     assert!(begun.elapsed() >= COMMIT_UNKNOWN_TIMEOUT);
@@ -161,35 +163,35 @@ async fn unresolved_commit_returns_commit_unknown() {
 #[tokio::test]
 async fn batched_deliveries_fail_together_during_outage() {
     let engine = FaultyEngine::new(7);
-    let house = Fixture::over(Database::new(engine.clone()), config()).await;
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
     let mut messages = Vec::new();
     for number in 0..5 {
-        messages.push(house.message(&format!("message {number}"), Flags::default()).await);
+        messages.push(fixture.message(&format!("message {number}"), Flags::default()).await);
     }
-    let first = house.message("first", Flags::default()).await;
+    let first = fixture.message("first", Flags::default()).await;
     // After the first delivery, the next two transactions cannot begin.
     engine.script_commits([CommitFault::Told], 2);
-    house.store.deliver(delivery(first)).await.expect("delivers");
-    let deliver = async |message: NewMessage| house.store.deliver(delivery(message)).await;
+    fixture.store.deliver(delivery(first)).await.expect("delivers");
+    let deliver = async |message: NewMessage| fixture.store.deliver(delivery(message)).await;
     let results = futures::future::join_all(messages.iter().cloned().map(deliver)).await;
     assert!(results.iter().all(|result| matches!(result, Err(Error::Unavailable(_)))), "{results:?}");
     // This delivery hits the second of the two scripted failures.
     assert!(matches!(deliver(messages[0].clone()).await, Err(Error::Unavailable(_))));
     deliver(messages[0].clone()).await.expect("the engine is back");
-    house.check().await;
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn delivery_with_missing_body_fails_alone() {
-    let house = Fixture::new().await;
+    let fixture = Fixture::new().await;
     let gone = BodyRef { id: sterna_storage_types::BodyId::random(), size: 1 };
     let mut messages = Vec::new();
     for number in 0..3 {
-        messages.push(house.message(&format!("message {number}"), Flags::default()).await);
+        messages.push(fixture.message(&format!("message {number}"), Flags::default()).await);
     }
     messages[1].body = BodySource::Shared(gone);
-    let deliver = async |message: NewMessage| house.store.deliver(delivery(message)).await;
+    let deliver = async |message: NewMessage| fixture.store.deliver(delivery(message)).await;
     let results = futures::future::join_all(messages.into_iter().map(deliver)).await;
     assert!(matches!(&results[..], [Ok(_), Err(Error::Invalid(_)), Ok(_)]), "{results:?}");
-    house.check().await;
+    fixture.check().await;
 }

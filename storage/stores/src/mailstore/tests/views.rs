@@ -15,40 +15,40 @@ async fn idle_views_are_evicted_over_memory_limit() {
     // Memory for three empty views and twenty messages.
     let config =
         MailStoreConfig { view_cache_octets: 3 * VIEW_OCTETS + 20 * VIEW_MESSAGE_OCTETS, ..super::config() };
-    let house = Fixture::over(Database::new(MemoryEngine::new()), config).await;
-    house.append(house.inbox, 20, &Flags::default()).await;
-    let held = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::over(Database::new(MemoryEngine::new()), config).await;
+    fixture.append(fixture.inbox, 20, &Flags::default()).await;
+    let held = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let mut others = Vec::new();
     for number in 0..4 {
         let name = named(&format!("box{number}"));
-        let mailbox = house.store.create_mailbox(ACCOUNT, &name, None).await.expect("creates").id;
-        house.store.open(ACCOUNT, mailbox).await.expect("opens");
+        let mailbox = fixture.store.create_mailbox(ACCOUNT, &name, None).await.expect("creates").id;
+        fixture.store.open(ACCOUNT, mailbox).await.expect("opens");
         others.push(mailbox);
     }
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    let is_there = |mailbox: &MailboxId| house.store.inner.views.find(mailbox_key(*mailbox)).is_some();
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    let is_there = |mailbox: &MailboxId| fixture.store.inner.views.find(mailbox_key(*mailbox)).is_some();
     assert_eq!(others.iter().map(is_there).collect::<Vec<_>>(), [false, false, true, true]);
     // The view `held` was opened first, but it is in use, so it is not evicted and commits still update it.
-    house.append(house.inbox, 30, &Flags::default()).await;
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    fixture.append(fixture.inbox, 30, &Flags::default()).await;
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert_eq!((held.snapshot().len(), others.iter().filter(|mailbox| is_there(mailbox)).count()), (50, 1));
     drop(held);
-    house.append(house.inbox, 200, &Flags::default()).await;
-    house.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert!(!is_there(&house.inbox));
-    house.check().await;
+    fixture.append(fixture.inbox, 200, &Flags::default()).await;
+    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    assert!(!is_there(&fixture.inbox));
+    fixture.check().await;
 }
 
 #[tokio::test]
 async fn subscribers_receive_commits_of_other_nodes() {
-    let house = Fixture::new().await;
-    let other = house.other_node();
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let other = fixture.other_node();
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let waiting = [view.subscribe(), view.subscribe()];
     for mut told in waiting {
         let before = *told.borrow_and_update();
-        let message = house.message("from the other node", Flags::default()).await;
-        other.append(ACCOUNT, house.inbox, vec![message], Quota::default()).await.expect("appends");
+        let message = fixture.message("from the other node", Flags::default()).await;
+        other.append(ACCOUNT, fixture.inbox, vec![message], Quota::default()).await.expect("appends");
         tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
         assert!(*told.borrow() > before);
         assert_eq!(*told.borrow(), view.snapshot().highest_modseq.0);
@@ -60,17 +60,17 @@ async fn subscribers_receive_commits_of_other_nodes() {
     }
     let mut told = view.subscribe();
     told.borrow_and_update();
-    let message = house.message("once more", Flags::default()).await;
-    other.append(ACCOUNT, house.inbox, vec![message], Quota::default()).await.expect("appends");
+    let message = fixture.message("once more", Flags::default()).await;
+    other.append(ACCOUNT, fixture.inbox, vec![message], Quota::default()).await.expect("appends");
     tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
     assert_eq!(view.snapshot().len(), 3);
 }
 
 #[tokio::test]
 async fn subscribers_notice_mailbox_deletion_by_other_node() {
-    let house = Fixture::new().await;
-    let other = house.other_node();
-    let view = house.store.open(ACCOUNT, house.archive).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let other = fixture.other_node();
+    let view = fixture.store.open(ACCOUNT, fixture.archive).await.expect("opens");
     let mut told = view.subscribe();
     told.borrow_and_update();
     other.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deletes");
@@ -80,10 +80,10 @@ async fn subscribers_notice_mailbox_deletion_by_other_node() {
 
 #[tokio::test]
 async fn view_ends_when_other_node_renames_inbox() {
-    let house = Fixture::new().await;
-    let other = house.other_node();
-    house.append(house.inbox, 2, &Flags::default()).await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let other = fixture.other_node();
+    fixture.append(fixture.inbox, 2, &Flags::default()).await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let before = view.snapshot().uid_validity;
     let mut told = view.subscribe();
     told.borrow_and_update();
@@ -91,24 +91,27 @@ async fn view_ends_when_other_node_renames_inbox() {
     tokio::time::timeout(Duration::from_secs(20), told.changed()).await.expect("notified").expect("open");
     assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));
     for name in [MailboxName::inbox(), named("Old")] {
-        let mailbox = house.store.mailbox(ACCOUNT, &name).await.expect("is there");
-        let fresh = house.store.open(ACCOUNT, mailbox.id).await.expect("opens").snapshot();
+        let mailbox = fixture.store.mailbox(ACCOUNT, &name).await.expect("is there");
+        let fresh = fixture.store.open(ACCOUNT, mailbox.id).await.expect("opens").snapshot();
         assert_eq!(fresh.uid_validity, mailbox.uid_validity);
         assert_eq!((fresh.uid_validity == before, fresh.is_empty()), (name.is_inbox(), name.is_inbox()));
     }
-    house.check().await;
+    fixture.check().await;
 }
 
 /// Two callers open a mailbox at once. The first caller fails to read the mailbox. The second caller must
 /// still get the view that later commits update.
 #[tokio::test]
 async fn failed_view_load_is_retried_by_next() {
-    let (asked, refused) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
-    let (is_asked, is_refused) = (asked.clone(), refused.clone());
+    let asked = Arc::new(Semaphore::new(0));
+    let refused = Arc::new(Semaphore::new(0));
+    let is_asked = asked.clone();
+    let is_refused = refused.clone();
     let is_armed = Arc::<AtomicBool>::default();
     let armed = is_armed.clone();
     let engine = InterceptedEngine::new(MemoryEngine::new(), move |call| {
-        let (asked, refused) = (is_asked.clone(), is_refused.clone());
+        let asked = is_asked.clone();
+        let refused = is_refused.clone();
         let fails = call == EngineCall::ReadVersion && armed.swap(false, Ordering::SeqCst);
         Box::pin(async move {
             if fails {
@@ -120,37 +123,38 @@ async fn failed_view_load_is_retried_by_next() {
         })
     });
     let config = MailStoreConfig { single_node: true, ..super::config() };
-    let house = Fixture::over(Database::new(engine), config).await;
+    let fixture = Fixture::over(Database::new(engine), config).await;
     is_armed.store(true, Ordering::SeqCst);
     let open = || {
-        let (store, inbox) = (house.store.clone(), house.inbox);
+        let store = fixture.store.clone();
+        let inbox = fixture.inbox;
         tokio::spawn(async move { store.open(ACCOUNT, inbox).await })
     };
     let first = open();
     asked.acquire().await.expect("never closed").forget();
-    let mut second = Box::pin(house.store.open(ACCOUNT, house.inbox));
+    let mut second = Box::pin(fixture.store.open(ACCOUNT, fixture.inbox));
     assert!(futures::poll!(&mut second).is_pending());
     refused.add_permits(1);
     assert!(matches!(first.await.expect("joins"), Err(Error::Overloaded(_))));
     let view = second.await.expect("opens");
-    house.deliver("new").await;
+    fixture.deliver("new").await;
     assert_eq!(view.refresh().await.expect("is there").len(), 1);
 }
 
 #[tokio::test]
 async fn delivery_follows_inbox_renamed_by_other_node() {
-    let house = Fixture::new().await;
-    let other = house.other_node();
-    house.deliver("first").await;
-    let view = house.store.open(ACCOUNT, house.inbox).await.expect("opens");
+    let fixture = Fixture::new().await;
+    let other = fixture.other_node();
+    fixture.deliver("first").await;
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let uid_next = view.snapshot().uid_next;
     other.rename_mailbox(ACCOUNT, &named("INBOX"), &named("Old")).await.expect("renames");
     // This message goes to the former INBOX, so sessions that have INBOX open are not notified.
-    house.append(house.inbox, 1, &Flags::default()).await;
+    fixture.append(fixture.inbox, 1, &Flags::default()).await;
     assert_eq!(view.snapshot().uid_next, uid_next);
     assert!(matches!(view.refresh().await, Err(Error::NotFound(_))));
-    house.deliver("second").await;
-    let inbox = house.store.mailbox(ACCOUNT, &named("INBOX")).await.expect("exists").id;
-    assert_eq!(house.store.status(ACCOUNT, inbox).await.expect("exists").messages, 1);
-    house.check().await;
+    fixture.deliver("second").await;
+    let inbox = fixture.store.mailbox(ACCOUNT, &named("INBOX")).await.expect("exists").id;
+    assert_eq!(fixture.store.status(ACCOUNT, inbox).await.expect("exists").messages, 1);
+    fixture.check().await;
 }

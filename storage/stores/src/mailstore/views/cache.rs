@@ -29,7 +29,8 @@ impl ViewCache {
         most_octets: u64,
         single_node: bool,
     ) -> Self {
-        let (views, clock) = (Mutex::default(), AtomicU64::new(0));
+        let views = Mutex::default();
+        let clock = AtomicU64::new(0);
         Self { db, most_views, most_octets, single_node, views, clock }
     }
 
@@ -128,8 +129,8 @@ impl ViewCache {
     }
 
     /// Applies the deltas of a commit to the views.
-    pub(in crate::mailstore) fn push(&self, pushes: CommitDeltas) {
-        for push in pushes {
+    pub(in crate::mailstore) fn push(&self, deltas: CommitDeltas) {
+        for push in deltas {
             if let Some(view) = self.find(push.mailbox)
                 && !view.apply(push)
             {

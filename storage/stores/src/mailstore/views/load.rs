@@ -1,5 +1,6 @@
 //! Reads a whole mailbox: from its checkpoint and the change log, or from the message records.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use sterna_storage_kv::key::subspace;
@@ -68,11 +69,11 @@ pub(in crate::mailstore) async fn from_checkpoint(
     }
     drop(parts);
     for (part, value) in values {
-        if let Some(runs) = codec::decode(&value, part, (&mut reading.table, &keywords))? {
+        if let Some(runs) = codec::decode(&value, part, &mut reading.table, &keywords)? {
             runs.into_iter().for_each(|run| reading.chunks.push(run, &reading.table));
         } else {
             let (first, last) = codec::block_uids(part).into_inner();
-            reading.records(tx, (first, last.min(counters.uid_next - 1)), None, &keywords).await?;
+            reading.records(tx, first..=last.min(counters.uid_next - 1), None, &keywords).await?;
         }
     }
     let keywords = Arc::new(keywords);
@@ -98,12 +99,13 @@ async fn from_records(
     counters: Counters,
 ) -> Result<Snapshot> {
     let mut reading = SnapshotLoader::new(mailbox);
-    let (mut first, last) = (1, counters.uid_next - 1);
+    let mut first = 1;
+    let last = counters.uid_next - 1;
     loop {
         // Read the keyword table again in each step, because new messages may have new keywords.
         let keywords = read_keywords(&mut tx, mailbox).await?;
         let limit = Some(LOAD_STEP_MESSAGES);
-        let next = reading.records(&mut tx, (first, last), limit, &keywords).await?;
+        let next = reading.records(&mut tx, first..=last, limit, &keywords).await?;
         let Some(next) = next else {
             let now = read_counters(&mut tx, mailbox).await?;
             let keywords = Arc::new(keywords);
@@ -140,12 +142,13 @@ impl SnapshotLoader {
     async fn records(
         &mut self,
         tx: &mut Transaction,
-        (first, last): (u32, u32),
+        uids: RangeInclusive<u32>,
         limit: Option<usize>,
         keywords: &KeywordTable,
     ) -> Result<Option<u32>> {
-        let (mut count, mut uid) = (0, 0);
-        let range = keys::uids(subspace::MESSAGE, self.mailbox, first, last);
+        let mut count = 0;
+        let mut uid = 0;
+        let range = keys::uids(subspace::MESSAGE, self.mailbox, *uids.start(), *uids.end());
         let mut messages = tx.range(range, RangeOptions { limit, ..RangeOptions::SNAPSHOT });
         while let Some((key, value)) = messages.next().await? {
             let (flags, modseq) = StoredMessage::decode_flags_and_modseq(&value)?;
@@ -183,7 +186,9 @@ pub(in crate::mailstore) async fn read_changes(
     }
     let range = keys::changes(mailbox, known, until);
     let mut pairs = tx.range(range, RangeOptions { limit: Some(most + 1), ..RangeOptions::SNAPSHOT });
-    let (mut changes, mut entries, mut octets) = (Vec::new(), 0, 0);
+    let mut changes = Vec::new();
+    let mut entries = 0;
+    let mut octets = 0;
     while let Some((key, value)) = pairs.next().await? {
         (entries, octets) = (entries + 1, octets + value.len());
         if entries > most || octets > VIEW_CATCH_UP_OCTETS {

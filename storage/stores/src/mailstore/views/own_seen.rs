@@ -49,7 +49,8 @@ impl LoadedSeen {
     pub(super) async fn load(
         &mut self,
         tx: &mut Transaction,
-        (mailbox, user): (MailboxKey, AccountId),
+        mailbox: MailboxKey,
+        user: AccountId,
     ) -> Result<()> {
         let Some(state) = tx.get_snapshot(&own_seen::state(mailbox, user)).await? else { return Ok(()) };
         let state = OwnSeenState::decode(&state)?;

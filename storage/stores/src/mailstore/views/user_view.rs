@@ -56,7 +56,7 @@ impl UserView {
         let mut loaded = own.loaded.lock().await;
         for _ in 0..ATTEMPTS {
             let common = self.view.refresh().await?;
-            loaded.load(&mut self.view.db.begin(), (self.view.mailbox, own.user)).await?;
+            loaded.load(&mut self.view.db.begin(), self.view.mailbox, own.user).await?;
             // The flags were read after the common snapshot. If the user's last change is not newer than that
             // snapshot, no change happened between the two reads. So flags and snapshot both show the state
             // at the snapshot's HIGHESTMODSEQ.

@@ -232,10 +232,10 @@ impl MailStore {
             tx.clear(block.work().key());
             let keywords = load::read_keywords(tx, mailbox).await?;
             let uid_validity = edit.counters.uid_validity;
-            let mut pushes: CommitDeltas = edit.finish(tx, domain).into_iter().collect();
+            let mut deltas: CommitDeltas = edit.finish(tx, domain).into_iter().collect();
             // The batches may have added keywords that no view knows yet.
-            pushes.iter_mut().for_each(|push| push.keywords = Some(Arc::new(keywords.clone())));
-            Ok((uid_validity, pushes))
+            deltas.iter_mut().for_each(|push| push.keywords = Some(Arc::new(keywords.clone())));
+            Ok((uid_validity, deltas))
         })
         .await
     }

@@ -65,8 +65,8 @@ impl MailStore {
         let doubt = StaleViewGuard { views: &self.inner.views, scope };
         let outcome = commit.await;
         doubt.finish(&outcome);
-        let (value, pushes) = outcome?;
-        self.inner.views.push(pushes);
+        let (value, deltas) = outcome?;
+        self.inner.views.push(deltas);
         Ok(value)
     }
 

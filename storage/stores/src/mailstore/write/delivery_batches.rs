@@ -40,12 +40,14 @@ impl DeliveryBatches {
     pub(in crate::mailstore) fn enqueue(&self, key: LaneKey, waiting: PendingDelivery) -> Result<bool> {
         let octets = waiting.delivery.message.written_octets();
         let mut lanes = self.0.lock();
-        if let Some(lane) = lanes.get_mut(&key) {
-            if lane.queue.len() >= DELIVERIES_WAITING || lane.octets + octets > DELIVERIES_WAITING_OCTETS {
+        if let Some(channel) = lanes.get_mut(&key) {
+            if channel.queue.len() >= DELIVERIES_WAITING
+                || channel.octets + octets > DELIVERIES_WAITING_OCTETS
+            {
                 return Err(Error::Overloaded("too many pending deliveries for one mailbox".into()));
             }
-            lane.queue.push_back(waiting);
-            lane.octets += octets;
+            channel.queue.push_back(waiting);
+            channel.octets += octets;
             return Ok(false);
         }
         lanes.insert(key, PendingDeliveries { queue: VecDeque::from([waiting]), octets });
@@ -55,16 +57,17 @@ impl DeliveryBatches {
     /// Takes the next batch. If the queue is already empty, removes the queue and returns an empty batch.
     pub(in crate::mailstore) fn next_batch(&self, key: &LaneKey) -> Vec<PendingDelivery> {
         let mut lanes = self.0.lock();
-        let Some(lane) = lanes.get_mut(key) else { return Vec::new() };
-        let (mut batch, mut octets) = (Vec::new(), 0);
+        let Some(channel) = lanes.get_mut(key) else { return Vec::new() };
+        let mut batch = Vec::new();
+        let mut octets = 0;
         while batch.len() < DELIVERY_BATCH_MESSAGES
             && octets < DELIVERY_BATCH_OCTETS
-            && let Some(waiting) = lane.queue.pop_front()
+            && let Some(waiting) = channel.queue.pop_front()
         {
             octets += waiting.delivery.message.written_octets();
             batch.push(waiting);
         }
-        lane.octets -= octets;
+        channel.octets -= octets;
         if batch.is_empty() {
             lanes.remove(key);
         }

@@ -17,20 +17,26 @@ pub(in crate::mailstore) struct ExpungeInfo {
     pub(in crate::mailstore) moved: bool,
 }
 
+impl ExpungeInfo {
+    /// Returns the record that retains `message`.
+    pub(in crate::mailstore) fn record(self, message: StoredMessage) -> ExpungedMessage {
+        ExpungedMessage { at: self.at, moved: self.moved, message }
+    }
+}
+
 /// Moves a message's record from the subspace `M` (messages) to the subspace `Y` (expunged messages). The
 /// reference to the body moves with the record. The summary stays where it is.
 pub(in crate::mailstore) fn retain_expunged(
     tx: &mut Transaction,
     bodies: &BodyStore,
-    (mailbox, uid): (MailboxKey, Uid),
-    message: StoredMessage,
-    gone: ExpungeInfo,
+    mailbox: MailboxKey,
+    uid: Uid,
+    expunged: ExpungedMessage,
 ) {
     let from = Owner::Message { mailbox, uid };
-    bodies.move_reference(tx, message.body, from, Owner::Expunged { mailbox, uid });
+    bodies.move_reference(tx, expunged.message.body, from, Owner::Expunged { mailbox, uid });
     tx.clear(keys::message(mailbox, uid.get()));
-    let kept = ExpungedMessage { at: gone.at, moved: gone.moved, message };
-    tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
+    tx.set(keys::expunged(mailbox, uid.get()), expunged.encode());
 }
 
 /// Schedules the purge of the messages that were expunged on the same day as `at`.

@@ -8,7 +8,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, Uid};
 
-use super::expunged::{ExpungeInfo, retain_expunged};
+use super::expunged::retain_expunged;
 use crate::bodies::BodyStore;
 use crate::mailstore::Counters;
 use crate::mailstore::quota::add_usage;
@@ -17,7 +17,7 @@ use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::keys;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
 use crate::mailstore::records::mailbox::{CountersRecord, UidReservation};
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
 
@@ -191,12 +191,12 @@ impl MailboxEdit {
         &mut self,
         tx: &mut Transaction,
         bodies: &BodyStore,
-        (uid, message): (Uid, StoredMessage),
-        gone: ExpungeInfo,
+        uid: Uid,
+        expunged: ExpungedMessage,
     ) {
-        self.counters.remove(message.flags.system, message.size_octets);
+        self.counters.remove(expunged.message.flags.system, expunged.message.size_octets);
         self.changes.push((uid.get(), None));
-        retain_expunged(tx, bodies, (self.mailbox, uid), message, gone);
+        retain_expunged(tx, bodies, self.mailbox, uid, expunged);
     }
 
     /// Publishes the messages that a bulk insert wrote under `reservation`.
@@ -291,7 +291,7 @@ impl MailboxEdit {
             // overwrite that id, but `max` with 0 keeps it.
             tx.max(DeferredTask::Renumber { mailbox }.key(), 0);
         }
-        schedule_after_commit(tx, mailbox, (self.before.uid_next, self.counters.uid_next));
+        schedule_after_commit(tx, mailbox, self.before.uid_next, self.counters.uid_next);
     }
 }
 

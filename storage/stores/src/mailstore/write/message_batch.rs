@@ -22,22 +22,23 @@ impl MessageBatch {
     /// still exist. Their bodies then exist too.
     pub(in crate::mailstore) async fn read<'a>(
         tx: &mut Transaction,
-        pick: MessageCursor<'a>,
-        (most_messages, most_octets): (usize, usize),
+        cursor: MessageCursor<'a>,
+        most_messages: usize,
+        most_octets: usize,
     ) -> Result<(Self, Option<MessageCursor<'a>>)> {
-        let (values, mut rest) = pick.read(tx, most_messages, false).await?;
+        let (values, mut rest) = cursor.read(tx, most_messages, false).await?;
         let mut messages = Vec::with_capacity(values.len());
         for (uid, value) in values {
             messages.push((uid, StoredMessage::decode(&value)?));
         }
         let uids = messages.iter().map(|(uid, _)| *uid).collect();
-        let summaries = read_summaries(tx, pick.mailbox, &uids, most_octets).await?;
+        let summaries = read_summaries(tx, cursor.mailbox, &uids, most_octets).await?;
         if summaries.len() < messages.len() {
             messages.truncate(summaries.len());
-            rest = messages.last().map(|(uid, _)| pick.resume_after(*uid));
+            rest = messages.last().map(|(uid, _)| cursor.resume_after(*uid));
         }
         let tagged = messages.iter().any(|(_, message)| !message.flags.keywords.is_empty());
-        let keywords = if tagged { Some(load::read_keywords(tx, pick.mailbox).await?) } else { None };
+        let keywords = if tagged { Some(load::read_keywords(tx, cursor.mailbox).await?) } else { None };
         Ok((Self { messages, summaries, keywords }, rest))
     }
 

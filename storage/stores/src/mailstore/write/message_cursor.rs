@@ -43,7 +43,9 @@ impl<'a> MessageCursor<'a> {
         limit: usize,
         snapshot: bool,
     ) -> Result<(Vec<(Uid, Bytes)>, Option<Self>)> {
-        let (mut messages, mut reads, mut single) = (Vec::new(), 0, Vec::new());
+        let mut messages = Vec::new();
+        let mut reads = 0;
+        let mut single = Vec::new();
         for range in self.set.ranges() {
             let first = range.start().get().max(self.after.saturating_add(1));
             let last = range.end().get().min(self.last);
@@ -66,8 +68,9 @@ impl<'a> MessageCursor<'a> {
                 single.push(first);
                 continue;
             }
-            let wanted = limit - messages.len();
-            self.read_range(tx, (first, last), (wanted, snapshot), &mut messages).await?;
+            let options =
+                RangeOptions { limit: Some(limit - messages.len()), snapshot, ..RangeOptions::default() };
+            self.read_range(tx, first..=last, options, &mut messages).await?;
         }
         self.read_single(tx, &mut single, snapshot, &mut messages).await?;
         let full = messages.len() == limit;
@@ -93,12 +96,11 @@ impl<'a> MessageCursor<'a> {
     async fn read_range(
         self,
         tx: &mut Transaction,
-        (first, last): (u32, u32),
-        (limit, snapshot): (usize, bool),
+        uids: RangeInclusive<u32>,
+        options: RangeOptions,
         messages: &mut Vec<(Uid, Bytes)>,
     ) -> Result<()> {
-        let range = keys::uids(subspace::MESSAGE, self.mailbox, first, last);
-        let options = RangeOptions { limit: Some(limit), snapshot, ..RangeOptions::default() };
+        let range = keys::uids(subspace::MESSAGE, self.mailbox, *uids.start(), *uids.end());
         let mut pairs = tx.range(range, options);
         while let Some((key, value)) = pairs.next().await? {
             messages.push((keys::uid_of(&key)?, value));
@@ -115,7 +117,9 @@ pub(in crate::mailstore) async fn read_summaries(
     uids: &UidSet,
     most_octets: usize,
 ) -> Result<Vec<Bytes>> {
-    let (mut summaries, mut octets, mut ranges) = (Vec::new(), 0, uids.ranges().peekable());
+    let mut summaries = Vec::new();
+    let mut octets = 0;
+    let mut ranges = uids.ranges().peekable();
     while octets < most_octets {
         let is_single = |range: &RangeInclusive<Uid>| range.start() == range.end();
         let single: Vec<_> =
@@ -133,7 +137,8 @@ pub(in crate::mailstore) async fn read_summaries(
             continue;
         }
         let Some(range) = ranges.next() else { break };
-        let (mut next, last) = (range.start().get(), range.end().get());
+        let mut next = range.start().get();
+        let last = range.end().get();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
         let mut pairs = tx.range(keys::uids(subspace::SUMMARY, mailbox, next, last), options);
         while next <= last && octets < most_octets {

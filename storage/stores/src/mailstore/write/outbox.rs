@@ -1,6 +1,6 @@
-//! The outbox is an optional log with one key per mailbox commit. It is meant for readers that follow all
-//! mailboxes, such as a standby, a push service or a search index. The outbox is written only after a reader
-//! has registered. No such reader exists yet, so the outbox is currently unused.
+//! The outbox is an optional log with one key per mailbox commit, for readers that follow all mailboxes. It is
+//! written only after a reader has registered, which so far only a test does: the standby, push and the
+//! search index learn of commits in other ways.
 
 use std::sync::atomic::Ordering;
 

@@ -21,8 +21,10 @@ impl OwnSeenEdit {
     /// Reads the flags of messages from `first` to `last`.
     pub(in crate::mailstore) async fn read(
         tx: &mut Transaction,
-        (mailbox, user): (MailboxKey, AccountId),
-        (first, last): (Uid, Uid),
+        mailbox: MailboxKey,
+        user: AccountId,
+        first: Uid,
+        last: Uid,
     ) -> Result<Self> {
         let range = (first.get() / BLOCK_UIDS, last.get() / BLOCK_UIDS);
         let pairs =
@@ -53,7 +55,7 @@ impl OwnSeenEdit {
         let key = own_seen::state(self.mailbox, self.user);
         let state = tx.get_snapshot(&key).await?;
         let mut state = state.map(|state| OwnSeenState::decode(&state)).transpose()?.unwrap_or_default();
-        state.add(modseq.0, (*first, *last));
+        state.add(modseq.0, *first, *last);
         tx.set(key, state.encode());
         for (number, changes) in self.changes {
             let block = self.blocks.entry(number).or_default();

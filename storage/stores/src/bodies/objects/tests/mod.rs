@@ -25,7 +25,7 @@ const OTHER: BucketOwnerId = BucketOwnerId([2; 16]);
 const NAME: ObjectName = ObjectName::Body(BodyId([7; 16]));
 
 fn bucket(prefix: &str) -> Bucket {
-    let limits = (Duration::from_secs(5), 4);
+    let limits = super::bucket::RequestLimits { timeout: Duration::from_secs(5), requests: 4 };
     Bucket::remote(
         InMemory::new(),
         Path::from(prefix),
@@ -88,7 +88,8 @@ async fn repaired_bucket_is_accepted() {
 #[tokio::test]
 async fn cluster_rejects_other_body_folder() {
     let folder = |name: &str| Bucket::shared_folder(Arc::new(InMemory::new()), name.into());
-    let (own, other) = (folder("the folder /mail"), folder("the folder /not-mounted"));
+    let own = folder("the folder /mail");
+    let other = folder("the folder /not-mounted");
     let placed = |bucket: &Bucket| {
         ObjectClient::new(
             bucket.clone(),
@@ -113,7 +114,8 @@ async fn unmounted_body_folder_rejects_writes() {
     let mut parts = objects.begin_parts(NAME).await.expect("begun");
     let sent = parts.send("y".into()).await.expect("sent");
     parts.sent(sent);
-    let (mark, away) = (Path::from("cluster"), Path::from("away"));
+    let mark = Path::from("cluster");
+    let away = Path::from("away");
     bucket.store.rename(&mark, &away).await.expect("renamed");
     let refused = [
         objects.put(NAME, "z".into()).await,
@@ -181,7 +183,8 @@ async fn reads_continue_while_service_rejects_writes() {
 async fn prefixes_separate_clusters_in_one_bucket() {
     let one = bucket("mail/eu");
     let other = Bucket { prefix: Path::from("mail/us"), ..one.clone() };
-    let (one_objects, other_objects) = (objects(&one, ONE), objects(&other, OTHER));
+    let one_objects = objects(&one, ONE);
+    let other_objects = objects(&other, OTHER);
     one_objects.put(NAME, "eu".into()).await.expect("written");
     other_objects.put(NAME, "us".into()).await.expect("written");
     assert_eq!(one_objects.get(NAME, 0..2).await.expect("read"), "eu");
