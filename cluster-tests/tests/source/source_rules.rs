@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const PACKAGES: [&str; 6] =
-    ["storage", "storage/fdb-client", "gateway", "node", "cluster-tests", "cluster-tests/fdb-double"];
+/// The top-level folders that contain packages.
+const FOLDERS: [&str; 4] = ["storage", "gateway", "node", "cluster-tests"];
 
 pub(super) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package is in the workspace").to_owned()
@@ -16,7 +16,7 @@ fn rust_files(folder: &Path, found: &mut Vec<PathBuf>) {
     let Ok(entries) = fs::read_dir(folder) else { return };
     for entry in entries.flatten() {
         let path = entry.path();
-        if path.is_dir() {
+        if path.is_dir() && !path.ends_with("fuzz") {
             rust_files(&path, found);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             found.push(path);
@@ -24,13 +24,11 @@ fn rust_files(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// Returns path and text of all source files of the packages.
-pub(super) fn sources(packages: &[&str]) -> Vec<(String, String)> {
+/// Returns path and text of all source files below these folders. The fuzz package is left out.
+pub(super) fn sources(folders: &[&str]) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    for package in packages {
-        for folder in ["src", "tests", "benches"] {
-            rust_files(&root().join(package).join(folder), &mut found);
-        }
+    for folder in folders {
+        rust_files(&root().join(folder), &mut found);
     }
     found.sort();
     assert!(!found.is_empty(), "no sources found below {}", root().display());
@@ -49,14 +47,14 @@ pub(super) fn offenders(found: impl Iterator<Item = String>) {
 
 #[test]
 fn source_files_begin_with_module_documentation() {
-    let silent = sources(&PACKAGES).into_iter().filter(|(_, text)| !text.starts_with("//!"));
+    let silent = sources(&FOLDERS).into_iter().filter(|(_, text)| !text.starts_with("//!"));
     offenders(silent.map(|(path, _)| format!("{path}: does not begin with module documentation (//!)")));
 }
 
 #[test]
 fn mod_files_contain_no_logic() {
     // Folders of tests are exempt, because their `mod.rs` may contain shared set-up.
-    let with_logic = sources(&PACKAGES).into_iter().filter(|(path, text)| {
+    let with_logic = sources(&FOLDERS).into_iter().filter(|(path, text)| {
         path.ends_with("/mod.rs")
             && !path.ends_with("/tests/mod.rs")
             && text.lines().any(|line| line.trim_start().starts_with("fn ") || line.starts_with("impl"))
@@ -68,7 +66,7 @@ fn mod_files_contain_no_logic() {
 fn storage_contains_no_protocol_code() {
     let words = ["smtp", "imap", "pop3", "hyper::", "axum", "tokio::net"];
     let code = |line: &str| !line.trim_start().starts_with("//");
-    offenders(sources(&["storage", "storage/fdb-client"]).into_iter().flat_map(|(path, text)| {
+    offenders(sources(&["storage"]).into_iter().flat_map(|(path, text)| {
         let hits = text.lines().enumerate().filter(|(_, line)| {
             let lower = line.to_ascii_lowercase();
             code(line) && words.iter().any(|word| lower.contains(word))
@@ -86,12 +84,44 @@ fn gateway_does_not_depend_on_node() {
     }));
 }
 
+fn manifest(package: &str) -> String {
+    fs::read_to_string(root().join(package).join("Cargo.toml")).expect("a Cargo.toml")
+}
+
+/// Returns the folders of the workspace's packages, in the order of the layers.
+fn members() -> Vec<String> {
+    let workspace = manifest("");
+    let list = workspace.split_once("members = [").and_then(|(_, rest)| rest.split_once(']'));
+    list.expect("the members").0.split('"').skip(1).step_by(2).map(str::to_owned).collect()
+}
+
+#[test]
+fn packages_use_only_lower_layers() {
+    let layers: Vec<String> = members().into_iter().filter(|one| !one.starts_with("cluster-tests")).collect();
+    let upward = layers.iter().enumerate().flat_map(|(place, package)| {
+        let manifest = manifest(package);
+        let is_used = move |higher: &&String| {
+            let name = format!("\nsterna-{}", higher.replace('/', "-"));
+            manifest.contains(&format!("{name}.")) || manifest.contains(&format!("{name} "))
+        };
+        layers[place..].iter().filter(is_used).map(move |higher| format!("{package} uses {higher}"))
+    });
+    offenders(upward);
+}
+
+#[test]
+fn protocols_do_not_use_each_other() {
+    let protocols = ["imap", "pop3", "managesieve", "jmap"];
+    for (user, used) in protocols.iter().flat_map(|user| protocols.map(|used| (user, used))) {
+        let is_used = manifest(&format!("node/{user}")).contains(&format!("\nsterna-node-{used}"));
+        assert!(!is_used, "{user} uses {used}: move what they share to node/mailbox or node/driver");
+    }
+}
+
 #[test]
 fn unsafe_code_is_limited_to_ffi_packages() {
-    let manifest =
-        |package: &str| fs::read_to_string(root().join(package).join("Cargo.toml")).expect("a Cargo.toml");
     let may: Vec<_> =
-        PACKAGES.into_iter().filter(|one| !manifest(one).contains("[lints]\nworkspace = true")).collect();
+        members().into_iter().filter(|one| !manifest(one).contains("[lints]\nworkspace = true")).collect();
     assert_eq!(may, ["storage/fdb-client", "cluster-tests/fdb-double"], "only these may use `unsafe`");
     let lax = may.into_iter().filter(|one| !manifest(one).contains("undocumented_unsafe_blocks = \"deny\""));
     offenders(lax.map(|one| format!("{one}: does not deny undocumented_unsafe_blocks")));
@@ -100,7 +130,7 @@ fn unsafe_code_is_limited_to_ffi_packages() {
 #[test]
 fn todo_comments_name_their_issue() {
     let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:")];
-    offenders(sources(&PACKAGES).into_iter().flat_map(|(path, text)| {
+    offenders(sources(&FOLDERS).into_iter().flat_map(|(path, text)| {
         let hits = text
             .lines()
             .enumerate()
@@ -114,7 +144,7 @@ fn todo_comments_name_their_issue() {
 const WALL_CLOCK: [(&str, &str); 67] = [
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
-    ("storage/kv/src/clock/sync.rs", "starts the store's clock"),
+    ("storage/kv/src/clock_sync.rs", "starts the store's clock"),
     ("storage/stores/src/directory/domain.rs", "when a domain was created, for display"),
     ("storage/stores/src/directory/account.rs", "when an account was created, for display"),
     ("storage/stores/src/directory/personal_alias.rs", "converts an expiry to the store's clock"),
@@ -200,9 +230,9 @@ fn wall_clock_is_read_only_where_listed() {
     offenders(idle.map(|(known, _)| format!("{known}: no longer reads the wall clock")));
 }
 
-/// Returns the constants at the top level of a package's files: name and expression.
-fn constants(package: &str) -> Vec<(String, String)> {
-    let text: String = sources(&[package]).into_iter().map(|(_, text)| text).collect();
+/// Returns the constants at the top level of the server's files: name and expression.
+fn constants() -> Vec<(String, String)> {
+    let text: String = sources(&["storage", "gateway", "node"]).into_iter().map(|(_, text)| text).collect();
     let lines = text.lines().map(|line| {
         line.split_once(" const ")
             .filter(|_| line.starts_with("pub"))
@@ -236,21 +266,22 @@ fn rows(package: &str) -> Vec<(String, String, String)> {
 
 #[test]
 fn limits_page_matches_constants_and_tests() {
-    let sources: String = sources(&PACKAGES).into_iter().map(|(_, text)| text).collect();
+    let sources: String = sources(&FOLDERS).into_iter().map(|(_, text)| text).collect();
     let transcript = |name: &str| {
         let folders =
             ["gateway/smtp/tests/transcripts", "node/imap/tests/transcripts", "node/pop3/tests/transcripts"];
         folders.iter().any(|folder| root().join(folder).join(name).is_file())
     };
     let mut wrong = Vec::new();
+    let constants = constants();
     for package in ["storage", "gateway", "node"] {
-        let (constants, rows) = (constants(package), rows(package));
+        let rows = rows(package);
         for (name, value, test) in &rows {
             if rows.iter().filter(|row| row.0 == *name).count() != 1 {
                 wrong.push(format!("{package}: {name} is listed twice"));
             }
             if !constants.iter().any(|constant| constant.0 == *name && constant.1 == *value) {
-                wrong.push(format!("{package}: {name} = {value} is not a constant of the package"));
+                wrong.push(format!("{package}: {name} = {value} is not a constant in the code"));
             }
             let has_test = sources.contains(&format!("fn {test}(")) || transcript(test);
             if !has_test && !test.starts_with("none: ") {

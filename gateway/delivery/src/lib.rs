@@ -9,7 +9,6 @@ pub mod backup_mx;
 pub mod deliver;
 pub mod dkim;
 pub mod inbound;
-pub mod metrics;
 pub mod mta_sts;
 pub mod outbound;
 pub mod queue;

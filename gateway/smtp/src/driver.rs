@@ -17,7 +17,7 @@ use super::codec::Reply;
 use super::failed_handshakes::FailedHandshakes;
 use super::policy::{Peer, Policy};
 use super::session::{Config, Role, Session, Step};
-use crate::metrics;
+use crate::session::metrics;
 
 /// Time that a received message may wait for memory before its client gets `452 4.3.1`.
 pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -9,7 +9,6 @@ mod cmd;
 pub mod codec;
 pub mod driver;
 mod failed_handshakes;
-pub mod metrics;
 pub mod policy;
 pub mod session;
 

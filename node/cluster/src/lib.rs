@@ -10,7 +10,7 @@
 //! - [`Registrar`]: admits new nodes. Its module `join` also contains the client side of joining, and the
 //!   code that creates a cluster.
 //! - `formation`: nodes that know a common secret create a cluster, or join it, by themselves.
-//! - `pki::renewal` and `node_sync`: background tasks that renew the certificate and sync the node list.
+//! - `renewal` and `node_sync`: background tasks that renew the certificate and sync the node list.
 //!   `propagation` waits until all nodes have applied a change.
 //! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
 //!   their state to this node again.
@@ -35,7 +35,9 @@ pub mod old_copies;
 pub mod pki;
 pub mod propagation;
 pub mod recovery;
+pub mod renewal;
 pub mod rpc;
+pub mod rpc_server;
 mod standby;
 mod stated_data;
 #[cfg(test)]
@@ -58,6 +60,6 @@ pub use pki::certificate::Authority;
 pub use pki::credentials::{CurrentCertificate, NodeCertificate};
 pub use pki::identity::{Identity, Incarnation};
 pub use rpc::client::RpcClient;
-pub use rpc::server::{ExchangeParts, RpcServer};
+pub use rpc_server::{ExchangeParts, RpcServer};
 pub use standby::Standby;
 pub(crate) use standby::own_bucket_owner;

@@ -29,13 +29,12 @@ use super::pki::credentials::CurrentCertificate;
 use super::pki::identity::{Identity, Incarnation};
 use super::propagation::{AppliedVersion, OwnVersion, Propagation, RpcHandler};
 use super::rpc::client::RpcClient;
-use super::rpc::server::{ExchangeParts, RpcServer};
 use super::standby::Standby;
 use crate::node_sync::ROSTER_RETRY_INTERVAL;
 use crate::old_copies::{GROUP_RETRY_INTERVAL, WAITING_LOG_INTERVAL};
-use crate::pki::renewal::RENEWAL_CHECK_INTERVAL;
 use crate::readiness::{ClusterHealth, Readiness, STORES_CHECK_INTERVAL, no_quorum};
-use crate::rpc::server::LAST_CALLS_TIMEOUT;
+use crate::renewal::RENEWAL_CHECK_INTERVAL;
+use crate::rpc_server::{ExchangeParts, LAST_CALLS_TIMEOUT, RpcServer};
 
 /// How long two processes with the same node identity must both keep connecting before they count as
 /// duplicates. The connection of a stopped node stays open for up to `PING_INTERVAL` plus

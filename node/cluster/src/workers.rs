@@ -16,8 +16,8 @@ use super::node::ClusterNode;
 use super::node_table::NodeList;
 use super::old_copies;
 use super::pki::certificate::certificate_lifetime;
-use super::pki::renewal::Renewal;
 use crate::readiness::{ClusterHealth, STORES_ANSWER_TIMEOUT, STORES_CHECK_INTERVAL};
+use crate::renewal::Renewal;
 use crate::standby::STANDBY_CHECK_INTERVAL;
 
 /// How often the leader compares the current Raft voters with the setting `cluster.voters`.

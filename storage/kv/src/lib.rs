@@ -14,6 +14,7 @@
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
 
+pub mod clock_sync;
 pub mod key;
 pub mod range;
 pub mod record;

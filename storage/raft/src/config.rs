@@ -9,7 +9,7 @@ use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
 use sterna_storage_kv::wal::log::LOG_SEGMENT_OCTETS;
 use sterna_storage_types::{Error, Result};
 
-use super::rpc::transport::NodeId;
+use crate::transport::NodeId;
 
 /// Maximum entries in an AppendEntries request.
 pub(super) const RAFT_REQUEST_ENTRIES: u64 = 256;

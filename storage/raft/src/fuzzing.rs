@@ -5,11 +5,11 @@ use sterna_storage_kv::fuzzing::{Check, assert_round_trip};
 use sterna_storage_types::Result;
 
 use super::codec::wire::{self, Wire};
-use super::membership::history::MemberHistory;
 use super::rpc::message::{GroupRequest, Response};
 use super::storage::hard_state::HardState;
 use super::storage::identity::ReplicaIdentity;
 use super::type_config::{decode_payload, encode_payload};
+use crate::storage::member_history::MemberHistory;
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[

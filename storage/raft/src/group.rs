@@ -16,13 +16,13 @@ use super::config::GroupConfig;
 use super::remote::RemoteEngine;
 use super::rpc::coalescer::Coalescer;
 use super::rpc::router::Router;
-use super::rpc::transport::NodeId;
-use super::snapshot::receiver::SnapshotReceiver;
 use super::storage::identity::{ReplicaIdentity, has_replaced};
 use super::storage::log_store::LogStore;
 use super::storage::open_folder::OpenFolder;
 use super::storage::state_machine::{ReplicaState, StateMachine};
 use super::type_config::{StoredMembers, Types};
+use crate::storage::snapshot_receiver::SnapshotReceiver;
+use crate::transport::NodeId;
 
 /// How long a closing group waits for commits that have no majority. Afterwards those commits end with
 /// `CommitUnknown`.

@@ -47,20 +47,22 @@ pub mod membership;
 mod open;
 mod remote;
 mod rpc;
-mod snapshot;
+mod server;
 mod status;
 mod storage;
+mod transport;
 mod type_config;
+mod voters;
 
 pub mod cluster;
 
 pub use config::{ElectionTiming, GroupConfig};
 pub use group::Group;
 pub use remote::RemoteEngine;
-pub use rpc::server::GroupRegistry;
-pub use rpc::transport::{CallError, CallTimeouts, Channel, NodeId, RequestHandler, Transport};
+pub use server::GroupRegistry;
 pub use status::{MemberStatus, Role, Status};
 pub use storage::replica_folder::ReplicaFolder;
+pub use transport::{CallError, CallTimeouts, Channel, NodeId, RequestHandler, Transport};
 
 #[cfg(test)]
 mod tests;

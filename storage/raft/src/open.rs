@@ -17,20 +17,20 @@ use super::group::{Group, shut_down};
 use super::leader::health::check_leader_health;
 use super::leader::leadership::watch_leadership;
 use super::leader::proposer::Proposer;
-use super::membership::voters::watch_membership;
 use super::remote::RemoteEngine;
 use super::rpc::client::GroupClient;
 use super::rpc::openraft_network::PeerFactory;
 use super::rpc::router::Router;
-use super::rpc::transport::Transport;
-use super::snapshot::receiver::SnapshotReceiver;
-use super::snapshot::transfers::SnapshotTransfers;
 use super::storage::identity::{self, ReplicaIdentity};
 use super::storage::log_retention::LogRetention;
 use super::storage::log_store::LogStore;
 use super::storage::open_folder::OpenFolder;
 use super::storage::state_machine::{ReplicaState, StateMachine};
 use super::storage::trees::TreeOpener;
+use crate::storage::snapshot::transfers::SnapshotTransfers;
+use crate::storage::snapshot_receiver::SnapshotReceiver;
+use crate::transport::Transport;
+use crate::voters::watch_membership;
 
 impl Group {
     /// Opens the folder. The node takes part in the group once the members contact it.

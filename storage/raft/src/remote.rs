@@ -15,9 +15,9 @@ use super::rpc::client::GroupClient;
 use super::rpc::coalescer::Coalescer;
 use super::rpc::message::{Get, GetRange, Request, Response, unexpected_response};
 use super::rpc::router::Router;
-use super::rpc::transport::{NodeId, Transport};
 use crate::config::COMMIT_TIMEOUT;
 use crate::rpc::router::WATCH_POLL_TIMEOUT;
+use crate::transport::{NodeId, Transport};
 
 /// How long a read waits for a leader or another voter.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);

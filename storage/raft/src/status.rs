@@ -10,8 +10,8 @@ use sterna_storage_kv::{Version, durable_fs};
 use sterna_storage_types::{Error, Result};
 
 use super::group::Group;
-use super::rpc::transport::NodeId;
 use super::storage::state_machine;
+use crate::transport::NodeId;
 
 /// Status of a group as one node sees it.
 #[derive(Debug, Clone)]

@@ -13,8 +13,7 @@ use sterna_storage_transfer::standby::Receipt;
 use sterna_storage_types::{Error, Result};
 
 use super::accept::{BackupMx, Inner};
-use crate::deliver::Envelope;
-use crate::metrics;
+use crate::deliver::{Envelope, metrics};
 
 /// Number of held messages that a backup region hands over to the primary region in parallel. Each hand-over
 /// needs several round trips between the regions.

@@ -8,9 +8,8 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
-use super::expand;
 use super::routes::{Route, Routes};
-use crate::metrics;
+use super::{expand, metrics};
 
 /// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {

@@ -11,7 +11,7 @@ use sterna_storage_types::Timestamp;
 use super::claim_end::EndBackoff;
 use super::envelope::Envelope;
 use super::local::{LocalDelivery, LocalMessage};
-use crate::metrics;
+use super::metrics;
 
 /// Delay before the queue retries a local delivery that failed when the message was accepted.
 const LOCAL_RETRY_FIRST: Duration = Duration::from_secs(60);

@@ -20,7 +20,7 @@ use tokio::sync::OnceCell;
 
 use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation};
 use super::failure::RecipientFailure;
-use crate::metrics;
+use super::metrics;
 use crate::trace::{Trace, steps};
 
 /// Number of copies of one message that are delivered in parallel.

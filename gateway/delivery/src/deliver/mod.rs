@@ -26,6 +26,7 @@ mod handoff;
 pub mod journal;
 pub mod list_bounces;
 mod local;
+pub mod metrics;
 pub mod paths;
 mod queue_id;
 pub mod redirect;

@@ -27,10 +27,9 @@ use super::receive::{PendingMessage, queued_reply};
 use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver, recipient_domains};
 use super::report_address;
 use crate::deliver::expand::ResolvedRecipient;
-use crate::deliver::list_bounces;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::{self, TRY_AGAIN};
-use crate::metrics;
+use crate::deliver::{list_bounces, metrics};
 use crate::reports::Observer;
 use crate::scripts::return_path;
 

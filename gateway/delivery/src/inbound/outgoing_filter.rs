@@ -16,8 +16,7 @@ use sterna_storage_types::{AccountId, DomainName, OperationId};
 use super::acceptor::Acceptor;
 use super::receive::PendingMessage;
 use crate::deliver::storage_reply::TRY_AGAIN;
-use crate::deliver::{Deliverer, Envelope};
-use crate::metrics;
+use crate::deliver::{Deliverer, Envelope, metrics};
 use crate::trace::steps;
 
 /// An account is blocked from sending once the filters have found spam or malware in this many of its

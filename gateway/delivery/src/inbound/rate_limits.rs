@@ -13,7 +13,7 @@ use sterna_storage_types::{OperationId, Timestamp};
 use tokio_util::sync::CancellationToken;
 
 use super::shared_counts::SharedCounts;
-use crate::metrics;
+use crate::deliver::metrics;
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
 

@@ -26,7 +26,7 @@ use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction};
 use crate::deliver::paths::{Counted, DeliveryPath};
 use crate::deliver::{PreparedMessage, expand, journal, storage_reply};
-use crate::metrics;
+use crate::deliver::metrics;
 use crate::scripts::{FollowUp, MailFilter};
 
 /// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit

@@ -26,7 +26,7 @@ use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
 use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::metrics;
+use crate::deliver::metrics;
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 

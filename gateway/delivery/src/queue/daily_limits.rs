@@ -9,11 +9,10 @@ use sterna_storage_types::{Error, OperationId, Result};
 
 use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
-use crate::deliver::RecipientFailure;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::routes::Route;
 use crate::deliver::sending_limits::{self, LIMIT_REACHED};
-use crate::metrics;
+use crate::deliver::{RecipientFailure, metrics};
 
 impl Worker {
     /// Returns the recipients in `due` that the limits allow, or `None` if the claim is lost. Commits only if a

@@ -274,7 +274,7 @@ impl Worker {
             }
             Err(refusal) => return Err(Error::Unavailable(refusal.to_string().into())),
         };
-        let body: (BodyId, u64) = match &mailing.staged {
+        let (body, body_size) = match &mailing.staged {
             Some(staged) => (staged.id, staged.size),
             None => (claim.entry.body, claim.entry.body_size),
         };

@@ -21,8 +21,7 @@ use super::slots::Slot;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
 use crate::deliver::group_delivery::ListCopy;
-use crate::deliver::{RecipientFailure, signatures};
-use crate::metrics;
+use crate::deliver::{RecipientFailure, metrics, signatures};
 use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, RecipientResult};
 use crate::trace::steps;
 

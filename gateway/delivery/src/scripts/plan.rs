@@ -17,7 +17,7 @@ use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
 use crate::deliver::sending_limits::LIMIT_REACHED;
 use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding};
-use crate::metrics;
+use crate::deliver::metrics;
 use crate::trace::steps::StepBuilder;
 
 /// The copy that a recipient gets without a script.

@@ -10,9 +10,9 @@ use super::super::codec::{Command, Reply};
 use super::line::{self, Line, LineReader};
 use super::message_receiver::{Consumed, MessageReceiver};
 use super::{
-    ChannelSecurity, Config, Helo, RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction, replies,
+    ChannelSecurity, Config, Helo, RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction, metrics,
+    replies,
 };
-use crate::metrics;
 
 /// Maximum length of an SMTP command line, in octets without CRLF: RFC 5321 §4.5.3.1.4 says 512, and the
 /// parameters of RFC 1870, 3461 and 6531 add to it.

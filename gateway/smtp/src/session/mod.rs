@@ -9,6 +9,7 @@ mod config;
 mod line;
 mod machine;
 pub(crate) mod message_receiver;
+pub mod metrics;
 pub mod replies;
 #[cfg(test)]
 mod tests;

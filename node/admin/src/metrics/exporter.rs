@@ -70,9 +70,9 @@ pub fn describe() {
     sterna_storage_kv::metrics::describe();
     sterna_gateway_net::metrics::describe();
     sterna_gateway_login::metrics::describe();
-    sterna_gateway_smtp::metrics::describe();
+    sterna_gateway_smtp::session::metrics::describe();
     sterna_gateway_checks::metrics::describe();
-    sterna_gateway_delivery::metrics::describe();
+    sterna_gateway_delivery::deliver::metrics::describe();
     sterna_node_mailbox::search::metrics::describe();
     describe_gauge!("sterna_ready", "1 if the node accepts clients, as in /health/ready");
     describe_gauge!("sterna_mx_open", "1 unless port 25 is closed because mail cannot be stored");

@@ -15,9 +15,8 @@ use crate::pki::identity::Incarnation;
 use crate::pki::tls;
 use crate::rpc::connect::{connect, read_response, send_request};
 use crate::rpc::handshake::{self, Hello};
+use crate::rpc::single_request::JOIN_TIMEOUT;
 
-/// Timeout for a join request.
-pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum size of a join response, in octets: enough for the addresses and keys of a thousand nodes.
 pub(crate) const JOIN_OCTETS: usize = 512 * 1024;
 

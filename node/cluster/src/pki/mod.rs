@@ -3,5 +3,4 @@
 pub mod certificate;
 pub mod credentials;
 pub mod identity;
-pub mod renewal;
 pub(crate) mod tls;

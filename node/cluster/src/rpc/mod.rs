@@ -8,5 +8,4 @@ pub(crate) mod connection;
 pub(crate) mod handshake;
 pub(crate) mod pending;
 pub(crate) mod reach;
-pub mod server;
 pub(crate) mod single_request;

@@ -12,8 +12,8 @@ use crate::join::client::{self, JoinOptions};
 use crate::join::server::JOIN_REQUEST_OCTETS;
 use crate::node_sync::NodeSync;
 use crate::pki::certificate::{self, CERTIFICATE_LIFETIME};
-use crate::pki::renewal::Renewal;
 use crate::pki::tls;
+use crate::renewal::Renewal;
 use crate::rpc::connect;
 
 fn address(text: &str) -> NodeAddress {

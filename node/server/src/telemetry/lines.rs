@@ -10,7 +10,7 @@ use tracing_subscriber::layer::{Filter, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
 
-use super::SpanExport;
+use super::{SpanExport, former_targets};
 
 /// Filter directives that precede the configured ones. openraft is restricted to errors, because it logs
 /// every failed heartbeat to a node that is down. The callers of openraft log the failures that matter.
@@ -60,7 +60,7 @@ fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
     if directives.trim() == "off" {
         return EnvFilter::try_new(directives);
     }
-    EnvFilter::try_new(format!("{QUIET},{directives}"))
+    EnvFilter::try_new(format!("{QUIET},{}", former_targets::renamed(directives)))
 }
 
 #[cfg(test)]
@@ -86,6 +86,32 @@ mod tests {
         );
         let written = std::fs::read_to_string(file.path()).expect("readable");
         assert_eq!(written.matches("the next line").count(), 2, "{written}");
+    }
+
+    #[test]
+    fn filters_by_layer_and_former_module_select_lines() {
+        for (directives, expected) in [
+            ("info,sterna_gateway=debug", "sender smtp"),
+            ("info,sterna_gateway::outbound=debug", "sender"),
+            ("info,sterna_gateway::smtp::driver=debug,sterna_node::imap", "smtp imap"),
+            ("sterna_gateway=debug,sterna_gateway::smtp=warn", "sender"),
+            ("info,sterna_node_imap=debug", "imap"),
+        ] {
+            let file = tempfile::NamedTempFile::new().expect("a temporary file");
+            let lines = fmt::layer().without_time().with_ansi(false);
+            let lines = lines.with_writer(file.reopen().expect("writable"));
+            tracing::dispatcher::with_default(
+                &subscriber(lines, filter(directives).expect("valid"), None),
+                || {
+                    tracing::debug!(target: "sterna_gateway_delivery::outbound::sender", "sender");
+                    tracing::debug!(target: "sterna_gateway_smtp::driver", "smtp");
+                    tracing::debug!(target: "sterna_node_imap::driver", "imap");
+                },
+            );
+            let written = std::fs::read_to_string(file.path()).expect("readable");
+            let messages: Vec<_> = written.lines().filter_map(|line| line.rsplit(' ').next()).collect();
+            assert_eq!(messages.join(" "), expected, "{directives}");
+        }
     }
 
     #[test]

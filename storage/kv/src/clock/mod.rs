@@ -2,11 +2,8 @@
 //! independent of the nodes' wall clocks (`docs/develop/decisions/0014`).
 
 pub(super) mod reading;
-mod sync;
 
 pub use reading::Clock;
-pub use sync::read;
-pub use sync::write;
 
 #[cfg(test)]
 mod tests;

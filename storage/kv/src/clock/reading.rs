@@ -18,29 +18,29 @@ pub(super) const CLOCK_MAX_EXTRAPOLATION: Duration = Duration::from_secs(60);
 /// Clock of a database, cached by this process; cheap to clone.
 #[derive(Clone)]
 pub struct Clock {
-    pub(super) inner: Arc<Inner>,
+    pub(crate) inner: Arc<Inner>,
 }
 
-pub(super) struct Inner {
-    pub(super) engine: Arc<dyn Engine>,
-    pub(super) known: Mutex<LastReading>,
+pub(crate) struct Inner {
+    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) known: Mutex<LastReading>,
     // Held while syncing with the store.
-    pub(super) sync_lock: tokio::sync::Mutex<()>,
+    pub(crate) sync_lock: tokio::sync::Mutex<()>,
 }
 
 /// The last reading of the store clock, and the monotonic time at which it was taken.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct LastReading {
-    pub(super) at: Timestamp,
-    pub(super) since: Instant,
+pub(crate) struct LastReading {
+    pub(crate) at: Timestamp,
+    pub(crate) since: Instant,
 }
 
 impl LastReading {
-    pub(super) fn time_at(self, monotonic: Instant) -> Timestamp {
+    pub(crate) fn time_at(self, monotonic: Instant) -> Timestamp {
         self.at.plus(monotonic.saturating_duration_since(self.since).min(CLOCK_MAX_EXTRAPOLATION))
     }
 
-    pub(super) fn is_old(self, monotonic: Instant) -> bool {
+    pub(crate) fn is_old(self, monotonic: Instant) -> bool {
         monotonic.saturating_duration_since(self.since) >= CLOCK_MAX_EXTRAPOLATION
     }
 }
@@ -63,8 +63,8 @@ impl Clock {
 /// Clock of a database, opened on first use.
 #[derive(Clone)]
 pub(crate) struct LazyClock {
-    pub(super) engine: Arc<dyn Engine>,
-    pub(super) clock: Arc<OnceCell<Clock>>,
+    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) clock: Arc<OnceCell<Clock>>,
 }
 
 impl LazyClock {

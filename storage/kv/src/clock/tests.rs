@@ -7,9 +7,9 @@ use proptest::prelude::*;
 use sterna_storage_types::{Error, Timestamp};
 use tokio::time::Instant;
 
+use super::Clock;
 use super::reading::CLOCK_MAX_EXTRAPOLATION;
-use super::sync::{CLOCK_SYNC_INTERVAL, CLOCK_WRITE_THRESHOLD};
-use super::{Clock, read};
+use crate::clock_sync::{CLOCK_SYNC_INTERVAL, CLOCK_WRITE_THRESHOLD, read};
 use crate::testing::faulty::{CommitFault, FaultyEngine};
 use crate::{Database, Engine, MemoryEngine};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use sterna_storage_types::Result;
 
 use crate::Database;
-use crate::clock::write;
+use crate::clock_sync::write;
 
 impl Database {
     /// Sets the store clock ahead, as if a server had run for the duration `by`. Other processes notice the

@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Raft, ReadPolicy, ServerState};
 
-use super::event::Event;
+use crate::storage::event::Event;
 use crate::storage::state_machine::{ReplicaState, StateMachine};
 use crate::type_config::Types;
 

@@ -6,7 +6,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 
 use crate::group::Group;
-use crate::rpc::transport::NodeId;
+use crate::transport::NodeId;
 use crate::type_config::Vote;
 
 /// After the leader is lost, the voters become candidates one after another, separated by this delay.

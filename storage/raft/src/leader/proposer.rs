@@ -18,7 +18,7 @@ use sterna_storage_kv::lsm::workers::spawn;
 use sterna_storage_types::{Error, Result};
 use tokio::runtime::Handle;
 
-use super::event::{Event, ProposalOutcome};
+use crate::storage::event::{Event, ProposalOutcome};
 use crate::storage::state_machine::{ReplicaState, StateMachine};
 use crate::type_config::{ApplyOutcome, Proposal, Types};
 

@@ -13,9 +13,9 @@ use crate::group::Group;
 use crate::rpc::client::Target;
 use crate::rpc::message::{AdminCommand, ReplicaInfo, Request, Response, unexpected_response};
 use crate::rpc::router::CALL_TIMEOUT;
-use crate::rpc::transport::NodeId;
 use crate::storage::identity::has_replaced;
 use crate::storage::state_machine::StateMachine;
+use crate::transport::NodeId;
 use crate::type_config::{MemberInfo, Types};
 
 /// Timeout of a membership change.

@@ -10,10 +10,10 @@ use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteBatchBuilder};
 use sterna_storage_kv::{Version, data_loss};
 use sterna_storage_types::{Error, Result};
 
-use super::history::era_of;
 use super::offline_group::OfflineGroup;
 use crate::config::GroupConfig;
-use crate::rpc::transport::NodeId;
+use crate::storage::member_history::era_of;
+use crate::transport::NodeId;
 use crate::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 
 /// Versions (of 2^56) that a group skips when it continues with a single surviving node. None of the lost

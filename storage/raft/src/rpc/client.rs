@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::message::{GroupRequest, Request, Response};
-use super::transport::{CallError, CallTimeouts, NodeId, Transport};
+use crate::transport::{CallError, CallTimeouts, NodeId, Transport};
 
 /// Longest request or response between nodes, in octets. A longer request is not sent and fails with
 /// `Unavailable`.

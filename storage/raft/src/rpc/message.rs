@@ -6,10 +6,10 @@ use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Ver
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 
-use super::transport::{Channel, NodeId};
 use crate::codec::kv::take_key;
 use crate::codec::wire::{self, Reader, Wire, Writer, wire_fields, wire_variants};
-use crate::snapshot::message::{PartReply, SnapshotPart};
+use crate::storage::snapshot::message::{PartReply, SnapshotPart};
+use crate::transport::{Channel, NodeId};
 use crate::type_config::{
     AppendRequest, AppendResponse, LogId, RaftVoteRequest, RaftVoteResponse, Types, Vote,
 };

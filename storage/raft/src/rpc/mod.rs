@@ -1,9 +1,8 @@
-//! Calls between members: messages, client, server, and the router that finds the leader.
+//! Calls between members: messages, client, the sender of snapshots, and the router that finds the leader.
 
 pub(crate) mod client;
 pub(crate) mod coalescer;
 pub(crate) mod message;
 pub(crate) mod openraft_network;
 pub(crate) mod router;
-pub(crate) mod server;
-pub(crate) mod transport;
+pub(super) mod snapshot_sender;

@@ -14,10 +14,10 @@ use openraft::raft::{SnapshotResponse, TransferLeaderRequest, TransferLeaderResp
 use super::client::{GroupClient, Target};
 use super::message::{LeaderTransfer, Request, Response, unexpected_response};
 use super::router::CALL_TIMEOUT;
-use super::transport::{CallError, NodeId};
-use crate::snapshot::payload::SnapshotPayload;
-use crate::snapshot::transfers::{SNAPSHOT_BACKOFF_MAX, SnapshotTransfers};
 use crate::storage::entry_cache::octets_of;
+use crate::storage::snapshot::payload::SnapshotPayload;
+use crate::storage::snapshot::transfers::{SNAPSHOT_BACKOFF_MAX, SnapshotTransfers};
+use crate::transport::{CallError, NodeId};
 use crate::type_config::{
     AppendRequest, AppendResponse, MemberInfo, RaftVoteRequest, RaftVoteResponse, Types, Vote,
 };

@@ -11,7 +11,7 @@ use sterna_storage_types::{Backoff, Error, Result};
 
 use super::client::{GroupClient, Target};
 use super::message::{Request, Response};
-use super::transport::{CallError, CallTimeouts, NodeId};
+use crate::transport::{CallError, CallTimeouts, NodeId};
 
 /// Timeout of a call to one node when another node could also answer it.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);

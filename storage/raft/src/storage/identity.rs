@@ -11,7 +11,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::small_file;
 use crate::codec::wire::wire_fields;
-use crate::rpc::transport::NodeId;
+use crate::transport::NodeId;
 
 /// Content of the identity file.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 
 use super::log_store::LogStore;
+use super::snapshot::transfers::SnapshotTransfers;
 use super::state_machine::{ReplicaState, StateMachine};
-use crate::snapshot::transfers::SnapshotTransfers;
 use crate::type_config::{Types, wal_index};
 
 /// The retained log may grow by this factor while a voter receives a snapshot or catches up after one.

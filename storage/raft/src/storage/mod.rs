@@ -1,14 +1,18 @@
 //! What a member keeps on disk: hard state, identity, log, and the tree that entries are applied to.
 
 pub(crate) mod entry_cache;
+pub(super) mod event;
 pub(crate) mod gate;
 pub(crate) mod hard_state;
 pub(crate) mod identity;
 pub(crate) mod log_retention;
 pub(crate) mod log_store;
+pub(super) mod member_history;
 pub(crate) mod open_folder;
 pub(crate) mod openraft_log;
 pub(crate) mod replica_folder;
 mod small_file;
+pub(super) mod snapshot;
+pub(super) mod snapshot_receiver;
 pub(crate) mod state_machine;
 pub(crate) mod trees;

@@ -140,8 +140,8 @@ fn remove(folder: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rpc::transport::NodeId;
     use crate::storage::identity;
+    use crate::transport::NodeId;
 
     #[test]
     fn empty_successor_takes_place_of_old_copy() {

@@ -22,12 +22,12 @@ use sterna_storage_kv::watches::WatchRegistry;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
 
+use super::event::Event;
 use super::log_store::{LogStore, io_error};
+use super::member_history::{self, MemberHistory};
+use super::snapshot::message::SnapshotTrailer;
+use super::snapshot::payload::{ReceivedSnapshot, SnapshotPayload, SnapshotReader};
 use super::trees::{RetiredTrees, TreeOpener};
-use crate::leader::event::Event;
-use crate::membership::history::{self, MemberHistory};
-use crate::snapshot::message::SnapshotTrailer;
-use crate::snapshot::payload::{ReceivedSnapshot, SnapshotPayload, SnapshotReader};
 use crate::type_config::{ApplyOutcome, LogEntry, LogId, Proposal, StoredMembers, Types, log_id, wal_index};
 
 /// Entries of this size or more are applied on the blocking pool.
@@ -81,7 +81,7 @@ impl ReplicaState {
                 format!("log ends at entry {reaches}, but the tree has applied entry {}", applied.index);
             return Err(Error::Corrupt(text.into()));
         }
-        let roster = match keeper.store.get_internal(history::KEY)? {
+        let roster = match keeper.store.get_internal(member_history::KEY)? {
             Some(octets) => MemberHistory::decode(&octets)?,
             None => MemberHistory::default(),
         };
@@ -217,7 +217,7 @@ impl StateMachine {
         }
         let beside = {
             let applied = self.state.applied.lock();
-            applied.is_unsaved.then(|| (history::KEY, applied.roster.encode()))
+            applied.is_unsaved.then(|| (member_history::KEY, applied.roster.encode()))
         };
         let sealed = store.applied().sealed;
         let is_long = batch.len() >= LONG_OCTETS;

@@ -11,8 +11,8 @@ use sterna_storage_kv::lsm::store::LsmStore;
 use sterna_storage_kv::lsm::workers::{TreeWorkers, WorkerConfig};
 use sterna_storage_types::{Error, Result};
 
+use super::event::Event;
 use super::log_store::LogStore;
-use crate::leader::event::Event;
 use crate::type_config::wal_index;
 
 /// Opens the trees of a group.

@@ -14,11 +14,11 @@ use sterna_storage_types::Error;
 
 use crate::codec::wire;
 use crate::fuzzing::CHECKS;
-use crate::membership::history::MemberHistory;
 use crate::rpc::message::{
     AdminCommand, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo, Request, Response,
 };
-use crate::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
+use crate::storage::member_history::MemberHistory;
+use crate::storage::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
 use crate::type_config::{AppendRequest, GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 
 fn octets() -> impl Strategy<Value = Bytes> {

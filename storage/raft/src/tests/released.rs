@@ -14,11 +14,11 @@ use sterna_storage_kv::engine::{
 use sterna_storage_kv::lsm::write_batch::WriteBatchBuilder;
 use sterna_storage_types::Error;
 
-use crate::membership::history::MemberHistory;
 use crate::rpc::message::{
     AdminCommand, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo, Request, Response,
 };
-use crate::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
+use crate::storage::member_history::MemberHistory;
+use crate::storage::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
 use crate::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 
 /// Requests, then responses: each as commit caaaab9 encodes it, in hexadecimal digits.

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::config::BodyStoreConfig;
-use super::gc::state::GcTotals;
+use super::gc_state::GcTotals;
 use super::objects::Failures;
 use super::records::keys;
 use super::store::BodyStore;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip};
 use sterna_storage_types::{BodyId, Result};
 
-use super::encryption::domain_keys;
+use super::domain_keys;
 use super::encryption::frame::{self, FRAME_OCTETS};
 use super::encryption::keys::{DomainKey, FrameNumber};
 use super::records::body::{self, BodyRecord, SegmentRecord};

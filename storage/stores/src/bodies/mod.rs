@@ -10,15 +10,20 @@
 
 mod background;
 mod config;
+mod domain_keys;
 mod encryption;
+mod frame_cache;
 mod gc;
+mod gc_state;
 mod named_objects;
 pub mod objects;
+mod pack_trigger;
 mod packing;
 pub(crate) mod read;
 pub mod records;
 mod recover;
 mod references;
+mod rewrite;
 mod store;
 mod verify;
 mod write;
@@ -32,7 +37,7 @@ mod tests;
 
 pub use config::BODIES_BATCH;
 pub use config::BodyStoreConfig;
-pub use gc::state::GcTotals;
+pub use gc_state::GcTotals;
 pub use named_objects::bodies_in;
 pub use named_objects::body_after;
 pub use named_objects::has_body;
@@ -59,6 +64,7 @@ pub use read::reader::BodyReader;
 pub(crate) use read::reader::concat;
 pub use records::body::Owner;
 pub use records::keys::not_migrated;
+pub use records::object_name::ObjectName;
 pub use recover::{BucketRecovery, RecoverableBody};
 pub use store::BodyStore;
 pub use verify::{Problem, VerifyOptions, VerifyReport};

@@ -5,9 +5,9 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Result};
 
-use super::objects::ObjectName;
 use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
 use super::records::keys;
+use super::records::object_name::ObjectName;
 
 /// Returns the object that a key-value pair of the metadata refers to, with the object's length if the pair
 /// records it. Returns `None` if the pair refers to no object. Objects that hold a copy of a domain key are

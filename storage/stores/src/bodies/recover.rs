@@ -9,11 +9,12 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use sterna_storage_types::{BodyId, DomainId, Error, Result, Secret};
 
-use super::encryption::domain_keys::{DOMAIN_KEY_COPY_OCTETS, decode_copy};
+use super::domain_keys::{DOMAIN_KEY_COPY_OCTETS, decode_copy};
 use super::encryption::frame::{self, plain_octets};
 use super::encryption::keys::{BodyKey, ClusterKey, DomainKey, FrameNumber};
-use super::objects::{Bucket, ObjectClient, ObjectName};
+use super::objects::{Bucket, ObjectClient};
 use super::records::body::Owner;
+use super::records::object_name::ObjectName;
 use super::records::segment_format::{SegmentEntry, TRAILER_OCTETS, Trailer};
 
 /// An object store that is read without its metadata.

@@ -10,12 +10,12 @@ use sterna_storage_types::{DomainId, Result, Secret};
 use tokio::sync::Semaphore;
 
 use super::config::BodyStoreConfig;
-use super::encryption::domain_keys::DomainKeys;
-use super::gc::state::GcState;
+use super::domain_keys::DomainKeys;
+use super::frame_cache::FrameCache;
+use super::gc_state::GcState;
 use super::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use super::objects::{self, Bucket, BucketReport, ExpectedOwner, ObjectClient};
-use super::packing::trigger::PackTrigger;
-use super::read::frame_cache::FrameCache;
+use super::pack_trigger::PackTrigger;
 
 /// The body store; cheap to clone.
 #[derive(Clone)]

@@ -11,10 +11,10 @@ use sterna_storage_kv::{KeyRange, RangeOptions};
 use sterna_storage_types::{BodyId, Error, Result};
 
 use super::named_objects::is_pending;
-use super::objects::ObjectName;
 use super::read::reader::BODY_READ_AHEAD_OCTETS;
 use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord, piece_count};
 use super::records::keys;
+use super::records::object_name::ObjectName;
 use super::records::segment_format::SINGLE_BODY_OFFSET;
 use super::recover::footer;
 use super::store::BodyStore;

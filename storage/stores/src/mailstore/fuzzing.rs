@@ -5,10 +5,10 @@ use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
 use sterna_storage_types::Result;
 
-use super::Counters;
-use super::checkpoints::codec::{self, CheckpointHeader};
+use super::checkpoint::{self, CheckpointHeader};
 use super::commands::logins::LoginHistory;
 use super::commands::push::PushSubscriptions;
+use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
 use super::records::hold::LegalHold;
 use super::records::import::ImportRecord;
@@ -17,13 +17,13 @@ use super::records::mailbox::{CountersRecord, MailAccountRecord, MailboxRecord, 
 use super::records::message::{self, ExpungedMessage, StoredMessage};
 use super::records::metadata::MetadataRecord;
 use super::records::own_seen::{OwnSeenState, SeenBlock};
-use super::records::{change_log, keys};
-use super::search_index::pattern::SearchPattern;
 use super::search_index::records::{PartRecord, ScheduledRecord};
-use super::search_index::word_table::WordTable;
 use super::sharing::acl::AclRecord;
 use super::snapshots::chunk::Columns;
 use super::snapshots::flag_sets::FlagSetTable;
+use super::word_tables::pattern::SearchPattern;
+use super::word_tables::word_table::WordTable;
+use super::{Counters, keys};
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[
@@ -113,14 +113,14 @@ fn outline(octets: &Bytes) -> Result<()> {
     let part = u32::from(*part);
     let keywords = KeywordTable::default();
     let mut table = FlagSetTable::default();
-    let Some(runs) = codec::decode(value, part, &mut table, &keywords)? else { return Ok(()) };
+    let Some(runs) = checkpoint::decode(value, part, &mut table, &keywords)? else { return Ok(()) };
     let columns = Columns::from_runs(&runs);
-    let uids = codec::block_uids(part);
+    let uids = checkpoint::block_uids(part);
     assert!(columns.uids.is_sorted_by(|one, next| one < next));
     assert!(columns.uids.iter().all(|uid| uids.contains(uid)));
     assert_eq!((columns.modseqs.len(), columns.flags.len()), (columns.uids.len(), columns.uids.len()));
-    let again = codec::encode(&columns, part, &table);
-    let runs = codec::decode(&again, part, &mut table, &keywords).expect("decodes");
+    let again = checkpoint::encode(&columns, part, &table);
+    let runs = checkpoint::decode(&again, part, &mut table, &keywords).expect("decodes");
     let read = Columns::from_runs(&runs.expect("a block with columns"));
     assert!(read.uids == columns.uids && read.modseqs == columns.modseqs && read.flags == columns.flags);
     Ok(())

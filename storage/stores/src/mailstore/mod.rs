@@ -15,10 +15,14 @@
 //! - the search index
 //! - deferred tasks, and recovery after data loss
 
-mod checkpoints;
+mod checkpoint;
+mod checkpoint_writer;
 mod commands;
 mod deferred;
+mod delivery_batches;
 mod imported_message;
+mod keys;
+mod locks;
 mod mailbox_name;
 mod message;
 mod quota;
@@ -28,7 +32,9 @@ mod search_index;
 mod sharing;
 mod snapshots;
 mod store;
+mod varint;
 mod views;
+mod word_tables;
 mod write;
 
 #[cfg(any(test, fuzzing, feature = "testing"))]
@@ -62,7 +68,6 @@ pub use records::counters::Counters;
 pub use records::hold::LegalHold;
 pub use records::message::internal_date;
 pub use recovery::AccountAfterLoss;
-pub use search_index::pattern::SearchPattern;
 pub use search_index::records::IndexPart;
 pub use search_index::schedule::INDEX_DUE_MESSAGES;
 pub use search_index::schedule::{DueMailbox, IndexReason};
@@ -79,3 +84,4 @@ pub use snapshots::snapshot::{MessageEntry, Snapshot};
 pub use store::{MailStore, MailStoreConfig};
 pub use views::user_view::UserView;
 pub use views::view::View;
+pub use word_tables::pattern::SearchPattern;

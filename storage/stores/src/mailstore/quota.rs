@@ -3,7 +3,7 @@
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
-use super::records::keys;
+use super::keys;
 use crate::directory::{Account, Directory};
 
 /// Storage that an account uses.

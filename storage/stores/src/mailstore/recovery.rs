@@ -10,11 +10,11 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
 
 use super::commands::mailboxes::pass_over_mailboxes;
+use super::records::at_loss;
 use super::records::deferred_task::DeferredTask;
 use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
 use super::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
-use super::records::{at_loss, keys};
-use super::{Counters, MailStore};
+use super::{Counters, MailStore, keys};
 
 /// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
 /// UIDs, even though each very large COPY leaves a gap of `BULK_INSERT_UID_GAP`.

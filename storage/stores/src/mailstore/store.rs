@@ -8,14 +8,14 @@ use moka::sync::Cache;
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, DomainId, MailboxId, MailboxKey, Result};
 
+use super::delivery_batches::DeliveryBatches;
+use super::locks::MailboxLocks;
 use super::quota::{QuotaHeadroom, domain_octets};
 use super::records::mailbox::read_account;
-use super::search_index::word_table_cache::WordTableCache;
 use super::views::cache::ViewCache;
 use super::views::load;
 use super::views::view::View;
-use super::write::delivery_batches::DeliveryBatches;
-use super::write::locks::MailboxLocks;
+use super::word_tables::word_table_cache::WordTableCache;
 use super::{Counters, Quota, Usage};
 use crate::bodies::BodyStore;
 

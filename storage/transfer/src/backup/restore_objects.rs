@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::{TryStreamExt, stream};
 use sterna_storage_stores::bodies::Bucket;
+use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::{
-    CopySide, ExpectedOwner, ObjectClient, ObjectCopier, ObjectName, TransferRate,
+    CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
 use sterna_storage_types::{Error, Result};
 

@@ -7,7 +7,8 @@ use std::sync::atomic::Ordering;
 
 use sterna_storage_kv::{DataFormat, Database, KeyRange};
 use sterna_storage_stores::bodies::Bucket;
-use sterna_storage_stores::bodies::objects::{ObjectClient, ObjectName, TransferRate};
+use sterna_storage_stores::bodies::ObjectName;
+use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::copied_objects::CopiedObjects;

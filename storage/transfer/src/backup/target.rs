@@ -19,7 +19,8 @@ use object_store::path::Path;
 use parking_lot::Mutex;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::bodies::objects::{ObjectClient, ObjectName, TransferRate, local_folder};
+use sterna_storage_stores::bodies::ObjectName;
+use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, local_folder};
 use sterna_storage_stores::bodies::{Bucket, BucketConfig};
 use sterna_storage_types::{BodyId, Error, Result, Secret, Timestamp};
 

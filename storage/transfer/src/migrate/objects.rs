@@ -9,8 +9,9 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
 use sterna_storage_stores::bodies::MIGRATION_PART_OCTETS;
+use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::{
-    Bucket, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, ObjectName, TransferRate,
+    Bucket, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
 use sterna_storage_stores::bodies::records::keys;
 use sterna_storage_types::{Error, Result};

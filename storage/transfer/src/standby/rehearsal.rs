@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::TryStreamExt;
 use sterna_storage_kv::{Database, LocalReplica, Transaction, read_replica};
-use sterna_storage_stores::bodies::objects::ObjectName;
+use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, body_after, last_body};
 use sterna_storage_types::{BodyId, Error, Result, Secret};
 

@@ -1,5 +1,4 @@
 //! Keys of domains and bodies, and the encrypted frames of a body.
 
-pub(in crate::bodies) mod domain_keys;
 pub(in crate::bodies) mod frame;
 pub(in crate::bodies) mod keys;

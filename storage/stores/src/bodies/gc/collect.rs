@@ -10,13 +10,13 @@ use sterna_storage_types::{BodyId, Error, Result};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
-use super::state::GcTotals;
 use super::unreferenced::schedule_deletion;
 use crate::bodies::config::BODIES_BATCH;
-use crate::bodies::objects::ObjectName;
+use crate::bodies::gc_state::GcTotals;
 use crate::bodies::packing::pack::{BODIES_BATCH_TIME, clear_location};
 use crate::bodies::records::body::{BodyLocation, BodyRecord};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::store::BodyStore;
 
 impl BodyStore {

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use sterna_storage_types::{Result, Timestamp};
 
-use super::state::GcTotals;
-use crate::bodies::objects::ObjectName;
+use crate::bodies::gc_state::GcTotals;
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::store::BodyStore;
 
 /// After this many consecutive failures, the remaining deletions wait for the next run.

@@ -4,5 +4,4 @@ pub(in crate::bodies) mod collect;
 pub(in crate::bodies) mod deletion;
 pub(in crate::bodies) mod objects;
 pub(in crate::bodies) mod repack;
-pub(in crate::bodies) mod state;
 pub(in crate::bodies) mod unreferenced;

@@ -9,11 +9,11 @@ use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
-use super::state::GcState;
-use crate::bodies::objects::ObjectName;
+use crate::bodies::gc_state::GcState;
 use crate::bodies::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::bodies::records::body::{BodyLocation, BodyRecord};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::pending_object::{PendingObject, is_uploading};
 use crate::bodies::store::BodyStore;
 use crate::bodies::write::intent::forget_copies;

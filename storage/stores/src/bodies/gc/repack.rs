@@ -8,13 +8,13 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Error, Result};
 use tokio::time::Instant;
 
-use super::state::{GcState, GcTotals};
 use super::unreferenced::schedule_deletion;
 use crate::bodies::config::BODIES_BATCH;
-use crate::bodies::objects::ObjectName;
+use crate::bodies::gc_state::{GcState, GcTotals};
 use crate::bodies::packing::pack::{BODIES_BATCH_TIME, PackableBody, PackedFrom, SegmentDraft, owners};
 use crate::bodies::records::body::{BodyLocation, BodyRecord, SegmentId, SegmentRecord};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::store::BodyStore;
 
 /// What to do with a segment.

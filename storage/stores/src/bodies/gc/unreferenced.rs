@@ -10,8 +10,8 @@ use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
-use crate::bodies::objects::ObjectName;
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::pending_object::PendingObject;
 use crate::bodies::store::BodyStore;
 

@@ -17,7 +17,7 @@ use super::bucket::Bucket;
 use super::circuit_breaker::{CircuitBreaker, Failures};
 use super::error::{RequestTimeout, into_storage_error, is_range_refused, is_retryable, sorted_write};
 use super::expected_owner::{ExpectedOwner, OwnershipCheck};
-use super::name::ObjectName;
+use crate::bodies::records::object_name::ObjectName;
 
 /// Like `SEGMENT_GAP_OCTETS`, but for a bucket, where requests cost more than octets. The octets in the
 /// gaps are read too, and are held in memory together with the bodies.

@@ -10,8 +10,8 @@ use object_store::PutPayload;
 use sterna_storage_types::{Error, Result};
 
 use super::client::ObjectClient;
-use super::name::ObjectName;
 use super::transfer_rate::TransferRate;
+use crate::bodies::records::object_name::ObjectName;
 
 /// Size of the parts in which a migration reads and uploads objects, in octets. S3 requires at least 5 MiB.
 /// Each running copy holds two parts in memory.

@@ -22,8 +22,8 @@ use object_store::{
 use sterna_storage_kv::durable_fs;
 
 use super::capabilities::ABANDONED_OBJECT_CLEANUP;
-use super::name::ObjectName;
 use super::page_cache;
+use crate::bodies::records::object_name::ObjectName;
 
 #[derive(Debug)]
 struct LocalFolder {

@@ -1,6 +1,6 @@
 //! Client of the object store.
 //!
-//! Reading order: `ObjectName` (what is stored), `Bucket` (where it is stored), `BucketConfig` and
+//! Reading order: `Bucket` (where it is stored), `BucketConfig` and
 //! credentials (how a bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and
 //! errors, listings, multipart uploads, objects with caller-chosen names, the copier between buckets, the
 //! checks of a bucket's owner and features, request metrics, and the local folder that can serve as a bucket.
@@ -21,7 +21,6 @@ mod listing;
 mod local_folder;
 mod metrics;
 mod multipart;
-mod name;
 mod named_object;
 mod ownership;
 mod page_cache;
@@ -45,5 +44,4 @@ pub use expected_owner::set_owner;
 pub(crate) use expected_owner::{claim, record_marked};
 pub use local_folder::open as local_folder;
 pub(crate) use multipart::{MultipartWrite, Sending};
-pub use name::ObjectName;
 pub use transfer_rate::TransferRate;

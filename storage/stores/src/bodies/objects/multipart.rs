@@ -13,7 +13,7 @@ use sterna_storage_types::Result;
 use super::client::ObjectClient;
 use super::completion::Completion;
 use super::error::{into_storage_error, is_retryable};
-use super::name::ObjectName;
+use crate::bodies::records::object_name::ObjectName;
 
 /// A part that is being sent. Pass its result to [`MultipartWrite::sent`], because completing the upload
 /// needs that result.

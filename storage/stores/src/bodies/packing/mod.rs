@@ -3,4 +3,3 @@
 pub(crate) mod backlog;
 pub(crate) mod pack;
 pub(in crate::bodies) mod standby_copies;
-pub(in crate::bodies) mod trigger;

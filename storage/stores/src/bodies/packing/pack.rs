@@ -13,11 +13,11 @@ use tokio::time::Instant;
 
 use crate::bodies::config::BODIES_BATCH;
 use crate::bodies::named_objects::owners_of;
-use crate::bodies::objects::ObjectName;
 use crate::bodies::records::body::{
     BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord,
 };
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::pending_object::{PendingObject, is_uploading};
 use crate::bodies::records::segment_format::{
     BODY_OWNERS_LISTED, Builder, MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, encode_footer,

@@ -13,9 +13,9 @@ use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::time::Instant;
 
-use crate::bodies::objects::ObjectName;
 use crate::bodies::records::body::SegmentId;
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::pending_object::{PendingObject, is_uploading};
 use crate::bodies::store::BodyStore;
 

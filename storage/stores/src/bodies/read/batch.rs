@@ -15,13 +15,13 @@ use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
-use super::frame_cache::{Admission, Frame};
 use super::helped_map::HelpedMap;
 use super::reader::{BODY_READ_AHEAD_OCTETS, BodyDecoder, BodyReader};
 use crate::bodies::config::BODIES_BATCH;
 use crate::bodies::encryption::frame::FRAME_OCTETS;
-use crate::bodies::objects::ObjectName;
+use crate::bodies::frame_cache::{Admission, Frame};
 use crate::bodies::records::body::{BodyLocation, SegmentId};
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::store::BodyStore;
 
 /// Maximum bodies that are opened together for reading from the local disk. Requests are cheap there, and

@@ -1,6 +1,5 @@
-//! Reads bodies, one or many at a time, through a cache of frames.
+//! Reads bodies, one or many at a time.
 
 pub(crate) mod batch;
-pub(in crate::bodies) mod frame_cache;
 mod helped_map;
 pub(crate) mod reader;

@@ -9,12 +9,12 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Error, Result};
 
-use super::frame_cache::Frame;
 use crate::bodies::encryption::frame::{self, FRAME_OCTETS, plain_octets};
 use crate::bodies::encryption::keys::{BodyKey, FrameNumber};
-use crate::bodies::objects::ObjectName;
+use crate::bodies::frame_cache::Frame;
 use crate::bodies::records::body::{BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Header, piece_count};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::segment_format::SINGLE_BODY_OFFSET;
 use crate::bodies::store::BodyStore;
 

@@ -6,7 +6,7 @@ use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{AccountId, BodyId, DomainId, Result, Timestamp};
 
 use super::body::{Owner, SegmentId};
-use crate::bodies::objects::ObjectName;
+use super::object_name::ObjectName;
 
 /// Kinds of keys in the `b` subspace.
 const CANDIDATE: u8 = b'c';

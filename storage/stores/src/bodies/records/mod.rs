@@ -2,5 +2,6 @@
 
 pub(crate) mod body;
 pub mod keys;
+pub(super) mod object_name;
 pub(in crate::bodies) mod pending_object;
 pub(crate) mod segment_format;

@@ -5,7 +5,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{Result, Timestamp};
 
 use super::body::corrupt;
-use crate::bodies::objects::ObjectName;
+use super::object_name::ObjectName;
 
 const UPLOAD_VERSION: u8 = 2;
 

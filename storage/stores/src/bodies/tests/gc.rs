@@ -10,9 +10,9 @@ use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{CommonFormat, DataFormat, Database, KeyRange, MemoryEngine, RangeOptions};
 use sterna_storage_types::{BodyId, Error, Secret};
 
-use crate::bodies::objects::ObjectName;
 use crate::bodies::packing::pack::{PackedFrom, SegmentDraft};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::pending_object::PendingObject;
 use crate::bodies::testing::{Fixture, config, noise, owner, read};
 use crate::bodies::{BodyStore, BodyStoreConfig};

@@ -15,10 +15,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::bodies::background::PackFailure;
-use crate::bodies::objects::ObjectName;
 use crate::bodies::packing::backlog::PACKED_CONCURRENCY;
 use crate::bodies::records::body::BodyLocation;
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::testing::{DOMAIN, Fixture, config, noise, owner, read, read_whole};
 use crate::bodies::{BodyReader, BodyStoreConfig};
 

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use sterna_storage_types::Error;
 
 use crate::bodies::BodyStoreConfig;
-use crate::bodies::objects::ObjectName;
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::testing::{DOMAIN, Fixture, config, noise, owner, read, read_whole};
 
 #[tokio::test]

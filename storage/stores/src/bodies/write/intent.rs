@@ -3,9 +3,9 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::Result;
 
-use crate::bodies::objects::ObjectName;
 use crate::bodies::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::pending_object::{PendingObject, is_uploading};
 use crate::bodies::store::BodyStore;
 

@@ -2,6 +2,5 @@
 
 pub(in crate::bodies) mod intent;
 pub(in crate::bodies) mod object_upload;
-mod rewrite;
 pub(in crate::bodies) mod staged;
 pub(crate) mod writer;

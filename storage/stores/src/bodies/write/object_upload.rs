@@ -7,8 +7,9 @@ use sterna_storage_types::{Error, Result};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinHandle;
 
-use crate::bodies::objects::{MultipartWrite, ObjectName, Sending};
+use crate::bodies::objects::{MultipartWrite, Sending};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::segment_format::{MAGIC, SegmentEntry, encode_footer};
 use crate::bodies::store::BodyStore;
 

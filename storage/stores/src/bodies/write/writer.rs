@@ -17,9 +17,9 @@ use super::object_upload::ObjectUpload;
 use super::staged::StagedBody;
 use crate::bodies::encryption::frame::{FRAME_OCTETS, Sealer};
 use crate::bodies::encryption::keys::WrappedKey;
-use crate::bodies::objects::ObjectName;
 use crate::bodies::records::body::{BODY_OCTETS, BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Header, Owner};
 use crate::bodies::records::keys;
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::records::segment_format::{SINGLE_BODY_OFFSET, SegmentEntry};
 use crate::bodies::store::BodyStore;
 

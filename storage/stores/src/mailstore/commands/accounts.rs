@@ -10,9 +10,8 @@ use super::mailboxes::insert_mailbox;
 use super::push::set_indexed;
 use crate::mailstore::quota::add_usage;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
-use crate::mailstore::{MailStore, MailboxName, SpecialUse};
+use crate::mailstore::{MailStore, MailboxName, SpecialUse, keys};
 
 impl MailStore {
     /// Creates INBOX and the standard mailboxes of a new account, all subscribed, in the caller's

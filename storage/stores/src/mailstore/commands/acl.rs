@@ -6,13 +6,12 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes, find, find_id, read_account};
 use crate::mailstore::sharing::account_rights::User;
 use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use crate::mailstore::sharing::rights::Rights;
-use crate::mailstore::{MailStore, MailboxName};
+use crate::mailstore::{MailStore, MailboxName, keys};
 
 /// An access control list and what it applies to: one mailbox or the whole account.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,14 +7,13 @@ use sterna_storage_types::{BodyId, DomainId, Error, MailboxKey, Result, Timestam
 use super::copy_move::{BATCH_OCTETS, CopyTarget, CopyUid, TRANSFER_STEP_MESSAGES};
 use crate::bodies::StagedBody;
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::{StoredMessage, decode_summary};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_batch::MessageBatch;
 use crate::mailstore::write::message_cursor::MessageCursor;
-use crate::mailstore::{MailStore, NewMessage};
+use crate::mailstore::{MailStore, NewMessage, keys};
 
 /// Memory for the bodies of one COPY to an account of another domain, in octets. Such a COPY encrypts the
 /// bodies again. Bodies longer than `bodies.staging_octets` do not count towards this limit.

@@ -4,9 +4,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 
 use super::mailboxes::Mailbox;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::CountersRecord;
-use crate::mailstore::{Counters, MailStore};
+use crate::mailstore::{Counters, MailStore, keys};
 
 impl MailStore {
     /// Returns all mailboxes with their counters, sorted by name. All counters are read at the same version.

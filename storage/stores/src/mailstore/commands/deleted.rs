@@ -16,14 +16,13 @@ use super::list_messages::LISTING_STEP_RECORDS;
 use crate::mailstore::commands::copy_move::SharedCopy;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
 use crate::mailstore::records::message::ExpungedMessage;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::read_summaries;
-use crate::mailstore::{MailStore, MailboxName, MessageMetadata, Quota};
+use crate::mailstore::{MailStore, MailboxName, MessageMetadata, Quota, keys};
 
 /// A mailbox from which messages were deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]

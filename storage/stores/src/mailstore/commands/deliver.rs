@@ -9,12 +9,12 @@ use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Time
 use tokio::sync::oneshot;
 
 use crate::bodies::Owner;
+use crate::mailstore::delivery_batches::{LaneKey, PendingDelivery};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
 use crate::mailstore::search_index::schedule::schedule_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
-use crate::mailstore::write::delivery_batches::{LaneKey, PendingDelivery};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{
     BodySource, Delivered, Delivery, MailStore, MailboxName, MailboxTarget, NewMessage, Quota, SpecialUse,

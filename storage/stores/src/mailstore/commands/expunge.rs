@@ -6,8 +6,6 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, UidSet};
 
 use super::copy_move::BATCH_OCTETS;
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::StoredMessage;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::snapshots::snapshot::Snapshot;
@@ -16,6 +14,7 @@ use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
+use crate::mailstore::{MailStore, keys};
 
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]

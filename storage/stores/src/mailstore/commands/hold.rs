@@ -4,10 +4,9 @@ use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, Error, Result};
 
-use crate::mailstore::MailStore;
 use crate::mailstore::records::hold::{LegalHold, read_hold};
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::{MailStore, keys};
 
 /// Maximum length of the reason of a legal hold, in octets.
 const HOLD_REASON_OCTETS: usize = 500;

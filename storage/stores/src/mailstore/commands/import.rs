@@ -9,10 +9,9 @@ use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Re
 use super::copy_move::{SINGLE_COMMIT_MESSAGES, SINGLE_COMMIT_OCTETS};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::import::ImportRecord;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota};
+use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota, keys};
 
 /// Maximum ids of imported messages that one call looks up.
 pub const IMPORT_LOOKUPS: usize = 1_000;

@@ -12,10 +12,9 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid};
 
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, decode_summary};
 use crate::mailstore::views::load::{read_counters, read_keywords};
-use crate::mailstore::{MailStore, MessageMetadata};
+use crate::mailstore::{MailStore, MessageMetadata, keys};
 
 /// Maximum records read in one step of a listing. Reading in steps limits memory, and allows a slow reader to
 /// take longer than a transaction's lifetime.

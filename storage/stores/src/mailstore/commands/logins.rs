@@ -11,9 +11,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Credential, Error, Result, Timestamp};
 
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::{MailStore, keys};
 
 /// Maximum entries in an account's list of recent logins by mail programs. One login is kept for each
 /// combination of protocol, address and credential.

@@ -11,9 +11,9 @@ use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Resu
 use super::metadata::copy_metadata;
 use super::notifications::names_changed;
 use super::subscriptions::read_subscriptions;
+use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::quota::add_usage;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{
     CountersRecord, MailAccountRecord, MailboxRecord, NameAllowance, all_mailboxes, check_key_count, find,
     find_id, mailboxes_within, read_account, subtree,
@@ -22,8 +22,7 @@ use crate::mailstore::sharing::account_rights::{AccountRights, User};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
 use crate::mailstore::sharing::inheritance::{keep_rights_in_deletion, keep_rights_in_rename};
 use crate::mailstore::sharing::rights::Rights;
-use crate::mailstore::write::locks::MailboxLockGuard;
-use crate::mailstore::{Counters, MailStore, MailboxName, SpecialUse};
+use crate::mailstore::{Counters, MailStore, MailboxName, SpecialUse, keys};
 
 /// Maximum mailboxes of an account. One transaction can rename all of them.
 pub(crate) const MAILBOXES_PER_ACCOUNT: usize = 5_000;

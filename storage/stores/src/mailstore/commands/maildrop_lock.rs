@@ -6,9 +6,8 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Result};
 
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::{MailStore, keys};
 use crate::queue::{Incarnation, heartbeat_key};
 
 impl MailStore {

@@ -5,10 +5,9 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
 
 use super::notifications::names_changed;
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
 use crate::mailstore::records::metadata::{self, MetadataRecord};
+use crate::mailstore::{MailStore, keys};
 
 /// Maximum annotations of one mailbox, counted separately for each user and for the shared annotations.
 /// RFC 5464 §4.1 requires at least ten.

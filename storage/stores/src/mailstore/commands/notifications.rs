@@ -3,8 +3,7 @@
 use sterna_storage_kv::{Transaction, Watch};
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
+use crate::mailstore::{MailStore, keys};
 
 impl MailStore {
     /// Returns a future that completes when messages or flags of the mailbox change. It may complete

@@ -4,11 +4,10 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, SystemFlag};
 
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
 use crate::mailstore::snapshots::snapshot::Snapshot;
-use crate::mailstore::{MailStore, UserView};
+use crate::mailstore::{MailStore, UserView, keys};
 
 /// Maximum number of attempts to copy the `\Seen` flags of a mailbox that keeps changing.
 const ATTEMPTS: usize = 5;

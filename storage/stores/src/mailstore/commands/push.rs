@@ -10,9 +10,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, Watch};
 use sterna_storage_types::{AccountId, Credential, MailboxKey, Result, Timestamp};
 
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::{MailStore, MailboxName};
+use crate::mailstore::{MailStore, MailboxName, keys};
 
 const LEASE: u8 = 0;
 const REVISION: u8 = 1;

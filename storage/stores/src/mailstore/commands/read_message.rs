@@ -11,9 +11,8 @@ use sterna_storage_types::{Error, MailboxKey, Result, Uid};
 use super::list_messages::read_step;
 use crate::bodies::read::reader::BODY_READ_AHEAD_OCTETS;
 use crate::bodies::{BodyReader, concat};
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::decode_summary;
-use crate::mailstore::{MailStore, MessageMetadata};
+use crate::mailstore::{MailStore, MessageMetadata, keys};
 
 /// Number of local headers that a reader of many messages fetches at once. Each header has at most
 /// `PREFIX_OCTETS`.

@@ -5,9 +5,8 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
 
-use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::MailboxRecord;
-use crate::mailstore::records::{keys, varint};
+use crate::mailstore::{MailStore, keys, varint};
 
 impl MailStore {
     /// Returns the first UID that was not reported as recent to any session.

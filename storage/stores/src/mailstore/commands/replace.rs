@@ -4,12 +4,11 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::StoredMessage;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{AppendUid, MailStore, NewMessage, Quota};
+use crate::mailstore::{AppendUid, MailStore, NewMessage, Quota, keys};
 
 /// A message that is replaced, and the message that takes its place.
 pub struct Replacement {

@@ -8,11 +8,10 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use crate::bodies::Owner;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, encode_summary};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{MailStore, NewMessage};
+use crate::mailstore::{MailStore, NewMessage, keys};
 
 /// Octets that an account may upload in a day, for attachments and the like. An upload counts towards the
 /// quota only once a message contains it.

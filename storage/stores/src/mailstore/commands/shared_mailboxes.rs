@@ -10,11 +10,10 @@ use sterna_storage_types::{AccountId, Error, MailboxKey, Result};
 use super::mailboxes::Mailbox;
 use super::notifications::names_changed;
 use super::subscriptions::SUBSCRIPTIONS_PER_ACCOUNT;
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{NameAllowance, check_key_count, mailboxes_within};
 use crate::mailstore::sharing::account_rights::AccountRights;
 use crate::mailstore::sharing::rights::Rights;
+use crate::mailstore::{MailStore, keys};
 
 /// A mailbox of another account.
 #[derive(Debug, Clone, PartialEq, Eq)]

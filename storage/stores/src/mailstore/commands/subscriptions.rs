@@ -5,9 +5,8 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Result};
 
 use super::notifications::names_changed;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{check_key_count, read_account};
-use crate::mailstore::{MailStore, MailboxName};
+use crate::mailstore::{MailStore, MailboxName, keys};
 
 /// Maximum subscriptions of an account, including names without a mailbox.
 pub(crate) const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;

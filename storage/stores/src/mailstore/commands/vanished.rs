@@ -3,10 +3,10 @@
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet};
 
-use crate::mailstore::MailStore;
+use crate::mailstore::records::change_log;
 use crate::mailstore::records::loss_epoch::reliable_since;
-use crate::mailstore::records::{change_log, keys};
 use crate::mailstore::views::load::{read_counters, read_low_water};
+use crate::mailstore::{MailStore, keys};
 
 impl MailStore {
     /// Returns the UIDs expunged after `since` (VANISHED, RFC 7162 §3.2.6), and whether the list is complete.

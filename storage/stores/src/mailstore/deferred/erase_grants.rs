@@ -7,10 +7,9 @@ use sterna_storage_types::{AccountId, MailboxKey, Result};
 
 use super::purge::step;
 use super::worker::DEFERRED_ITEMS;
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::MailAccountRecord;
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
+use crate::mailstore::{MailStore, keys};
 
 impl MailStore {
     pub(super) async fn erase_grants(&self, account: AccountId) -> Result<()> {

@@ -7,16 +7,15 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp};
 
 use crate::bodies::Owner;
-use crate::mailstore::MailStore;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::hold::read_hold;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::MailboxRecord;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 use crate::mailstore::search_index::records;
 use crate::mailstore::search_index::schedule::schedule_after_purge;
 use crate::mailstore::search_index::write::DEFERRED_STEP_MESSAGES;
 use crate::mailstore::write::expunged::{ExpungeInfo, retain_expunged, schedule_purge};
+use crate::mailstore::{MailStore, keys};
 
 /// Returns the range options for one step of a task.
 pub(super) fn step(limit: usize) -> RangeOptions {

@@ -7,9 +7,8 @@ use sterna_storage_types::{Error, MailboxId, MailboxKey, Result, UidSet};
 
 use crate::mailstore::commands::mailboxes::replace_mailbox;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{CountersRecord, MailboxRecord};
-use crate::mailstore::{MailStore, MailboxName};
+use crate::mailstore::{MailStore, MailboxName, keys};
 
 impl MailStore {
     /// Works on [`DeferredTask::Renumber`]. New mail arrives in the new mailbox from the start. Until all

@@ -12,10 +12,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::purge::step;
-use crate::mailstore::MailStore;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::views::load::CHANGE_LOG_COMMITS;
+use crate::mailstore::{MailStore, keys};
 
 /// Maximum mailboxes in which a node purges expunged messages at the same time. All purges of one day become
 /// due at the same midnight.

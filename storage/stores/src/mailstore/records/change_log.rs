@@ -6,7 +6,7 @@ use sterna_storage_types::Result;
 
 use super::keywords::StoredFlags;
 use super::message::{put_flags, take_flags};
-use super::varint::{self, Reader};
+use crate::mailstore::varint::{self, Reader};
 
 /// Size at which no more changes are added to one stored value of the change log, in octets. The value stays
 /// below `VALUE_OCTETS` even if its last change has the longest possible flags.

@@ -5,7 +5,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
 
-use super::varint;
+use crate::mailstore::varint;
 
 /// A deferred task, which is stored as a key. Only [`Self::Block`] and [`Self::Renumber`] keep data in the
 /// key's value.

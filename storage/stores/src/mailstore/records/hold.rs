@@ -5,7 +5,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Result, Timestamp};
 
-use super::keys;
+use crate::mailstore::keys;
 
 /// `A acct 4`: while this record exists, the purge keeps the account's expunged messages. The records of
 /// moved or restored messages are still purged, and so are uploads (see `MailStore::retain`).

@@ -5,8 +5,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, Timestamp};
 
-use super::keys;
-use crate::mailstore::{Counters, MailboxName, SpecialUse};
+use crate::mailstore::{Counters, MailboxName, SpecialUse, keys};
 
 /// `A acct 0`: domain and id counters of an account.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -82,7 +81,7 @@ pub(in crate::mailstore) async fn find(
 ) -> Result<Option<(MailboxKey, MailboxRecord)>> {
     let Some(mailbox) = find_id(tx, account, name).await? else { return Ok(None) };
     let key = MailboxKey { account, mailbox };
-    let record = tx.get(&keys::mailbox(key)).await?.ok_or_else(super::varint::corrupt)?;
+    let record = tx.get(&keys::mailbox(key)).await?.ok_or_else(crate::mailstore::varint::corrupt)?;
     Ok(Some((key, MailboxRecord::decode(&record)?)))
 }
 
@@ -101,7 +100,7 @@ pub(in crate::mailstore) async fn find_id(
         }
     }
     let Some(id) = id else { return Ok(None) };
-    Ok(Some(MailboxId(u64::from_be_bytes(*id.first_chunk().ok_or_else(super::varint::corrupt)?))))
+    Ok(Some(MailboxId(u64::from_be_bytes(*id.first_chunk().ok_or_else(crate::mailstore::varint::corrupt)?))))
 }
 
 /// Returns all mailboxes of the account, except deleted ones. If a mailbox is created or renamed before this

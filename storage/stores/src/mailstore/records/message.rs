@@ -5,10 +5,9 @@ use smallvec::SmallVec;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, Result, SystemFlags, Timestamp, Uid};
 
-use super::keys;
 use super::keywords::StoredFlags;
-use super::varint::{self, Reader};
-use crate::mailstore::{MessageMetadata, NewMessage};
+use crate::mailstore::varint::{self, Reader};
+use crate::mailstore::{MessageMetadata, NewMessage, keys};
 
 const MESSAGE_VERSION: u8 = 1;
 const EXPUNGED_VERSION: u8 = 1;

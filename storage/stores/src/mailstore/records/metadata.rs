@@ -8,7 +8,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader};
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 
-use super::{keys, varint};
+use crate::mailstore::{keys, varint};
 
 /// `G account mailbox 4 user entry`: the value of an entry. The user is 0 if all users share the entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

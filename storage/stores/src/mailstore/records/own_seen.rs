@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyWriter};
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 
-use crate::mailstore::records::{keys, varint};
+use crate::mailstore::{keys, varint};
 
 /// UIDs per block.
 pub(in crate::mailstore) const BLOCK_UIDS: u32 = 1024;

@@ -4,9 +4,9 @@ use futures::StreamExt as _;
 use sterna_storage_types::{Error, Result, UidSet};
 
 use super::records::IndexPart;
-use super::word_table::IndexedMessage;
 use super::write::IndexPartWriter;
 use crate::mailstore::MailStore;
+use crate::mailstore::word_tables::word_table::IndexedMessage;
 
 /// A purged message's text must be removed from the search index within this many days.
 pub(super) const INDEX_EXPUNGED_DAYS: u32 = 30;

@@ -4,21 +4,13 @@
 //! phrases. If no part covers a message, the caller searches that message without the index, so a missing
 //! part makes a search slower, never incomplete.
 //!
-//! Reading order: `words` (splits a text into words), `pattern` (turns a search string into terms), `doc_set`
-//! (sets of messages), `word_table` (the inverted index of a part), `builder` (builds a word table),
-//! `word_table_cache`, `records` (stored records), `write`, `merge`, `search`, and `schedule` (lists the
-//! mailboxes that are due for indexing).
+//! The tables of words are in `word_tables`. Reading order: `records` (stored records), `write`, `merge`,
+//! `search`, and `schedule` (lists the mailboxes that are due for indexing).
 
-mod builder;
-mod doc_set;
 mod merge;
-pub(in crate::mailstore) mod pattern;
 pub(in crate::mailstore) mod records;
 pub(crate) mod schedule;
 pub(crate) mod search;
-pub(in crate::mailstore) mod word_table;
-pub(in crate::mailstore) mod word_table_cache;
-mod words;
 pub(crate) mod write;
 
 #[cfg(test)]

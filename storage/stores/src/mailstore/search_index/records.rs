@@ -8,7 +8,7 @@ use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use crate::bodies::Owner;
-use crate::mailstore::records::varint;
+use crate::mailstore::varint;
 
 const PART: u8 = b'p';
 const DUE: u8 = b'd';

@@ -13,10 +13,9 @@ use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
 use super::merge::INDEX_EXPUNGED_DAYS;
 use super::records::{self, ScheduledRecord};
 use super::write::DEFERRED_STEP_MESSAGES;
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::views::load::read_counters;
+use crate::mailstore::{MailStore, keys};
 
 /// Number of new messages that makes a mailbox due for indexing. Below this number, searching the messages
 /// without the index takes only a few milliseconds.

@@ -8,14 +8,14 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use memchr::memmem;
 use sterna_storage_types::{Error, MailboxKey, Result, UidSet};
 
-use super::doc_set::DocSet;
-use super::pattern::SearchPattern;
 use super::records::IndexPart;
-use super::word_table::{IndexedMessage, WordTable};
-use super::word_table_cache::INDEX_LOADS_CONCURRENCY;
 use crate::bodies::BodyReader;
 use crate::bodies::read::reader::BODY_READ_AHEAD_OCTETS;
 use crate::mailstore::MailStore;
+use crate::mailstore::word_tables::doc_set::DocSet;
+use crate::mailstore::word_tables::pattern::SearchPattern;
+use crate::mailstore::word_tables::word_table::{IndexedMessage, WordTable};
+use crate::mailstore::word_tables::word_table_cache::INDEX_LOADS_CONCURRENCY;
 use crate::metrics;
 
 /// Ranges of a part that are read in parallel, each of at most `BODY_READ_AHEAD_OCTETS`.

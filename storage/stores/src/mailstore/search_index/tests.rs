@@ -4,9 +4,9 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use sterna_storage_types::Uid;
 
-use super::builder::WordTableBuilder;
-use super::pattern::SearchPattern;
-use super::word_table::WordTable;
+use crate::mailstore::word_tables::builder::WordTableBuilder;
+use crate::mailstore::word_tables::pattern::SearchPattern;
+use crate::mailstore::word_tables::word_table::WordTable;
 
 /// Texts with repeated words, long words, several writing systems, and lines that end in LF.
 fn text() -> impl Strategy<Value = String> {

@@ -7,12 +7,11 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet};
 
-use super::builder::WordTableBuilder;
 use super::records::{self, IndexPart, PartRecord};
 use crate::bodies::{BodyWriter, Owner};
-use crate::mailstore::MailStore;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
+use crate::mailstore::word_tables::builder::WordTableBuilder;
+use crate::mailstore::{MailStore, keys};
 
 /// Maximum messages in one part of the search index. A part that is open for searching uses about 300 octets
 /// of memory per message.

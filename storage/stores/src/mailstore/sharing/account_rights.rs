@@ -8,8 +8,7 @@ use sterna_storage_types::{AccountId, MailboxId, Result};
 
 use super::acl::{Acl, AclRecord};
 use super::rights::Rights;
-use crate::mailstore::MailboxName;
-use crate::mailstore::records::keys;
+use crate::mailstore::{MailboxName, keys};
 
 /// A user, and whether that user is in the same domain as the owner of the mailboxes.
 #[derive(Debug, Clone, Copy)]

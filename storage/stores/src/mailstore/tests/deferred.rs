@@ -6,8 +6,8 @@ use sterna_storage_kv::{CLEAR_RANGE_KEYS, KeyRange, RangeOptions};
 use sterna_storage_types::{Error, ModSeq};
 
 use super::*;
+use crate::mailstore::keys;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::views::load::CHANGE_LOG_COMMITS;
 use crate::mailstore::write::outbox::outbox_key;

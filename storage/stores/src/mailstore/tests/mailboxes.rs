@@ -123,7 +123,7 @@ async fn mailboxes_and_subscriptions_are_limited() {
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in subscribed..SUBSCRIPTIONS_PER_ACCOUNT {
             tx.set(
-                crate::mailstore::records::keys::subscription(ACCOUNT, &named(&format!("news{number}"))),
+                crate::mailstore::keys::subscription(ACCOUNT, &named(&format!("news{number}"))),
                 Bytes::new(),
             );
         }

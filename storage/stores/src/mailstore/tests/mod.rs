@@ -24,7 +24,7 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use tempfile::TempDir;
 
-use super::records::keys;
+use super::keys;
 use super::views::load;
 use super::*;
 use crate::bodies::{BodyStore, BodyStoreConfig};

@@ -8,17 +8,17 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::{Error, MailboxKey, ModSeq, Result};
 
-use crate::mailstore::Counters;
-use crate::mailstore::checkpoints::codec::{self, CheckpointHeader};
+use crate::mailstore::checkpoint::{self, CheckpointHeader};
+use crate::mailstore::records::change_log;
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::records::message::StoredMessage;
-use crate::mailstore::records::{change_log, keys};
 use crate::mailstore::snapshots::chunk::RunWriter;
 use crate::mailstore::snapshots::flag_sets::FlagSetTable;
 use crate::mailstore::snapshots::run::Run;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::snapshots::update::{Changes, replay};
+use crate::mailstore::{Counters, keys};
 
 /// Maximum commits in a mailbox's change log. If a client's state is older than the log, QRESYNC returns a
 /// superset of the changes.
@@ -69,10 +69,10 @@ pub(in crate::mailstore) async fn from_checkpoint(
     }
     drop(parts);
     for (part, value) in values {
-        if let Some(runs) = codec::decode(&value, part, &mut reading.table, &keywords)? {
+        if let Some(runs) = checkpoint::decode(&value, part, &mut reading.table, &keywords)? {
             runs.into_iter().for_each(|run| reading.chunks.push(run, &reading.table));
         } else {
-            let (first, last) = codec::block_uids(part).into_inner();
+            let (first, last) = checkpoint::block_uids(part).into_inner();
             reading.records(tx, first..=last.min(counters.uid_next - 1), None, &keywords).await?;
         }
     }

@@ -9,7 +9,7 @@ use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
 
 use super::view::View;
-use crate::mailstore::records::keys;
+use crate::mailstore::keys;
 
 /// While sessions wait for changes from other nodes, the store is checked at least this often, in case a
 /// watch does not fire.

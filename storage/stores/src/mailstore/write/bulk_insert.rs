@@ -17,14 +17,13 @@ use crate::bodies::Owner;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::change_log::{self, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::keywords::StoredFlags;
 use crate::mailstore::records::mailbox::{CountersRecord, UidReservation};
 use crate::mailstore::records::message::StoredMessage;
 use crate::mailstore::search_index::schedule::schedule_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load;
-use crate::mailstore::{Counters, MailStore, Quota};
+use crate::mailstore::{Counters, MailStore, Quota, keys};
 
 /// Maximum messages in one batch of changes; see `BATCH_OCTETS`.
 pub(crate) const BATCH_MESSAGES: usize = 10_000;

@@ -5,8 +5,8 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{MailboxKey, Timestamp, Uid};
 
 use crate::bodies::{BodyStore, Owner};
+use crate::mailstore::keys;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 
 /// Time and cause of an expunge.

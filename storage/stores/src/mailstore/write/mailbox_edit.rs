@@ -10,16 +10,15 @@ use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, U
 
 use super::expunged::retain_expunged;
 use crate::bodies::BodyStore;
-use crate::mailstore::Counters;
 use crate::mailstore::quota::add_usage;
 use crate::mailstore::records::change_log::{self, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
 use crate::mailstore::records::mailbox::{CountersRecord, UidReservation};
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
+use crate::mailstore::{Counters, keys};
 
 /// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;

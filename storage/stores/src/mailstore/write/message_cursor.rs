@@ -8,7 +8,7 @@ use sterna_storage_kv::transaction::CONCURRENT_READS;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{MailboxKey, Result, Uid, UidSet};
 
-use crate::mailstore::records::keys;
+use crate::mailstore::keys;
 use crate::mailstore::records::message::encode_summary;
 
 /// Maximum reads that one transaction makes to fetch messages with scattered UIDs.

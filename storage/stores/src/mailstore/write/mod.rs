@@ -2,9 +2,7 @@
 
 pub(crate) mod bulk_insert;
 pub(in crate::mailstore) mod commit;
-pub(in crate::mailstore) mod delivery_batches;
 pub(in crate::mailstore) mod expunged;
-pub(in crate::mailstore) mod locks;
 pub(crate) mod mailbox_edit;
 pub(in crate::mailstore) mod message_batch;
 pub(in crate::mailstore) mod message_cursor;

@@ -9,8 +9,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyWriter, Transaction};
 use sterna_storage_types::{MailboxKey, ModSeq, Result};
 
-use crate::mailstore::MailStore;
-use crate::mailstore::records::varint;
+use crate::mailstore::{MailStore, varint};
 
 /// Number of shards of the outbox. The outbox is sharded so that its readers can share the work.
 const OUTBOX_SHARDS: u8 = 16;

@@ -13,9 +13,8 @@ use object_store::memory::InMemory;
 use object_store::path::Path;
 
 use super::expected_owner::{BucketOwnerId, ExpectedOwner};
-use super::{
-    Bucket, BucketConfig, BucketKind, ConditionalPut, Credentials, ObjectClient, ObjectName, RequestMetrics,
-};
+use super::{Bucket, BucketConfig, BucketKind, ConditionalPut, Credentials, ObjectClient, RequestMetrics};
+use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::testing::faults::{Faulty, Switch};
 use sterna_storage_types::BodyId;
 use sterna_storage_types::Error;

@@ -10,12 +10,12 @@ use super::words::{OVERLAP_CHARACTERS, pairs, runs};
 /// A text to look up, in its folded form: normalized in case, white space and Unicode composition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SearchPattern {
-    pub(super) text: String,
+    pub(in crate::mailstore) text: String,
     /// Each term is a substring of a word. A line break in a term marks the beginning or the end of the word.
-    pub(super) terms: Vec<String>,
+    pub(in crate::mailstore) terms: Vec<String>,
     /// Whether every message that contains all terms is a match. If false, the text of each such message must
     /// be checked.
-    pub(super) is_exact: bool,
+    pub(in crate::mailstore) is_exact: bool,
 }
 
 impl SearchPattern {

@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{ModSeq, Result};
 
+use super::varint::{self, Reader};
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::message::{put_flags, take_flags};
-use crate::mailstore::records::varint::{self, Reader};
 use crate::mailstore::snapshots::chunk::Columns;
 use crate::mailstore::snapshots::flag_sets::{FlagSetId, FlagSetTable};
 use crate::mailstore::snapshots::run::Run;

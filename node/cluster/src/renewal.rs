@@ -9,9 +9,9 @@ use sterna_storage_raft::cluster::Roster;
 use sterna_storage_types::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::certificate::{Authority, CertificateInfo, CertificateRequest};
-use super::credentials::{CurrentCertificate, NodeCertificate};
 use crate::files::ClusterFolder;
+use crate::pki::certificate::{Authority, CertificateInfo, CertificateRequest};
+use crate::pki::credentials::{CurrentCertificate, NodeCertificate};
 
 /// How often a node checks whether its certificate is due for renewal, or not valid yet because the clock was
 /// changed.

@@ -16,15 +16,15 @@ use sterna_storage_kv::validation::check_key;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::client::CALL_OCTETS;
-use super::message::{Get, GetRange, GroupRequest, Request, Response};
-use super::router::{LocalMember, WATCH_POLL_TIMEOUT};
 use super::transport::{Channel, NodeId, RequestHandler};
 use crate::config::COMMIT_TIMEOUT;
 use crate::group::Group;
-use crate::membership::history::MemberHistory;
-use crate::snapshot::message::{PartReply, SnapshotPart};
+use crate::rpc::client::CALL_OCTETS;
+use crate::rpc::message::{Get, GetRange, GroupRequest, Request, Response};
+use crate::rpc::router::{LocalMember, WATCH_POLL_TIMEOUT};
 use crate::storage::identity::has_replaced;
+use crate::storage::member_history::MemberHistory;
+use crate::storage::snapshot::message::{PartReply, SnapshotPart};
 
 /// Maximum concurrent reads and commits handled for other nodes.
 const CONCURRENT_CALLS: usize = 4096;

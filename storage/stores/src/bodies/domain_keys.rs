@@ -10,8 +10,9 @@ use parking_lot::Mutex;
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{DomainId, Error, Result, Secret, Timestamp};
 
-use super::keys::{ClusterKey, DomainKey, WRAPPED_DOMAIN_KEY_OCTETS, WrappedDomainKey};
-use crate::bodies::objects::{ObjectClient, ObjectName};
+use super::encryption::keys::{ClusterKey, DomainKey, WRAPPED_DOMAIN_KEY_OCTETS, WrappedDomainKey};
+use super::records::object_name::ObjectName;
+use crate::bodies::objects::ObjectClient;
 use crate::bodies::records::body::corrupt;
 use crate::bodies::records::keys;
 use crate::bodies::records::pending_object::PendingObject;

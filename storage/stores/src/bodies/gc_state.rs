@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use tokio::time::Instant;
 
-use crate::bodies::objects::ObjectName;
+use super::records::object_name::ObjectName;
 use crate::bodies::records::body::SegmentId;
 
 /// Totals of a garbage collection run.

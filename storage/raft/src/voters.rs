@@ -6,7 +6,7 @@ use std::sync::Weak;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::group::Group;
-use crate::rpc::transport::NodeId;
+use crate::transport::NodeId;
 
 /// Reports the current voters to the router and the remote engine. The task ends when the group does.
 ///

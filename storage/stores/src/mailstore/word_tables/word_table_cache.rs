@@ -10,7 +10,7 @@ use super::word_table::WordTable;
 use crate::metrics::CacheRequests;
 
 /// Maximum parts of the search index that are opened concurrently. Further parts wait.
-pub(super) const INDEX_LOADS_CONCURRENCY: usize = 4;
+pub(in crate::mailstore) const INDEX_LOADS_CONCURRENCY: usize = 4;
 
 /// Word tables, keyed by the id of the body that contains them.
 pub(in crate::mailstore) struct WordTableCache {
@@ -31,7 +31,7 @@ impl WordTableCache {
     }
 
     /// Returns the table of a body; runs `load` if it is not in the cache.
-    pub(super) async fn get_or_load(
+    pub(in crate::mailstore) async fn get_or_load(
         &self,
         id: BodyId,
         load: impl Future<Output = Result<WordTable>>,

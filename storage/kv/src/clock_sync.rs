@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::reading::{Clock, Inner, LastReading, LazyClock};
+use crate::clock::reading::{Clock, Inner, LastReading, LazyClock};
 use crate::database::Database;
 use crate::engine::Engine;
 use crate::key::{KeyWriter, subspace};
@@ -32,10 +32,10 @@ use crate::transaction::Transaction;
 /// Interval at which each node syncs the store clock. If the last node stops, the store clock loses the time
 /// since that node's last sync. Queued mail that arrived after that sync is then delayed by at most the lost
 /// time.
-pub(super) const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
 /// The store clock is written only if the stored time is at least this far behind. It is therefore written
 /// once every few seconds, regardless of the number of nodes.
-pub(super) const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
+pub(crate) const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
 
 #[derive(Serialize, Deserialize)]
 struct ClockRecord {
@@ -53,7 +53,7 @@ impl Clock {
 
     /// Opens the store clock. If the store has none yet, initializes it from the wall clock. The wall clock
     /// is never read after that, since a wrong wall clock could make data expire early.
-    pub(super) async fn open_at(
+    pub(crate) async fn open_at(
         engine: Arc<dyn Engine>,
         wall: impl Fn() -> Timestamp + Sync,
         monotonic: impl Fn() -> Instant,
@@ -75,7 +75,7 @@ impl Clock {
     }
 
     /// Like [`Self::now`], but first syncs with the store if the last reading is too old to extrapolate from.
-    pub(super) async fn current(&self, monotonic: impl Fn() -> Instant + Sync) -> Result<Timestamp> {
+    pub(crate) async fn current(&self, monotonic: impl Fn() -> Instant + Sync) -> Result<Timestamp> {
         let is_old = || self.inner.known.lock().is_old(monotonic());
         if is_old() {
             match self.inner.sync_lock.try_lock() {
@@ -99,7 +99,7 @@ impl Clock {
     }
 
     /// Reads the stored time, and updates it if it is behind. The caller holds `sync_lock`.
-    pub(super) async fn sync_locked(&self, monotonic: impl Fn() -> Instant + Sync) -> Result<()> {
+    pub(crate) async fn sync_locked(&self, monotonic: impl Fn() -> Instant + Sync) -> Result<()> {
         let known = *self.inner.known.lock();
         let database = Database::new(self.inner.engine.clone());
         let shown = database.run_idempotent(async |tx| {

@@ -94,7 +94,7 @@ pub(crate) fn handed_over() {
 
 #[cfg(test)]
 mod tests {
-    use sterna_gateway_smtp::metrics::{REFUSALS, refusal};
+    use sterna_gateway_smtp::session::metrics::{REFUSALS, refusal};
     use sterna_gateway_smtp::session::replies;
 
     use crate::deliver::storage_reply;

@@ -6,8 +6,8 @@ use sterna_storage_kv::engine::Version;
 use sterna_storage_kv::lsm::read::FullScan;
 use sterna_storage_types::{Error, Result};
 
-use crate::membership::history::MemberHistory;
-use crate::snapshot::message::{SnapshotPart, SnapshotTrailer};
+use super::message::{SnapshotPart, SnapshotTrailer};
+use crate::storage::member_history::MemberHistory;
 use crate::type_config::{LogId, Vote};
 
 /// Size at which a snapshot part is sent, in octets of pairs.

@@ -6,11 +6,11 @@ use openraft::errors::{NetworkError, StreamingError, Unreachable};
 use openraft::raft::SnapshotResponse;
 use sterna_storage_types::Backoff;
 
-use super::message::{PartReply, SnapshotPart};
-use super::payload::SnapshotReader;
-use super::transfers::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_TIMEOUT, Transfer};
 use crate::rpc::message::{Request, Response};
 use crate::rpc::openraft_network::{Peer, RAFT_BACKOFF};
+use crate::storage::snapshot::message::{PartReply, SnapshotPart};
+use crate::storage::snapshot::payload::SnapshotReader;
+use crate::storage::snapshot::transfers::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_TIMEOUT, Transfer};
 use crate::type_config::{Types, Vote};
 
 /// Timeout of a snapshot part. For the last part, this time includes the flush of a whole tree.

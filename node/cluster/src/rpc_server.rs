@@ -18,12 +18,6 @@ use tokio::sync::mpsc;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::connect::{CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, PING_INTERVAL, PING_TIMEOUT};
-use super::connected_nodes::ConnectedNodes;
-use super::connection::{CALLS_IN_FLIGHT, NodeConnection};
-use super::handshake::error_chain;
-use super::pending::{PendingConnection, PendingConnections};
-use super::single_request::CALL_HEADER_OCTETS;
 use crate::formation::server::{CLUSTER_HANDSHAKE, FormationServer};
 use crate::formation::start::PENDING_CONNECTIONS;
 use crate::join::admission::Registrar;
@@ -33,6 +27,12 @@ use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
+use crate::rpc::connect::{CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, PING_INTERVAL, PING_TIMEOUT};
+use crate::rpc::connected_nodes::ConnectedNodes;
+use crate::rpc::connection::{CALLS_IN_FLIGHT, NodeConnection};
+use crate::rpc::handshake::error_chain;
+use crate::rpc::pending::{PendingConnection, PendingConnections};
+use crate::rpc::single_request::CALL_HEADER_OCTETS;
 
 /// How long calls in flight may take when a connection on the cluster port is shut down.
 pub(crate) const LAST_CALLS_TIMEOUT: Duration = Duration::from_secs(10);

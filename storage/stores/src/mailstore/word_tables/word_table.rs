@@ -14,29 +14,29 @@ use sterna_storage_types::{Error, Result, Uid};
 
 use super::doc_set::DocSet;
 use super::pattern::SearchPattern;
-use crate::mailstore::records::varint::Reader;
+use crate::mailstore::varint::Reader;
 
 /// The word is in the message's header text.
-pub(super) const IN_HEADER: u8 = 1;
+pub(in crate::mailstore) const IN_HEADER: u8 = 1;
 /// The word is in the message's body text.
-pub(super) const IN_BODY: u8 = 2;
+pub(in crate::mailstore) const IN_BODY: u8 = 2;
 
 const MAGIC: &[u8; 8] = b"sternaX1";
 const TRAILER_OCTETS: usize = 8 + 5 * 4 + 8;
 
 /// End of a word table: the lengths of all sections before it.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Trailer {
-    pub(super) word_octets: u32,
-    pub(super) length_octets: u32,
-    pub(super) posting_octets: u32,
-    pub(super) words: u32,
-    pub(super) messages: u32,
-    pub(super) text_octets: u64,
+pub(in crate::mailstore) struct Trailer {
+    pub(in crate::mailstore) word_octets: u32,
+    pub(in crate::mailstore) length_octets: u32,
+    pub(in crate::mailstore) posting_octets: u32,
+    pub(in crate::mailstore) words: u32,
+    pub(in crate::mailstore) messages: u32,
+    pub(in crate::mailstore) text_octets: u64,
 }
 
 impl Trailer {
-    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+    pub(in crate::mailstore) fn encode(&self, out: &mut Vec<u8>) {
         for number in [self.word_octets, self.length_octets, self.posting_octets, self.words, self.messages] {
             out.extend_from_slice(&number.to_be_bytes());
         }
@@ -68,23 +68,23 @@ pub(in crate::mailstore) struct WordTable {
     postings: Bytes,
     /// End of each word's postings.
     ends: Vec<u32>,
-    pub(super) messages: Vec<IndexedMessage>,
+    pub(in crate::mailstore) messages: Vec<IndexedMessage>,
 }
 
 /// A message in an index part, and the location of the message's text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct IndexedMessage {
-    pub(super) uid: Uid,
+pub(in crate::mailstore) struct IndexedMessage {
+    pub(in crate::mailstore) uid: Uid,
     /// Offset of the header text. The body text follows the header text.
-    pub(super) start: u64,
-    pub(super) header_octets: u32,
-    pub(super) body_octets: u32,
+    pub(in crate::mailstore) start: u64,
+    pub(in crate::mailstore) header_octets: u32,
+    pub(in crate::mailstore) body_octets: u32,
 }
 
 /// The messages that contain all terms of a pattern, grouped by the section that contains the terms.
 pub(in crate::mailstore) struct Candidates {
-    pub(super) in_header: DocSet,
-    pub(super) in_body: DocSet,
+    pub(in crate::mailstore) in_header: DocSet,
+    pub(in crate::mailstore) in_body: DocSet,
 }
 
 fn corrupt() -> Error {

@@ -12,9 +12,9 @@ use sterna_storage_kv::{durable_fs, validation};
 use sterna_storage_types::{Error, Result};
 use tokio::sync::OwnedMutexGuard;
 
-use super::message::{PartReply, SnapshotPart, SnapshotTrailer};
-use super::payload::{ReceivedSnapshot, SnapshotPayload};
-use crate::membership::history;
+use super::member_history;
+use super::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
+use super::snapshot::payload::{ReceivedSnapshot, SnapshotPayload};
 use crate::storage::log_store::LogStore;
 use crate::storage::state_machine::StateMachine;
 use crate::storage::trees::{TreeOpener, remove_folder};
@@ -183,7 +183,7 @@ impl PartialSnapshot {
             return Ok(PartOutcome::More(incoming, parts));
         };
         let Self { version, import, tree, .. } = incoming;
-        import.finish(wal_index(&last), last.leader_id.term, history::KEY, &roster.encode())?;
+        import.finish(wal_index(&last), last.leader_id.term, member_history::KEY, &roster.encode())?;
         Ok(PartOutcome::Whole(ReceivedSnapshot { tree, version, last, roster }))
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sterna_storage_kv::engine::Version;
 
 use crate::codec::wire::{wire_fields, wire_variants};
-use crate::membership::history::MemberHistory;
+use crate::storage::member_history::MemberHistory;
 use crate::type_config::{LogId, Vote};
 
 /// Part of a snapshot: some pairs in key order.

@@ -5,10 +5,10 @@ use futures::TryStreamExt;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{BodyId, Error, Result};
 
-use super::object_upload::ObjectUpload;
+use super::records::object_name::ObjectName;
+use super::write::object_upload::ObjectUpload;
 use crate::bodies::encryption::frame::{FRAME_OCTETS, Sealer, frame_count};
 use crate::bodies::gc::unreferenced::schedule_deletion;
-use crate::bodies::objects::ObjectName;
 use crate::bodies::packing::pack::{clear_location, owners};
 use crate::bodies::records::body::{BodyLocation, BodyRecord, Header, SegmentId, SegmentRecord};
 use crate::bodies::records::keys;

@@ -8,9 +8,9 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Error, MailboxKey, Result};
 
-use super::codec::{self, CheckpointHeader};
+use super::checkpoint::{self, CheckpointHeader};
+use super::keys;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::keys;
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
 use crate::mailstore::views::load::{load, read_counters};
 use crate::mailstore::write::mailbox_edit::CHECKPOINT_MESSAGES;
@@ -66,7 +66,7 @@ impl MailStore {
         let stored = self.stored_parts(mailbox).await?;
         let mut stored: BTreeMap<_, _> = stored.into_iter().collect();
         let mut writes = Vec::new();
-        for (part, value) in codec::encode_blocks(&snapshot) {
+        for (part, value) in checkpoint::encode_blocks(&snapshot) {
             if stored.remove(&part).as_ref() != Some(&value) {
                 writes.push((keys::outline_part(mailbox, part), Some(value)));
             }

@@ -8,15 +8,15 @@ use std::ops::Range;
 const WORD_CHARACTERS: usize = 64;
 /// Number of characters by which two neighbouring pieces overlap. Any substring of at most this length is
 /// therefore fully contained in some piece.
-pub(super) const OVERLAP_CHARACTERS: usize = WORD_CHARACTERS / 2;
+pub(in crate::mailstore) const OVERLAP_CHARACTERS: usize = WORD_CHARACTERS / 2;
 
 /// A run of characters of one kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct WordRun {
+pub(in crate::mailstore) struct WordRun {
     /// Whether the run's writing system puts no spaces between words. Such runs are stored as overlapping
     /// pairs of characters.
-    pub(super) is_unspaced: bool,
-    pub(super) range: Range<usize>,
+    pub(in crate::mailstore) is_unspaced: bool,
+    pub(in crate::mailstore) range: Range<usize>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,7 @@ fn kind(character: char) -> Kind {
 }
 
 /// Returns the runs of a text, without the separators between them.
-pub(super) fn runs(text: &str) -> impl Iterator<Item = WordRun> {
+pub(in crate::mailstore) fn runs(text: &str) -> impl Iterator<Item = WordRun> {
     let mut characters = text.char_indices().map(|(at, character)| (at, kind(character))).peekable();
     std::iter::from_fn(move || {
         let (start, first) = characters.find(|(_, kind)| *kind != Kind::Separator)?;
@@ -54,7 +54,7 @@ pub(super) fn runs(text: &str) -> impl Iterator<Item = WordRun> {
 }
 
 /// Passes each word of a text to `each`, including repeated words.
-pub(super) fn words<'t>(text: &'t str, mut each: impl FnMut(&'t str)) {
+pub(in crate::mailstore) fn words<'t>(text: &'t str, mut each: impl FnMut(&'t str)) {
     for run in runs(text) {
         let word = &text[run.range];
         if run.is_unspaced {
@@ -68,7 +68,7 @@ pub(super) fn words<'t>(text: &'t str, mut each: impl FnMut(&'t str)) {
 }
 
 /// Returns the overlapping pairs of characters. If the text has only one character, returns the text itself.
-pub(super) fn pairs(text: &str) -> impl Iterator<Item = &str> {
+pub(in crate::mailstore) fn pairs(text: &str) -> impl Iterator<Item = &str> {
     let starts = text.char_indices().map(|(at, _)| at);
     let ends = text.char_indices().map(|(at, _)| at).skip(2).chain([text.len()]);
     starts.zip(ends).map(|(start, end)| &text[start..end])

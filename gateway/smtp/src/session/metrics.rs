@@ -2,8 +2,8 @@
 
 use metrics::{counter, describe_counter};
 
-use super::codec::{EnhancedCode, Reply};
-use super::session::Role;
+use super::Role;
+use crate::codec::{EnhancedCode, Reply};
 
 const ACCEPTED: &str = "sterna_messages_accepted_total";
 const REFUSED: &str = "sterna_smtp_refusals_total";

@@ -9,14 +9,14 @@ use sterna_storage_types::Uid;
 
 use super::word_table::{IN_BODY, IN_HEADER, Trailer};
 use super::words::words;
-use crate::mailstore::records::varint;
+use crate::mailstore::varint;
 
 /// Estimated memory overhead of a word, in addition to the word's own octets.
 const WORD_OVERHEAD_OCTETS: usize = 112;
 
 /// The words of the messages that have been added so far.
 #[derive(Debug, Default)]
-pub(super) struct WordTableBuilder {
+pub(in crate::mailstore) struct WordTableBuilder {
     /// Words of up to 16 octets, which are almost all words. Their keys need no allocation and no pointer.
     short_words: HashMap<ShortWord, Postings, RandomState>,
     long_words: HashMap<Box<str>, Postings, RandomState>,
@@ -80,7 +80,7 @@ impl Postings {
 
 impl WordTableBuilder {
     /// Adds a message. UIDs must ascend.
-    pub(super) fn push(&mut self, uid: Uid, header: &str, body: &str) {
+    pub(in crate::mailstore) fn push(&mut self, uid: Uid, header: &str, body: &str) {
         let doc = self.messages;
         for (text, section) in [(header, IN_HEADER), (body, IN_BODY)] {
             words(text, |word| {
@@ -103,21 +103,21 @@ impl WordTableBuilder {
         self.text_octets += (header.len() + body.len()) as u64;
     }
 
-    pub(super) fn messages(&self) -> u32 {
+    pub(in crate::mailstore) fn messages(&self) -> u32 {
         self.messages
     }
 
-    pub(super) fn text_octets(&self) -> u64 {
+    pub(in crate::mailstore) fn text_octets(&self) -> u64 {
         self.text_octets
     }
 
     /// Returns roughly how much memory the words take.
-    pub(super) fn memory_octets(&self) -> usize {
+    pub(in crate::mailstore) fn memory_octets(&self) -> usize {
         self.memory_octets + self.docs.len()
     }
 
     /// Returns the word table.
-    pub(super) fn finish(mut self) -> Vec<u8> {
+    pub(in crate::mailstore) fn finish(mut self) -> Vec<u8> {
         let short = self.short_words.iter_mut().map(|(word, postings)| (word.octets(), postings));
         let long = self.long_words.iter_mut().map(|(word, postings)| (word.as_bytes(), postings));
         let mut words: Vec<_> = short.chain(long).collect();
