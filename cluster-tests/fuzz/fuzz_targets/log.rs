@@ -248,7 +248,8 @@ impl Story {
             })
             .collect();
         drop(log);
-        let (mut first_hit, mut may_be_torn) = ((usize::MAX, u64::MAX), false);
+        let mut first_hit = (usize::MAX, u64::MAX);
+        let mut may_be_torn = false;
         self.disk.damage(|files| {
             may_be_torn = ends.last().is_some_and(|(file, end)| {
                 let length = self.entries.last().map_or(0, |last| last.payload.len());
@@ -350,7 +351,9 @@ enum Piece {
 fn file(first_index: u64, is_last: bool, pieces: Vec<Piece>) {
     let mut octets = segment::header(first_index).to_vec();
     // These variables describe the log up to the first invalid piece.
-    let (mut next, mut term, mut sound) = (first_index, 0, true);
+    let mut next = first_index;
+    let mut term = 0;
+    let mut sound = true;
     let write = |octets: &mut Vec<u8>, index: u64, term: u64, length: u8, synced: u16| {
         let payload = Bytes::from(vec![length; usize::from(length)]);
         record::write(octets, &Entry { index, term, payload }, u64::from(synced));

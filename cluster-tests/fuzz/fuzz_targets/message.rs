@@ -82,7 +82,8 @@ fn fields(message: &[u8], summary: &Summary<'_>) {
         }
     }
     let names = ["subject", "FROM", "content-type"];
-    let (with, without) = (header::filter(section, &names, false), header::filter(section, &names, true));
+    let with = header::filter(section, &names, false);
+    let without = header::filter(section, &names, true);
     assert!(with.len() + without.len() <= 2 * section.len());
     assert!(header::fields(&with).all(|field| names.iter().any(|name| field.is(name))));
     assert!(!header::fields(&without).any(|field| names.iter().any(|name| field.is(name))));
@@ -157,7 +158,8 @@ fn searched(message: &[u8], structure: &Structure<'_>, seed: u8, position: u8) {
             continue;
         }
         let read = |cut: Cut| {
-            let (mut part, mut text) = (PartText::new(&structure.parts()[region.part])?, String::new());
+            let mut part = PartText::new(&structure.parts()[region.part])?;
+            let mut text = String::new();
             cut.pieces(octets).for_each(|piece| part.push(piece, &mut text));
             part.finish(&mut text);
             Some(text)
@@ -216,7 +218,8 @@ fn reported(message: &[u8]) {
     let now = Timestamp::from_secs(1_700_000_000);
     for (returned, smtputf8) in [(Returned::Header(section), true), (Returned::Full(message), false)] {
         let recipients = std::slice::from_ref(&recipient);
-        let (sender, envelope_id) = ("a@x.example", Some(&words[..]));
+        let sender = "a@x.example";
+        let envelope_id = Some(&words[..]);
         let host = "mx.example";
         let report = Report { host, sender, envelope_id, arrived: now, now, recipients, returned, smtputf8 };
         let composed = dsn::compose(&report);

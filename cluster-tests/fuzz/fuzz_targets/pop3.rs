@@ -58,7 +58,8 @@ impl Dialogue {
         };
         let mut output = BytesMut::new();
         let session = Session::new("dewey".into(), info, &mut output);
-        let (decoder, input) = (LineDecoder::default(), BytesMut::new());
+        let decoder = LineDecoder::default();
+        let input = BytesMut::new();
         Self { settings, session, decoder, input, output, all: Vec::new(), logins: 0, errors: 0 }
     }
 
@@ -145,7 +146,8 @@ impl Dialogue {
         self.session.message_follows(retrieval, &mut self.output);
         let reply = self.output.len();
         let mut cutter = retrieval.body_lines.map(TopCutter::new);
-        let (mut stuffer, mut sent) = (Stuffer::default(), Vec::new());
+        let mut stuffer = Stuffer::default();
+        let mut sent = Vec::new();
         for chunk in Cut::Pieces(self.logins ^ self.settings).pieces(message) {
             let taken = cutter.as_mut().map_or(chunk.len(), |cutter| cutter.take(chunk));
             stuffer.push(&chunk[..taken], &mut self.output);
@@ -176,7 +178,8 @@ impl Dialogue {
 
 /// Returns the header, the empty line and the first `lines` lines of the body, with CRLF at the end.
 fn top(message: &[u8], lines: u64) -> Vec<u8> {
-    let (mut top, mut body) = (Vec::new(), None);
+    let mut top = Vec::new();
+    let mut body = None;
     for line in message.split_inclusive(|octet| *octet == b'\n') {
         match &mut body {
             Some(0) => break,

@@ -112,7 +112,7 @@ impl Node {
             budget,
             drain,
             config,
-            teacher: None,
+            trainer: None,
             recent,
             columns: Default::default(),
         };

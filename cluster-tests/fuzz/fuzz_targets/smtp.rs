@@ -92,7 +92,8 @@ impl Dialogue {
             (false, false) => ChannelSecurity::Plain,
         };
         let session = Session::open(Arc::new(config), channel, *NOW);
-        let (input, events) = (BytesMut::new(), Vec::new());
+        let input = BytesMut::new();
+        let events = Vec::new();
         Self { role, policy, session, input, received: 0, events, text: None, asked: 0 }
     }
 
@@ -262,7 +263,8 @@ fn end_of_text(text: &[u8]) -> Option<usize> {
 /// octets, and converts a bare LF to CRLF. On submission a bare CR ends a line; in other roles it is removed.
 fn plain(text: &[u8], role: Role) -> Vec<u8> {
     let text = &text[..text.len() - 3];
-    let (mut plain, mut line_start) = (Vec::new(), true);
+    let mut plain = Vec::new();
+    let mut line_start = true;
     for (at, octet) in text.iter().enumerate() {
         let after_cr = at > 0 && text[at - 1] == b'\r';
         match octet {
@@ -304,7 +306,8 @@ fn talk(policy: u8, wire: &[u8], cut: Cut) -> Talk {
     let tls = [TlsUse::Never, TlsUse::IfOffered, TlsUse::Required][usize::from(policy % 3)];
     let config = ClientConfig { helo_name: "us.example".into(), lmtp: policy & 4 != 0, tls, login: None };
     let mut client = Client::open(config, false);
-    let (mut input, mut left) = (BytesMut::new(), policy >> 3 & 3);
+    let mut input = BytesMut::new();
+    let mut left = policy >> 3 & 3;
     let mut talk = Talk { sent: String::new(), outcomes: Vec::new(), end: "open".into() };
     for piece in cut.pieces(wire) {
         input.extend_from_slice(piece);

@@ -19,8 +19,8 @@ pub enum Cut {
 impl Cut {
     /// Returns the pieces of the input, none of them empty.
     pub fn pieces(self, wire: &[u8]) -> impl Iterator<Item = &[u8]> {
-        let (mut rest, mut state) =
-            (wire, if let Self::Pieces(seed) = self { u32::from(seed) + 1 } else { 0 });
+        let mut rest = wire;
+        let mut state = if let Self::Pieces(seed) = self { u32::from(seed) + 1 } else { 0 };
         std::iter::from_fn(move || {
             let length = match self {
                 Self::Whole => rest.len(),

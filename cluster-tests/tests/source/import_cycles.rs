@@ -39,7 +39,8 @@ fn module_of(path: &str) -> ItemPath {
 /// Returns the text without comments and without items that are built only for tests.
 fn code(text: &str) -> String {
     let indentation = |line: &str| line.len() - line.trim_start().len();
-    let (mut code, mut lines) = (String::new(), text.lines());
+    let mut code = String::new();
+    let mut lines = text.lines();
     while let Some(line) = lines.next() {
         if ["#[cfg(test)]", "#[cfg(any(test"].iter().any(|start| line.trim_start().starts_with(start)) {
             lines.find(|end| indentation(end) == indentation(line) && end.ends_with([';', ',', '}']));
@@ -74,7 +75,9 @@ fn tokens(mut code: &str) -> Vec<&str> {
 
 /// Returns the paths of a `use` declaration.
 fn declared<'a>(declaration: &[&'a str], is_public: bool) -> Vec<UsedPath<'a>> {
-    let (mut path, mut braces, mut found) = (Vec::new(), vec![0], Vec::new());
+    let mut path = Vec::new();
+    let mut braces = vec![0];
+    let mut found = Vec::new();
     for token in declaration {
         match *token {
             "::" => {}
@@ -158,7 +161,9 @@ fn siblings(first: &str, second: &str) -> Option<[String; 2]> {
 }
 
 fn imports(sources: &[(String, String)]) -> Imports {
-    let (mut files, mut exports, mut used) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    let mut files = BTreeMap::new();
+    let mut exports = BTreeMap::new();
+    let mut used = Vec::new();
     for (file, text) in sources.iter().filter(|(file, _)| !is_for_tests(file)) {
         let module = module_of(file);
         for path in used_paths(&code(text)) {
@@ -189,7 +194,8 @@ fn imports(sources: &[(String, String)]) -> Imports {
 
 /// Returns the files that a file imports, directly or through others.
 fn reachable<'a>(imports: &'a Imports, file: &'a String) -> BTreeSet<&'a String> {
-    let (mut found, mut open) = (BTreeSet::new(), vec![file]);
+    let mut found = BTreeSet::new();
+    let mut open = vec![file];
     while let Some(file) = open.pop() {
         let next = imports.get(file).into_iter().flat_map(BTreeMap::keys);
         open.extend(next.filter(|next| found.insert(*next)));

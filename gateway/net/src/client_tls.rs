@@ -116,7 +116,9 @@ mod tests {
     #[tokio::test]
     async fn later_verification_needs_key_of_certificate() {
         let new = || rcgen::generate_simple_self_signed(["mx.example".to_owned()]).expect("a certificate");
-        let (own, other, provider) = (new(), new(), crate::crypto_provider());
+        let own = new();
+        let other = new();
+        let provider = crate::crypto_provider();
         for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
             for (key, is_accepted) in [(&own.signing_key, true), (&other.signing_key, false)] {
                 let key = rustls_pki_types::PrivatePkcs8KeyDer::from(key.serialize_der());

@@ -155,7 +155,8 @@ impl Connection {
     pub async fn write(&mut self, output: &[u8], timeout: Duration) -> io::Result<()> {
         let Some(deflate) = &mut self.deflate else { return self.stream.write_all_of(output, timeout).await };
         let writing = async {
-            let (mut rest, mut is_complete) = (output, output.is_empty());
+            let mut rest = output;
+            let mut is_complete = output.is_empty();
             while let Some(compressed) = deflate.deflate(&mut rest, &mut is_complete)? {
                 self.stream.write_all_of(&compressed, timeout).await?;
             }

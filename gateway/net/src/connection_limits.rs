@@ -352,16 +352,16 @@ mod tests {
     #[test]
     fn shared_connection_limit_applies_to_all_listeners() {
         let whole = ConnectionLimits::new(3, usize::MAX);
-        let (one, other) = (
-            ConnectionLimits::new(2, 2).with_shared_total(&whole),
-            ConnectionLimits::new(2, 2).with_shared_total(&whole),
-        );
+        let one = ConnectionLimits::new(2, 2).with_shared_total(&whole);
+        let other = ConnectionLimits::new(2, 2).with_shared_total(&whole);
         let busy = |limits: &ConnectionLimits| {
             let permit = limits.acquire(ip("192.0.2.1")).expect("free");
             permit.eviction().set_protected(true);
             permit
         };
-        let (first, _second, _third) = (busy(&one), busy(&one), busy(&other));
+        let first = busy(&one);
+        let _second = busy(&one);
+        let _third = busy(&other);
         assert!(other.acquire(ip("192.0.2.2")).is_none(), "all three connections are in use");
         assert_eq!(
             (other.open_connections(), whole.open_connections()),
@@ -388,7 +388,8 @@ mod tests {
 
     #[test]
     fn login_moves_connection_from_source_to_account() {
-        let (permits, office) = (ConnectionLimits::new(1000, 5), ip("192.0.2.1"));
+        let permits = ConnectionLimits::new(1000, 5);
+        let office = ip("192.0.2.1");
         let log_in =
             |account| permits.acquire(office).filter(|one| one.count_for_account(AccountId(account)));
         let many: Vec<_> = (0..50).map(|account| log_in(account).expect("counts for its account")).collect();

@@ -37,7 +37,8 @@ impl Deflate {
     pub(super) fn inflate(&mut self, input: &mut BytesMut) -> io::Result<usize> {
         while self.has_more || !self.received.is_empty() {
             let mut step = [0; STEP_OCTETS];
-            let (taken, given) = (self.inflate.total_in(), self.inflate.total_out());
+            let taken = self.inflate.total_in();
+            let given = self.inflate.total_out();
             let status = self.inflate.decompress(&self.received, &mut step, FlushDecompress::Sync);
             let status = status.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
             let taken = (self.inflate.total_in() - taken) as usize;
@@ -71,7 +72,8 @@ impl Deflate {
             return Ok(None);
         }
         let compress = self.compress.get_or_insert_with(|| Compress::new(Compression::fast(), false));
-        let (mut out, before) = (Vec::with_capacity(STEP_OCTETS), compress.total_in());
+        let mut out = Vec::with_capacity(STEP_OCTETS);
+        let before = compress.total_in();
         compress.compress_vec(rest, &mut out, FlushCompress::Sync).map_err(io::Error::other)?;
         *rest = &rest[(compress.total_in() - before) as usize..];
         // A full buffer means that the flush has not ended yet.
@@ -87,7 +89,9 @@ mod tests {
     use super::*;
 
     fn compressed(sender: &mut Deflate, text: &[u8]) -> Vec<u8> {
-        let (mut rest, mut is_complete, mut all) = (text, false, Vec::new());
+        let mut rest = text;
+        let mut is_complete = false;
+        let mut all = Vec::new();
         while let Some(part) = sender.deflate(&mut rest, &mut is_complete).expect("compresses") {
             all.extend(part);
         }
@@ -99,7 +103,8 @@ mod tests {
         fn flushed_text_arrives_whole(
             texts in prop::collection::vec((0usize..60_000, any::<u8>(), any::<bool>()), 1..5), piece in 1usize..5_000
         ) {
-            let (mut sender, mut receiver) = (Deflate::new(BytesMut::new()), Deflate::new(BytesMut::new()));
+            let mut sender = Deflate::new(BytesMut::new());
+            let mut receiver = Deflate::new(BytesMut::new());
             for (length, seed, rests) in texts {
                 let text: Vec<u8> = (0..length).map(|at| (at * at / 7 * usize::from(seed)) as u8).collect();
                 let mut input = BytesMut::new();

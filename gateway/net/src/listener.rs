@@ -127,7 +127,8 @@ impl Listener {
         H: Fn(Connection) -> F + Send + Sync + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        let (mode, handler) = (self.admission.mode.clone(), Arc::clone(handler));
+        let mode = self.admission.mode.clone();
+        let handler = Arc::clone(handler);
         drain.spawn(async move {
             let mut connection = match accepted {
                 Accepted::Client(connection) => connection,

@@ -42,7 +42,8 @@ mod tests {
 
     #[test]
     fn suppressed_log_lines_are_counted() {
-        let (occasion, now) = (LogRateLimit::new(Duration::from_secs(60)), Instant::now());
+        let occasion = LogRateLimit::new(Duration::from_secs(60));
+        let now = Instant::now();
         let after = |seconds| now + Duration::from_secs(seconds);
         assert_eq!(occasion.allow(now), Some(0));
         assert_eq!((occasion.allow(after(1)), occasion.allow(after(59))), (None, None));

@@ -22,7 +22,8 @@ struct Authority {
 
 fn authority() -> Authority {
     let made = rcgen::generate_simple_self_signed(vec!["mail.example".to_owned()]).expect("self-signed");
-    let (chain, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let chain = made.cert.pem();
+    let key = made.signing_key.serialize_pem();
     let tls = ServerTls::from_pem(chain.as_bytes(), key.as_bytes()).expect("valid");
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(chain.as_bytes()).expect("PEM")).expect("a root");
@@ -65,7 +66,8 @@ fn serve(mode: TlsMode, permits: ConnectionLimits, tls: &ServerTls) -> (SocketAd
 }
 
 fn serve_on((listener, address): (Listener, SocketAddr), tls: &ServerTls) -> (SocketAddr, Drain) {
-    let (drain, tls) = (Drain::new(), tls.clone());
+    let drain = Drain::new();
+    let tls = tls.clone();
     tokio::spawn(listener.serve(drain.clone(), move |connection| echo(connection, tls.clone())));
     (address, drain)
 }

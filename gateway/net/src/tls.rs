@@ -93,7 +93,8 @@ impl ServerTls {
     /// of loading it. If a pair is not valid, the certificate that was last loaded from it stays in use. This
     /// call may block on file I/O.
     pub fn refresh(&self) -> Vec<LoadedFiles> {
-        let (provider, mut sources) = (crypto_provider(), self.sources.lock());
+        let provider = crypto_provider();
+        let mut sources = self.sources.lock();
         let refresh = |pair: &mut WatchedPair| Some((pair.files.clone(), pair.refresh(&provider)?));
         let changed: Vec<LoadedFiles> = sources.pairs.iter_mut().filter_map(refresh).collect();
         if changed.iter().any(|(_, outcome)| outcome.is_ok()) {
@@ -214,7 +215,8 @@ mod tests {
         let made =
             rcgen::generate_simple_self_signed(vec!["issued.example".to_owned()]).expect("self-signed");
         let key = certified_key(made.cert.pem().as_bytes(), made.signing_key.serialize_pem().as_bytes());
-        let (key, issued) = (key.expect("valid"), made.cert.der().to_vec());
+        let key = key.expect("valid");
+        let issued = made.cert.der().to_vec();
         let both = |replace_default| IssuedCertificates { keys: vec![key.clone()], replace_default };
         tls.use_issued(both(true));
         assert_eq!(served(), [issued.clone(), files[1].clone()]);

@@ -74,7 +74,8 @@ impl Generation {
     }
 
     fn new(identity: Identity, bucket: Bucket, folders: [ReplicaFolder; 2], stated: StatedData) -> Self {
-        let (is_compared, is_outdated) = (AtomicBool::new(false), watch::Sender::new(false));
+        let is_compared = AtomicBool::new(false);
+        let is_outdated = watch::Sender::new(false);
         let created = folders.iter().filter(|folder| !folder.exists()).map(ReplicaFolder::old_copy).collect();
         Self { identity, bucket, folders, created, stated, is_compared, is_outdated }
     }

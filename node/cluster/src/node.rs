@@ -69,7 +69,7 @@ pub struct ClusterNode {
     pub(super) standby: Option<Arc<Standby>>,
     /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
     pub(super) generation: Option<Arc<Generation>>,
-    pub(super) health: Readiness,
+    pub(super) readiness: Readiness,
     /// Tracks which data formats all nodes can read.
     formats: CommonFormat,
     drain: Drain,
@@ -77,8 +77,8 @@ pub struct ClusterNode {
 
 impl ClusterNode {
     /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. Reports in
-    /// `health` what the node is waiting for.
-    pub async fn start(config: &Config, health: Readiness) -> anyhow::Result<Arc<Self>> {
+    /// `readiness` what the node is waiting for.
+    pub async fn start(config: &Config, readiness: Readiness) -> anyhow::Result<Arc<Self>> {
         let data = &config.server.data;
         let folder = ClusterFolder::below(data);
         let Some(credentials) = folder.credentials_at(Timestamp::now())? else {
@@ -88,7 +88,8 @@ impl ClusterNode {
         };
         let key = cluster_key::load(&data.join("cluster.key")).context("reading the cluster key")?;
         let identity = credentials.facts.identity;
-        let (live, peers) = (CurrentCertificate::new(credentials), NodeTable::new(folder.members()?));
+        let live = CurrentCertificate::new(credentials);
+        let peers = NodeTable::new(folder.members()?);
         let incarnation = Incarnation::random();
         let address = config.cluster.address.clone().context("cluster.address is not set")?;
         let caller = RpcClient::new(live.clone(), peers.clone(), incarnation).called_at(address.clone());
@@ -136,7 +137,7 @@ impl ClusterNode {
             mail,
             standby,
             generation,
-            health,
+            readiness,
             formats,
             drain: Drain::new(),
         };
@@ -200,14 +201,14 @@ impl ClusterNode {
         // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
         // old copy would count as ready until the first check of `watch_groups`.
         let health = ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() };
-        self.health.set_cluster_health(health);
+        self.readiness.set_cluster_health(health);
         Ok(())
     }
 
     /// Waits until the group can be read, and logs at intervals that it is still waiting.
     async fn await_answer(&self, group: &Arc<Group>) {
         let reason = old_copies::obstacle(group).unwrap_or_else(|| no_quorum(group.name()));
-        self.health.set_startup_phase(reason);
+        self.readiness.set_startup_phase(reason);
         let mut told = tokio::time::Instant::now();
         while !is_available(group).await {
             if told.elapsed() >= WAITING_LOG_INTERVAL {

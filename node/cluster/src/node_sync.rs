@@ -91,7 +91,8 @@ impl NodeSync {
         let members = NodeList::of(nodes, primary_region);
         self.formats.set_listed(current(nodes).map(|node| node.data_format));
         if self.peers.replace(members.clone()) {
-            let (nodes, removed) = (members.addresses.len(), members.removed.len());
+            let nodes = members.addresses.len();
+            let removed = members.removed.len();
             tracing::info!(nodes, removed, "the node list has changed");
             if members.removed.contains(&self.node) {
                 tracing::error!("this node was removed from the cluster");

@@ -219,7 +219,8 @@ impl NodeTable {
 
     /// Waits until this node is known to have been removed. `own` is this node's number.
     pub async fn wait_for_removal(&self, own: NodeId) {
-        let (mut reports, mut members) = (self.0.removed_by.subscribe(), self.0.members.subscribe());
+        let mut reports = self.0.removed_by.subscribe();
+        let mut members = self.0.members.subscribe();
         // Neither branch can fail, because `self` owns the senders.
         tokio::select! {
             _ = reports.wait_for(Option::is_some) => {}
@@ -276,7 +277,8 @@ mod tests {
 
     #[test]
     fn unlisted_node_is_called_until_list_is_complete() {
-        let (node, address) = (NodeId(4), "new:1".parse::<NodeAddress>().expect("an address"));
+        let node = NodeId(4);
+        let address = "new:1".parse::<NodeAddress>().expect("an address");
         let peers = NodeTable::default();
         assert!(!peers.report_address(node, address.clone()));
         assert!(peers.address(node) == Some(address.clone()) && !peers.knows(node));

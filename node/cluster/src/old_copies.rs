@@ -45,7 +45,8 @@ pub(super) async fn rejoin(group: &Group) {
     if !is_replaced(group) {
         return;
     }
-    let (folder, place) = (ReplicaFolder::of(config), former_place(config).await);
+    let folder = ReplicaFolder::of(config);
+    let place = former_place(config).await;
     let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
     loop {
         let added = match place {

@@ -199,7 +199,8 @@ mod tests {
     proptest! {
         #[test]
         fn propagation_messages_round_trip(version: u64, known: bool) {
-            let (question, answer) = (Question(version), Answer(known.then_some(version)));
+            let question = Question(version);
+            let answer = Answer(known.then_some(version));
             prop_assert_eq!(Question::read(&question.write()), Some(question));
             prop_assert_eq!(Answer::read(&answer.write()), Some(answer));
         }

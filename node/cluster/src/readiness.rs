@@ -45,7 +45,9 @@ struct Inner {
 
 impl Default for Inner {
     fn default() -> Self {
-        let (phase, cluster, commits) = (Mutex::default(), Mutex::default(), OnceLock::new());
+        let phase = Mutex::default();
+        let cluster = Mutex::default();
+        let commits = OnceLock::new();
         Self { phase, cluster, commits, is_mx_open: watch::Sender::new(true) }
     }
 }
@@ -202,24 +204,24 @@ mod tests {
 
     #[test]
     fn obstacle_names_phase_then_cluster() {
-        let health = Readiness::default();
-        assert_eq!(health.obstacle().as_deref(), Some("starting"));
-        health.set_startup_phase(no_quorum("mail"));
-        assert_eq!(health.obstacle().as_deref(), Some("waiting for a quorum of the Raft group mail"));
-        assert!(health.log_change(true), "startup must not be logged as a storage outage");
-        health.serving();
-        health.set_startup_phase("too late");
-        assert!(health.is_ready());
+        let readiness = Readiness::default();
+        assert_eq!(readiness.obstacle().as_deref(), Some("starting"));
+        readiness.set_startup_phase(no_quorum("mail"));
+        assert_eq!(readiness.obstacle().as_deref(), Some("waiting for a quorum of the Raft group mail"));
+        assert!(readiness.log_change(true), "startup must not be logged as a storage outage");
+        readiness.serving();
+        readiness.set_startup_phase("too late");
+        assert!(readiness.is_ready());
         let silent = ClusterHealth { disk_silence: Duration::from_secs(31), ..ClusterHealth::default() };
-        health.set_cluster_health(silent.clone());
-        assert_eq!(health.obstacle().as_deref(), Some("the disk has confirmed no write for 31 seconds"));
-        health.set_cluster_health(ClusterHealth { is_removed: true, ..silent });
-        assert_eq!(health.obstacle().as_deref(), Some("removed from the cluster"));
-        assert!(!health.log_change(true));
-        health.set_cluster_health(ClusterHealth::default());
-        assert!(health.is_ready());
-        health.shutting_down();
-        assert_eq!(health.obstacle().as_deref(), Some("shutting down"));
+        readiness.set_cluster_health(silent.clone());
+        assert_eq!(readiness.obstacle().as_deref(), Some("the disk has confirmed no write for 31 seconds"));
+        readiness.set_cluster_health(ClusterHealth { is_removed: true, ..silent });
+        assert_eq!(readiness.obstacle().as_deref(), Some("removed from the cluster"));
+        assert!(!readiness.log_change(true));
+        readiness.set_cluster_health(ClusterHealth::default());
+        assert!(readiness.is_ready());
+        readiness.shutting_down();
+        assert_eq!(readiness.obstacle().as_deref(), Some("shutting down"));
     }
 
     #[test]

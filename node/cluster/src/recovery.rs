@@ -151,7 +151,8 @@ pub fn use_own_bodies(config: &Config) -> anyhow::Result<bool> {
 pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     let (folder, credentials) = folder_of_node(config)?;
     let client = tls::join_client_config(public_key_fingerprint(&credentials.authority)?)?;
-    let (members, own) = (folder.members()?, credentials.facts.identity.node);
+    let members = folder.members()?;
+    let own = credentials.facts.identity.node;
     let others = members.addresses.iter().filter(|(other, _)| **other != own);
     let asked = others
         .map(|(_, address)| async { is_running(address, client.clone()).await.then(|| address.to_string()) });

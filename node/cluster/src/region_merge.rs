@@ -81,9 +81,12 @@ impl RegionMerge {
         let bucket = body_storage::open_former(config, data).await?;
         let key = cluster.registrar().cluster_key().clone();
         let former = FormerPrimary::open(node.databases.clone(), bucket, key, &stores.mail).await?;
-        let (database, mail, bodies) = (&stores.mail_db, &stores.mail, &stores.bodies);
+        let database = &stores.mail_db;
+        let mail = &stores.mail;
+        let bodies = &stores.bodies;
         let merge = AccountMerge { former: &former, database, mail, bodies, is_dry_run, progress };
-        let (mut report, mut last) = (MergeReport::default(), None);
+        let mut report = MergeReport::default();
+        let mut last = None;
         loop {
             let accounts = former.directory.accounts_by_id(last, CLEANUP_BATCH).await?;
             let Some(account) = accounts.last() else { break };

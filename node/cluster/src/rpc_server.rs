@@ -205,7 +205,8 @@ async fn report_disconnects(
             () = drain.started() => None,
         };
         let Some(node) = node else { return };
-        let (twins, answers) = (twins.clone(), answers.clone());
+        let twins = twins.clone();
+        let answers = answers.clone();
         tokio::spawn(async move {
             let is_missed = async {
                 tokio::time::sleep(DISCONNECT_GRACE).await;

@@ -95,7 +95,8 @@ impl Standby {
                 }
                 None => None,
             };
-        let (bucket, compared) = (own.unwrap_or(shared), Mutex::default());
+        let bucket = own.unwrap_or(shared);
+        let compared = Mutex::default();
         Ok(Self { node: identity.node, mail, database, compared, bodies, bucket, opened_in })
     }
 
@@ -118,7 +119,8 @@ impl Standby {
 
     /// Tells the backup nodes at intervals which of their messages would survive a promotion of this node.
     async fn confirm_hand_overs(&self) {
-        let (said, node) = (LogRateLimit::new(WAITING_LOG_INTERVAL), self.node.0);
+        let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
+        let node = self.node.0;
         let records = self.bodies.as_ref().map(|bodies| &bodies.records);
         loop {
             let begun = Instant::now();

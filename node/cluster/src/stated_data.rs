@@ -77,7 +77,8 @@ mod tests {
 
     #[test]
     fn other_node_remembers_highest_generation() {
-        let (one, other) = (StatedData::default(), StatedData::default());
+        let one = StatedData::default();
+        let other = StatedData::default();
         one.set_generation(7);
         one.set_incarnation("mail", 70);
         other.heard(NodeId(1), one.statement_to(NodeId(2)));

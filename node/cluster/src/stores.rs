@@ -117,7 +117,8 @@ impl Metadata {
     pub async fn open(config: &Config, cluster: Option<&Arc<ClusterNode>>) -> anyhow::Result<Self> {
         if let Some(cluster) = cluster {
             cluster.wait_for_quorum().await.context("connecting to the cluster")?;
-            let (database, config) = (cluster.mail_database(), cluster.config_database());
+            let database = cluster.mail_database();
+            let config = cluster.config_database();
             let cluster_key = cluster.registrar().cluster_key().clone();
             let node = Some(cluster.identity());
             return Ok(Self { database, config, cluster_key, sole_node: false, node });

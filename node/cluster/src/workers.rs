@@ -28,21 +28,26 @@ const FRONTENDS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 impl ClusterNode {
     /// Starts the background tasks, which run until `stop` is cancelled.
     pub fn spawn_workers(self: &Arc<Self>, tasks: &TaskTracker, stop: &CancellationToken) {
-        let (roster, folder) = (self.registrar.roster().clone(), self.folder.clone());
+        let roster = self.registrar.roster().clone();
+        let folder = self.folder.clone();
         let lifetime = certificate_lifetime(self.site.is_frontend);
         let renewal = Renewal { roster, live: self.live.clone(), folder, lifetime };
         tasks.spawn(renewal.run(stop.clone()));
         // Subscribes before the node list sync starts, so that no change is missed.
-        let (membership, token, changes) = (self.clone(), stop.clone(), self.peers.subscribe());
+        let membership = self.clone();
+        let token = stop.clone();
+        let changes = self.peers.subscribe();
         tasks.spawn(async move { token.run_until_cancelled(membership.watch_peers(changes)).await });
         tasks.spawn(self.follower().run(stop.clone()));
-        let (membership, token) = (self.clone(), stop.clone());
+        let membership = self.clone();
+        let token = stop.clone();
         tasks.spawn(async move { token.run_until_cancelled(membership.watch_groups()).await });
         if let Some(generation) = self.generation.clone() {
             let token = stop.clone();
             tasks.spawn(async move { generation.keep_raising(token).await });
         }
-        let (membership, token) = (self.clone(), stop.clone());
+        let membership = self.clone();
+        let token = stop.clone();
         tasks.spawn(async move { token.run_until_cancelled(membership.remove_lost_frontends()).await });
         for group in self.groups() {
             let token = stop.clone();
@@ -53,18 +58,21 @@ impl ClusterNode {
             tasks.spawn(async move { token.run_until_cancelled(standby.run()).await });
         }
         if !self.site.is_frontend {
-            let (membership, token) = (self.clone(), stop.clone());
+            let membership = self.clone();
+            let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(membership.register_standby()).await });
         }
         if !self.voters.is_empty() {
-            let (membership, token) = (self.clone(), stop.clone());
+            let membership = self.clone();
+            let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(membership.keep_voters()).await });
         }
     }
 
     /// Tells the backup nodes whether they must keep their mail for this node.
     async fn register_standby(&self) {
-        let (metadata, node) = (self.mail_database(), self.identity.node.0);
+        let metadata = self.mail_database();
+        let node = self.identity.node.0;
         while let Err(error) = standby::register(&metadata, node, self.is_standby()).await {
             tracing::debug!(%error, "cannot record whether this node is a standby, trying again later");
             tokio::time::sleep(STANDBY_CHECK_INTERVAL).await;
@@ -139,7 +147,7 @@ impl ClusterNode {
                     }
                 }
             }
-            self.health.set_cluster_health(health);
+            self.readiness.set_cluster_health(health);
             tokio::time::sleep(STORES_CHECK_INTERVAL).await;
         }
     }

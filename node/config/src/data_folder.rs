@@ -57,7 +57,8 @@ mod tests {
     fn data_folder_is_private_even_if_preexisting() {
         let above = tempfile::tempdir().expect("a folder");
         let mode = |path: &Path| fs::metadata(path).expect("there").mode() & 0o777;
-        let (new, old) = (above.path().join("a/new"), above.path().join("old"));
+        let new = above.path().join("a/new");
+        let old = above.path().join("old");
         fs::create_dir(&old).expect("made");
         fs::set_permissions(&old, fs::Permissions::from_mode(0o755)).expect("changed");
         for folder in [new, old] {

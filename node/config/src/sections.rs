@@ -213,7 +213,8 @@ pub struct ImapSection {
 
 impl Default for ImapSection {
     fn default() -> Self {
-        let (imap, imaps) = (any_address(143), any_address(993));
+        let imap = any_address(143);
+        let imaps = any_address(993);
         Self { imap, imaps, connections: 50_000, connections_per_source: 500 }
     }
 }
@@ -234,7 +235,8 @@ pub struct Pop3Section {
 
 impl Default for Pop3Section {
     fn default() -> Self {
-        let (pop3, pop3s) = (any_address(110), any_address(995));
+        let pop3 = any_address(110);
+        let pop3s = any_address(995);
         Self { pop3, pop3s, connections: 5_000, connections_per_source: 100 }
     }
 }

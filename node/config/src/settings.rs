@@ -119,7 +119,10 @@ impl Config {
     /// `public`. The returned port can differ from the listen port, because a load balancer may map one to
     /// the other.
     pub fn mail_services(&self) -> Vec<(&'static str, u16)> {
-        let (smtp, imap, pop3, public) = (&self.smtp, &self.imap, &self.pop3, &self.public);
+        let smtp = &self.smtp;
+        let imap = &self.imap;
+        let pop3 = &self.pop3;
+        let public = &self.public;
         let services = [
             ("submissions", public.submissions_port, &smtp.submissions),
             ("submission", 587, &smtp.submission),

@@ -350,7 +350,8 @@ fn idle_timeout_below_rfc_minimum_causes_warning() {
 
 #[test]
 fn bodies_outside_data_folder_are_kept_for_30_days() {
-    let (hour, month) = (3600, 30 * 24 * 3600);
+    let hour = 3600;
+    let month = 30 * 24 * 3600;
     let cluster = "[metadata]\nengine = \"raft\"\n[cluster]\nlisten = [\"[::]:1\"]\naddress = \"a:1\"\n";
     let bucket = "store = \"s3\"\nbucket = \"mail\"\nregion = \"r\"\n";
     for (before, bodies, expected) in [

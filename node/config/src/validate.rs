@@ -59,8 +59,13 @@ fn numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
 
 /// Returns the name, value and allowed range of each numeric setting that is present in every configuration.
 fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
-    let (smtp, imap, pop3) = (&config.smtp, &config.imap, &config.pop3);
-    let (login, queue, bodies, limits) = (&config.login, &config.queue, &config.bodies, &config.limits);
+    let smtp = &config.smtp;
+    let imap = &config.imap;
+    let pop3 = &config.pop3;
+    let login = &config.login;
+    let queue = &config.queue;
+    let bodies = &config.bodies;
+    let limits = &config.limits;
     let connections = 1..=1_000_000;
     vec![
         ("server.shutdown_grace_seconds", config.server.shutdown_grace_seconds, 0..=3600),
@@ -230,7 +235,8 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
         (None, Some(_)) => wrong.push(("tls.key", "set tls.certificate too".into())),
         _ => {}
     }
-    let (message, budget) = (config.smtp.message_octets, config.limits.session_octets as u64);
+    let message = config.smtp.message_octets;
+    let budget = config.limits.session_octets as u64;
     if message > budget / 2 {
         let text = format!("{message} is more than half of limits.session_octets");
         wrong.push(("smtp.message_octets", text));

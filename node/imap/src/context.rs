@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use sterna_gateway_checks::filters::learning::Teacher;
+use sterna_gateway_checks::filters::learning::FilterTrainer;
 use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Drain, ServerTls};
@@ -35,7 +35,7 @@ pub struct ImapContext {
     pub config: ImapConfig,
     /// Receives the messages that users move to and from Junk; `None` unless spam filters learn from these
     /// moves.
-    pub teacher: Option<Teacher>,
+    pub trainer: Option<FilterTrainer>,
     /// Tracks which messages have not yet been reported as `\Recent` to an IMAP4rev1 session.
     pub recent: RecentMarks,
     /// Cache of the values by which SEARCH, SORT and THREAD compare messages.

@@ -108,7 +108,7 @@ impl Node {
             budget,
             drain,
             config,
-            teacher: None,
+            trainer: None,
             recent,
             columns: Default::default(),
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_checks::filters::learning::Teacher;
+use sterna_gateway_checks::filters::learning::FilterTrainer;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::Drain;
@@ -63,7 +63,7 @@ pub struct JmapServices {
     pub drain: Drain,
     /// Receives the messages that users move to and from Junk; `None` unless spam filters learn from these
     /// moves.
-    pub teacher: Option<Teacher>,
+    pub trainer: Option<FilterTrainer>,
     /// The node's cache of the header fields that searches compare.
     pub columns: ColumnCache,
     /// Sends messages.

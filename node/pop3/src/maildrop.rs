@@ -59,7 +59,8 @@ impl Maildrop {
 
     /// Formats the number and total size of the remaining messages for a reply.
     pub fn summary(&self) -> impl std::fmt::Display + use<> {
-        let (messages, octets) = (self.remaining, self.remaining_octets);
+        let messages = self.remaining;
+        let octets = self.remaining_octets;
         let plural = if messages == 1 { "" } else { "s" };
         std::fmt::from_fn(move |f| write!(f, "{messages} message{plural} ({octets} octets)"))
     }
@@ -81,7 +82,8 @@ impl Maildrop {
 
     /// Formats the unique-id for UIDL (RFC 1939 §7) from UIDVALIDITY and UID. This pair is never reused.
     pub fn unique_id(&self, entry: &Entry) -> impl std::fmt::Display + use<> {
-        let (uid_validity, uid) = (self.uid_validity, entry.uid);
+        let uid_validity = self.uid_validity;
+        let uid = entry.uid;
         std::fmt::from_fn(move |f| write!(f, "{uid_validity}.{uid}"))
     }
 

@@ -23,36 +23,36 @@ use super::context::NodeContext;
 /// the primary region.
 pub(super) fn api_state(
     config: &Config,
-    runtime: &NodeContext,
+    context: &NodeContext,
     backup: Option<BackupMx>,
     jmap: Arc<JmapContext>,
 ) -> anyhow::Result<Arc<ApiState>> {
-    let directory = runtime.stores.directory.clone();
+    let directory = context.stores.directory.clone();
     let is_primary = backup.is_none();
-    let region = RegionState { cluster: runtime.cluster.clone(), backup, directory };
-    let merge = runtime
+    let region = RegionState { cluster: context.cluster.clone(), backup, directory };
+    let merge = context
         .cluster
         .clone()
         .filter(|_| is_primary)
-        .map(|cluster| RegionMerge::new(config, runtime.stores.clone(), cluster, runtime.trace.clone()));
+        .map(|cluster| RegionMerge::new(config, context.stores.clone(), cluster, context.trace.clone()));
     Ok(ApiState::new(ApiServices {
-        directory: runtime.stores.directory.clone(),
+        directory: context.stores.directory.clone(),
         jmap: Some(jmap),
-        mail: runtime.stores.mail.clone(),
-        queue: runtime.stores.queue.clone(),
-        trace: TraceStore::new(runtime.stores.mail_db.clone()),
-        reports: ReportStore::new(runtime.stores.mail_db.clone()),
-        audit: config.audit.is_on().then(|| TraceStore::audit(runtime.stores.mail_db.clone())),
-        recorder: runtime.trace.clone(),
-        bodies: runtime.stores.bodies.clone(),
-        backups: runtime.backups.clone(),
+        mail: context.stores.mail.clone(),
+        queue: context.stores.queue.clone(),
+        trace: TraceStore::new(context.stores.mail_db.clone()),
+        reports: ReportStore::new(context.stores.mail_db.clone()),
+        audit: config.audit.is_on().then(|| TraceStore::audit(context.stores.mail_db.clone())),
+        recorder: context.trace.clone(),
+        bodies: context.stores.bodies.clone(),
+        backups: context.backups.clone(),
         merge,
-        budget: runtime.budget.clone(),
+        budget: context.budget.clone(),
         message_octets: config.smtp.message_octets,
-        authenticator: runtime.authenticator.clone(),
-        cluster: runtime.cluster.clone(),
+        authenticator: context.authenticator.clone(),
+        cluster: context.cluster.clone(),
         region,
-        readiness: runtime.health.clone(),
+        readiness: context.readiness.clone(),
         host_name: config.host_name(),
         public_names: config.public_names(),
         public_addresses: config.outbound.public_addresses.clone(),
@@ -63,32 +63,32 @@ pub(super) fn api_state(
         has_client_setup: !config.public.https.is_empty(),
         client_setup: ClientSetup {
             servers: config.public.mail_servers(&config.public_names()),
-            tls: Some(runtime.tls.clone()),
+            tls: Some(context.tls.clone()),
         },
         calendar_host: config.public.calendar_host.clone(),
-        doctor: doctor(config, runtime),
+        doctor: doctor(config, context),
         trusted_networks: config.login.trusted_networks.clone(),
         password_characters: config.login.password_characters,
         token: admin_token(config)?,
     }))
 }
 
-fn doctor(config: &Config, runtime: &NodeContext) -> Arc<Doctor> {
+fn doctor(config: &Config, context: &NodeContext) -> Arc<Doctor> {
     let mut settings = CheckSettings::of(config);
-    settings.tls = Some(runtime.tls.clone());
-    let node = runtime.cluster.as_ref().map(|cluster| cluster.identity().node.0);
+    settings.tls = Some(context.tls.clone());
+    let node = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
     let is_alone = config.metadata.engine == MetadataEngine::Local;
-    Doctor::new(DoctorStore::new(runtime.stores.mail_db.clone()), settings, node, is_alone)
+    Doctor::new(DoctorStore::new(context.stores.mail_db.clone()), settings, node, is_alone)
 }
 
 /// Starts the daily run of the `sterna doctor` checks, which use the state of the admin API. In a backup
 /// region the checks do not run, because the primary region runs them.
-pub(super) fn spawn_doctor(config: &Config, runtime: &NodeContext, admin: &Arc<ApiState>) {
-    if admin.region.backup.is_some() {
+pub(super) fn spawn_doctor(config: &Config, context: &NodeContext, state: &Arc<ApiState>) {
+    if state.region.backup.is_some() {
         return;
     }
     let hour = config.doctor.daily.then_some(config.doctor.hour);
-    runtime.drain.spawn_until_shutdown(Box::pin(run_daily(admin.doctor.clone(), admin.clone(), hour)));
+    context.drain.spawn_until_shutdown(Box::pin(run_daily(state.doctor.clone(), state.clone(), hour)));
 }
 
 /// Reads the admin token, or creates one.

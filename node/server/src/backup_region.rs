@@ -84,7 +84,8 @@ impl BackupRegion {
         let store = open_store(config, cluster).await.context("opening the holding store")?;
         let trace = config.trace.recorder();
         let primary = Primary::new(trace, cluster.standbys());
-        let (budget, drain) = (sessions.budget.clone(), sessions.drain.clone());
+        let budget = sessions.budget.clone();
+        let drain = sessions.drain.clone();
         let mx = BackupMx::new(store, primary.clone(), budget, drain.clone());
         let quotas = QuotaSource::Primary(primary);
         let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
@@ -92,17 +93,19 @@ impl BackupRegion {
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let rates = RateLimits::new(&config.policy.messages_per_hour);
         // No data for reports is recorded here, because the store for such data is in the primary region.
-        let (acceptor, observer) = (Acceptor::Backup(mx.clone()), Observer::default());
+        let acceptor = Acceptor::Backup(mx.clone());
+        let observer = Observer::default();
         let milters = Milters::new(&config.filters.milter);
         let inbound = Mx { recipients, acceptor, judge, probing, rates, observer, milters };
         let ports = services::bind_mx(config, sessions, clients, Arc::new(inbound))?;
         let connections = ports.iter().map(BoundListener::connections).collect();
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let region = Self { mx, directory, connections, tasks, stop, api: None };
         region.spawn_workers(cluster, sessions);
         listeners::serve(ports, &drain);
         drain.spawn(region.mx.clone().run(drain.clone()));
-        sessions.health.serving();
+        sessions.readiness.serving();
         tracing::info!("accepting mail for the primary region");
         Ok(Some(region))
     }
@@ -111,7 +114,8 @@ impl BackupRegion {
     /// all stores.
     pub(super) fn open_api(&mut self, parts: &BackupParts<'_>) -> anyhow::Result<()> {
         let BackupParts { config, cluster, sessions, clients } = parts;
-        let (cluster, backup) = (Some(Arc::clone(cluster)), Some(self.mx.clone()));
+        let cluster = Some(Arc::clone(cluster));
+        let backup = Some(self.mx.clone());
         let region = RegionState { cluster, backup, directory: self.directory.clone() };
         let (ports, api) = services::bind_early_api(config, sessions, clients, region)?;
         self.connections.extend(ports.iter().map(BoundListener::connections));
@@ -137,10 +141,11 @@ impl BackupRegion {
 
     fn spawn_workers(&self, cluster: &Arc<ClusterNode>, sessions: &SessionResources) {
         let store = self.mx.store();
-        let (database, stop) = (store.database().clone(), &self.stop);
+        let database = store.database().clone();
+        let stop = &self.stop;
         database.spawn_clock(&self.tasks, stop.clone());
         store.bodies().spawn_workers(&self.tasks, stop.clone());
-        let watching = sessions.health.clone().watch(database.clone());
+        let watching = sessions.readiness.clone().watch(database.clone());
         let measuring = metrics::watch_backup(self.mx.clone(), self.directory.clone(), Arc::clone(cluster));
         let trimming = trim_results(database);
         let persisting = persist_directory(self.directory.clone(), Arc::clone(cluster));

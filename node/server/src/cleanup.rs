@@ -91,7 +91,8 @@ fn warn_of(what: &str, result: Option<Result<()>>) {
 async fn trim_trace(stores: &Stores, kept: Retention) -> Result<()> {
     let expired = TraceStore::new(stores.mail_db.clone()).expire(kept).await?;
     if expired.by_size > 0 {
-        let (hours, octets) = (PERIOD_HOURS * expired.by_size, kept.octets);
+        let hours = PERIOD_HOURS * expired.by_size;
+        let octets = kept.octets;
         tracing::warn!(hours, octets, "message trace larger than trace.octets, oldest hours deleted early");
     }
     Ok(())

@@ -64,7 +64,8 @@ mod tests {
     async fn port_closes_and_opens_with_its_service() {
         let listener = bind("127.0.0.1:0".parse().expect("an address")).expect("a port");
         let address = listener.local_address().expect("bound");
-        let (is_open, drain) = (watch::Sender::new(true), Drain::new());
+        let is_open = watch::Sender::new(true);
+        let drain = Drain::new();
         let handler = |connection| async move { drop::<Connection>(connection) };
         drain.spawn(serve(listener, move || bind(address), is_open.subscribe(), drain.clone(), handler));
         let is_served = async || match TcpStream::connect(address).await {

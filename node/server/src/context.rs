@@ -27,7 +27,7 @@ pub struct SessionResources {
     /// Signals the shutdown to all sessions.
     pub drain: Drain,
     /// Readiness of the node.
-    pub health: Readiness,
+    pub readiness: Readiness,
 }
 
 /// The state that all listeners and background tasks of a node share.
@@ -51,7 +51,7 @@ pub struct NodeContext {
     /// Signals the shutdown to all sessions.
     pub drain: Drain,
     /// Readiness of the node.
-    pub health: Readiness,
+    pub readiness: Readiness,
     /// Records what happens to messages.
     pub trace: Trace,
     /// Backups; `None` in a backup region.
@@ -69,7 +69,7 @@ pub struct NodeContext {
 impl NodeContext {
     /// Returns the resources that sessions need apart from the stores.
     pub fn sessions(&self) -> SessionResources {
-        let Self { tls, budget, drain, health, .. } = self.clone();
-        SessionResources { tls, budget, drain, health }
+        let Self { tls, budget, drain, readiness, .. } = self.clone();
+        SessionResources { tls, budget, drain, readiness }
     }
 }

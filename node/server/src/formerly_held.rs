@@ -24,19 +24,20 @@ const MISSING_BODIES_TIMEOUT: Duration = Duration::from_secs(15);
 /// still in the holding store. Does nothing if there is no holding store.
 pub(super) async fn hand_over(
     config: &Config,
-    runtime: &NodeContext,
+    context: &NodeContext,
     tasks: &TaskTracker,
 ) -> anyhow::Result<()> {
-    let Some(cluster) = &runtime.cluster else { return Ok(()) };
+    let Some(cluster) = &context.cluster else { return Ok(()) };
     let folder = config.server.data.join(backup_region::FOLDER);
     if !folder.exists() {
         return Ok(());
     }
     let store = backup_region::open_store(config, cluster).await?;
-    record_ids(&store, &runtime.stores.queue).await?;
-    let (primary, drain) = (Primary::new(runtime.trace.clone(), cluster.standbys()), runtime.drain.clone());
-    let mx = BackupMx::new(store, primary, runtime.budget.clone(), drain.clone());
-    mx.primary().opened(runtime.stores.for_hand_over());
+    record_ids(&store, &context.stores.queue).await?;
+    let primary = Primary::new(context.trace.clone(), cluster.standbys());
+    let drain = context.drain.clone();
+    let mx = BackupMx::new(store, primary, context.budget.clone(), drain.clone());
+    mx.primary().opened(context.stores.for_hand_over());
     let completed = tokio::time::timeout(MISSING_BODIES_TIMEOUT, Box::pin(mx.complete_promotion())).await;
     if let Ok(Err(error)) = completed {
         tracing::warn!(%error, "cannot check the mail that is kept for the standby, retrying");

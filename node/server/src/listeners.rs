@@ -114,13 +114,17 @@ impl Ports {
         let handler = metered(self.budget.clone(), handler);
         for address in addresses {
             let (listener, address, connections) = self.open(*address, options)?;
-            let (clients, mode) = (Arc::clone(&self.clients), options.mode.clone());
-            let (permits, busy) = (connections.clone(), options.busy);
+            let clients = Arc::clone(&self.clients);
+            let mode = options.mode.clone();
+            let permits = connections.clone();
+            let busy = options.busy;
             let bind = move || {
                 let listener = Listener::bind(address, mode.clone(), permits.clone(), busy)?;
                 Ok(clients.apply(listener, address.port()))
             };
-            let (is_open, drain, handler) = (is_open.clone(), self.drain.clone(), handler.clone());
+            let is_open = is_open.clone();
+            let drain = self.drain.clone();
+            let handler = handler.clone();
             let serve = Box::pin(closable_port::serve(listener, bind, is_open, drain, handler));
             self.bound.push(BoundListener { name: options.name, address, connections, serve });
         }

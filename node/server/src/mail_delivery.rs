@@ -19,13 +19,13 @@ const HTTPS_PORT: u16 = 443;
 
 /// Creates the `MailFilter`, which runs mail filter scripts and sends this server's own messages to its
 /// users.
-pub(super) fn mail_filter(config: &Config, runtime: &NodeContext) -> MailFilter {
-    let Stores { directory, mail, .. } = runtime.stores.clone();
-    MailFilter::new(directory, mail, runtime.deliverer.clone(), config.host_name())
+pub(super) fn mail_filter(config: &Config, context: &NodeContext) -> MailFilter {
+    let Stores { directory, mail, .. } = context.stores.clone();
+    MailFilter::new(directory, mail, context.deliverer.clone(), config.host_name())
 }
 
 /// Creates the queue worker without starting it. Fails if the resolver or TLS cannot be set up.
-pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Result<Worker> {
+pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Result<Worker> {
     let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
     let outbound = Outbound::new(resolver.clone(), config.outbound.outbound_config(&config.host_name()))?;
     if config.outbound.dane {
@@ -33,21 +33,21 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
         let outbound = outbound.clone();
         // Checks now whether DANE can be used, so that a warning is logged at startup and not when the first
         // message is sent.
-        runtime.drain.spawn(async move {
+        context.drain.spawn(async move {
             outbound.follows_tlsa_records().await;
         });
     }
     if config.reports.send {
-        outbound.observe_connections(runtime.observer.clone());
+        outbound.observe_connections(context.observer.clone());
     }
     if config.outbound.mta_sts {
-        let cache = PolicyCache::new(runtime.stores.mail_db.clone());
+        let cache = PolicyCache::new(context.stores.mail_db.clone());
         outbound.follow_policies(StsPolicies::new(resolver, cache, trusting_tls(None)?, HTTPS_PORT));
     }
-    let deliverer = runtime.deliverer.clone();
-    let Stores { mail_db: database, bodies, queue, directory, .. } = runtime.stores.clone();
-    let budget = runtime.budget.clone();
-    let filter = mail_filter(config, runtime);
+    let deliverer = context.deliverer.clone();
+    let Stores { mail_db: database, bodies, queue, directory, .. } = context.stores.clone();
+    let budget = context.budget.clone();
+    let filter = mail_filter(config, context);
     let unsubscribe_url = list_pages::url(config);
     let parts = WorkerParts {
         database,
@@ -64,12 +64,12 @@ pub(super) fn queue_worker(config: &Config, runtime: &NodeContext) -> anyhow::Re
 }
 
 /// Creates the component that sends reports to other domains.
-pub(super) fn report_sender(config: &Config, runtime: &NodeContext) -> anyhow::Result<ReportSender> {
+pub(super) fn report_sender(config: &Config, context: &NodeContext) -> anyhow::Result<ReportSender> {
     Ok(ReportSender {
-        observer: runtime.observer.clone(),
-        database: runtime.stores.mail_db.clone(),
+        observer: context.observer.clone(),
+        database: context.stores.mail_db.clone(),
         resolver: Resolver::new(&config.dns.dns_config(&config.outbound))?,
-        directory: runtime.stores.directory.clone(),
-        deliverer: runtime.deliverer.clone(),
+        directory: context.stores.directory.clone(),
+        deliverer: context.deliverer.clone(),
     })
 }

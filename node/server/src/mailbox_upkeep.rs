@@ -84,8 +84,10 @@ async fn look_after(
     now: Timestamp,
     notices: Option<&MailFilter>,
 ) -> Result<()> {
-    let (mut after, mut expired) = (None, 0_usize);
-    let (mut failed, mut first_failure) = (0_u64, None);
+    let mut after = None;
+    let mut expired = 0_usize;
+    let mut failed = 0_u64;
+    let mut first_failure = None;
     let oldest = domain.trash_days.map(|days| now.minus(DAY * days));
     loop {
         let page = stores.directory.accounts(&domain.name, after.as_deref(), UPKEEP_BATCH).await?;

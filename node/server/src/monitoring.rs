@@ -22,19 +22,19 @@ pub(super) struct MonitoringPorts {
 
 impl MonitoringPorts {
     /// Opens and serves the configured ports.
-    pub(super) fn open(config: &Config, health: &Readiness) -> anyhow::Result<Self> {
+    pub(super) fn open(config: &Config, readiness: &Readiness) -> anyhow::Result<Self> {
         let drain = Drain::new();
         if config.monitoring.listen.is_empty() {
             return Ok(Self { drain, metrics: None });
         }
-        let metrics = MetricsExporter::install(health.clone())?;
+        let metrics = MetricsExporter::install(readiness.clone())?;
         drain.spawn(metrics.clone().run_upkeep());
         let options = ListenerOptions { name: "monitoring", ..admin_options() };
         let permits = ConnectionLimits::new(options.connections, options.connections_per_source);
         for address in &config.monitoring.listen {
             let (listener, address) = listen(*address, &options, &permits)?;
             tracing::info!(role = options.name, %address, "listening");
-            let handler = http::monitoring_handler(health.clone(), metrics.clone(), drain.clone());
+            let handler = http::monitoring_handler(readiness.clone(), metrics.clone(), drain.clone());
             drain.spawn(listener.serve(drain.clone(), handler));
         }
         Ok(Self { drain, metrics: Some(metrics) })

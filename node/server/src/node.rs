@@ -39,7 +39,7 @@ use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, r
 
 /// A running node.
 pub struct Node {
-    runtime: NodeContext,
+    context: NodeContext,
     /// The backup MX, if this node is in a backup region.
     backup: Option<BackupRegion>,
     workers: Workers,
@@ -82,8 +82,8 @@ impl Node {
     pub async fn start(config: &Config) -> anyhow::Result<Option<Self>> {
         core_dumps::prevent();
         let mut signals = Signals::listen()?;
-        let health = Readiness::default();
-        let monitoring = MonitoringPorts::open(config, &health)?;
+        let readiness = Readiness::default();
+        let monitoring = MonitoringPorts::open(config, &readiness)?;
         for warning in config.warnings() {
             tracing::warn!("{warning}");
         }
@@ -94,21 +94,21 @@ impl Node {
         let cluster = match config.metadata.engine {
             MetadataEngine::Local | MetadataEngine::FoundationDb => None,
             MetadataEngine::Raft => {
-                health.set_startup_phase("joining the cluster");
+                readiness.set_startup_phase("joining the cluster");
                 tokio::select! {
-                    formed = formation::start::ensure_member(config, &health) => formed?,
+                    formed = formation::start::ensure_member(config, &readiness) => formed?,
                     () = signals.end.recv() => {
                         tracing::info!("shutdown requested before this node had a cluster");
                         return Ok(None);
                     }
                 }
-                Some(ClusterNode::start(config, health.clone()).await?)
+                Some(ClusterNode::start(config, readiness.clone()).await?)
             }
         };
         let budget = Budget::new(config.limits.session_octets)
             .with_shared_sources(config.login.shared_sources.as_slice().into());
         let drain = Drain::new();
-        let sessions = SessionResources { tls, budget, drain, health };
+        let sessions = SessionResources { tls, budget, drain, readiness };
         let start = NodeStart { config, cluster, sessions, clients: Arc::new(ClientAdmission::new(config)) };
         start.run(signals, monitoring).await
     }
@@ -117,7 +117,7 @@ impl Node {
     /// after the configured delay, sessions finish their current command, background tasks stop, Raft
     /// leadership is transferred, and the stores close. SIGHUP reloads the certificates.
     pub async fn run(mut self) -> anyhow::Result<()> {
-        let cluster = self.runtime.cluster.clone();
+        let cluster = self.context.cluster.clone();
         let mut broken = std::pin::pin!(restart_required(cluster.as_ref()));
         let outcome = loop {
             tokio::select! {
@@ -126,7 +126,7 @@ impl Node {
                 _ = self.signals.hangup.recv() => self.reload_certificates().await,
             }
         };
-        self.runtime.health.shutting_down();
+        self.context.readiness.shutting_down();
         if outcome.is_ok() && !self.closing_delay.is_zero() {
             tracing::info!(
                 delay_s = self.closing_delay.as_secs(),
@@ -141,8 +141,8 @@ impl Node {
 
     /// Reads the certificate files again, and retries failed ACME orders.
     async fn reload_certificates(&self) {
-        tls_files::reload(&self.runtime.tls).await;
-        if let Some(acme) = &self.runtime.acme {
+        tls_files::reload(&self.context.tls).await;
+        if let Some(acme) = &self.context.acme {
             acme.retry();
         }
     }
@@ -150,23 +150,23 @@ impl Node {
     async fn shutdown(self) {
         tracing::info!(grace_s = self.grace.as_secs(), "shutting down");
         let finishing = async {
-            if !self.runtime.drain.shut_down(self.grace).await {
+            if !self.context.drain.shut_down(self.grace).await {
                 tracing::warn!("grace period expired, remaining sessions closed");
             }
             self.workers.shutdown().await;
         };
         tokio::select! {
             () = finishing => {}
-            () = quorum_lost(self.runtime.cluster.as_ref()) => {
+            () = quorum_lost(self.context.cluster.as_ref()) => {
                 tracing::info!("quorum lost, shutting down without waiting for sessions and workers");
             }
         }
         if let Some(backup) = self.backup {
             backup.close().await;
         }
-        match &self.runtime.cluster {
+        match &self.context.cluster {
             Some(cluster) => cluster.shutdown().await,
-            None => self.runtime.stores.mail_db.close().await,
+            None => self.context.stores.mail_db.close().await,
         }
         self.monitoring.close().await;
         tracing::info!("stopped");
@@ -199,47 +199,48 @@ impl NodeStart<'_> {
         if let Some(cluster) = &self.cluster {
             cluster.tell_progress(stores.directory.subscribe());
         }
-        let (config, clients) = (self.config, Arc::clone(&self.clients));
-        let runtime = self.node_context(stores, backup.is_some()).await?;
-        let queue_runs = mail_delivery::queue_worker(config, &runtime)?;
+        let config = self.config;
+        let clients = Arc::clone(&self.clients);
+        let context = self.node_context(stores, backup.is_some()).await?;
+        let queue_runs = mail_delivery::queue_worker(config, &context)?;
         let early = backup.as_ref().map(BackupRegion::opened);
-        let ports = services::bind(config, &runtime, &clients, early)?;
+        let ports = services::bind(config, &context, &clients, early)?;
         let mut connections: Vec<_> = ports.iter().map(BoundListener::connections).collect();
         connections.extend(backup.iter().flat_map(BackupRegion::connections));
-        monitoring.measure(config, &runtime, connections);
-        let workers = Workers::start(config, &runtime, backup.is_some());
+        monitoring.measure(config, &context, connections);
+        let workers = Workers::start(config, &context, backup.is_some());
         if backup.is_none() {
-            let opening = formerly_held::hand_over(config, &runtime, &workers.tasks);
+            let opening = formerly_held::hand_over(config, &context, &workers.tasks);
             opening.await.context("opening the holding store")?;
         }
-        listeners::serve(ports, &runtime.drain);
+        listeners::serve(ports, &context.drain);
         match &backup {
-            Some(backup) => backup.connect(&runtime.stores),
+            Some(backup) => backup.connect(&context.stores),
             // Only a node of the primary region works on the queue, so a backup region sends no delivery
             // reports.
             None => {
-                let drain = runtime.drain.clone();
-                runtime.drain.spawn(async move { queue_runs.run(drain).await });
-                let notices = mail_delivery::mail_filter(config, &runtime);
-                mailbox_upkeep::spawn(runtime.stores.clone(), notices, &workers.tasks, workers.stop.clone());
+                let drain = context.drain.clone();
+                context.drain.spawn(async move { queue_runs.run(drain).await });
+                let notices = mail_delivery::mail_filter(config, &context);
+                mailbox_upkeep::spawn(context.stores.clone(), notices, &workers.tasks, workers.stop.clone());
                 if config.reports.send {
-                    let (sender, drain) =
-                        (mail_delivery::report_sender(config, &runtime)?, runtime.drain.clone());
-                    runtime.drain.spawn(sender.run(drain));
+                    let sender = mail_delivery::report_sender(config, &context)?;
+                    let drain = context.drain.clone();
+                    context.drain.spawn(sender.run(drain));
                 }
             }
         }
-        runtime.health.serving();
+        context.readiness.serving();
         let closing_delay = Duration::from_secs(config.server.closing_delay_seconds);
         let grace = Duration::from_secs(config.server.shutdown_grace_seconds);
-        Ok(Some(Node { runtime, backup, workers, signals, monitoring, closing_delay, grace }))
+        Ok(Some(Node { context, backup, workers, signals, monitoring, closing_delay, grace }))
     }
 
     /// Creates the context that listeners and background tasks share.
     async fn node_context(self, stores: Stores, is_backup: bool) -> anyhow::Result<NodeContext> {
         let Self { config, cluster, sessions, .. } = self;
         let authenticator = Authenticator::new(stores.directory.clone(), &config.login.login_config())?;
-        let SessionResources { tls, budget, drain, health } = sessions;
+        let SessionResources { tls, budget, drain, readiness } = sessions;
         if config.login.scram {
             drain.spawn(authenticator.clone().follow_scram_keys(drain.clone()));
         }
@@ -263,7 +264,7 @@ impl NodeStart<'_> {
             budget,
             cluster,
             drain,
-            health,
+            readiness,
             trace,
             backups,
             probing,
@@ -282,7 +283,7 @@ impl NodeStart<'_> {
     /// region.
     async fn open_stores(&self, may_be_backup: bool) -> anyhow::Result<(Stores, Option<BackupRegion>)> {
         let metadata = Metadata::open(self.config, self.cluster.as_ref()).await?;
-        self.sessions.health.set_startup_phase("opening the stores");
+        self.sessions.readiness.set_startup_phase("opening the stores");
         let stores = Stores::open(self.config, metadata).await?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
         let backup = match self.backup_parts().filter(|_| may_be_backup) {
@@ -293,7 +294,7 @@ impl NodeStart<'_> {
     }
 
     async fn shut_down(self, backup: Option<BackupRegion>) {
-        self.sessions.health.shutting_down();
+        self.sessions.readiness.shutting_down();
         if let Some(backup) = backup {
             self.sessions
                 .drain
@@ -367,8 +368,10 @@ impl ShutdownSignals {
 }
 
 impl Workers {
-    fn start(config: &Config, runtime: &NodeContext, is_backup: bool) -> Self {
-        let (stores, tasks, stop) = (&runtime.stores, TaskTracker::new(), CancellationToken::new());
+    fn start(config: &Config, context: &NodeContext, is_backup: bool) -> Self {
+        let stores = &context.stores;
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         stores.mail_db.spawn_clock(&tasks, stop.clone());
         if !stores.directory_db.same_engine(&stores.mail_db) {
             stores.directory_db.spawn_clock(&tasks, stop.clone());
@@ -377,7 +380,7 @@ impl Workers {
         stores.mail.spawn_workers(&tasks, stop.clone());
         if config.search.index {
             Indexer::new(stores.mail.clone(), config.search.document_converter()).spawn(
-                runtime.budget.clone(),
+                context.budget.clone(),
                 &tasks,
                 stop.clone(),
             );
@@ -386,36 +389,39 @@ impl Workers {
         let kept = cleanup::Retentions { trace: config.trace.retention(), audit: config.audit.retention() };
         cleanup::spawn(stores.clone(), kept, &tasks, stop.clone());
         let counters = SharedCounters::new(stores.mail_db.clone());
-        tasks.spawn(runtime.rates.clone().share(counters.clone(), stop.clone()));
-        tasks.spawn(runtime.probing.clone().share(counters, stop.clone()));
-        tasks.spawn(runtime.trace.clone().run(stop.clone()));
-        tasks.spawn(runtime.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));
-        if let Some(client) = runtime.push.clone().filter(|_| !is_backup) {
+        tasks.spawn(context.rates.clone().share(counters.clone(), stop.clone()));
+        tasks.spawn(context.probing.clone().share(counters, stop.clone()));
+        tasks.spawn(context.trace.clone().run(stop.clone()));
+        tasks.spawn(context.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));
+        if let Some(client) = context.push.clone().filter(|_| !is_backup) {
             let worker = PushWorker::new(
                 stores.mail.clone(),
                 stores.directory.clone(),
                 client,
-                runtime.budget.clone(),
+                context.budget.clone(),
             );
-            tasks.spawn(worker.run(runtime.drain.clone()));
+            tasks.spawn(worker.run(context.drain.clone()));
         }
-        let (watching, stopped) = (tls_files::watch(runtime.tls.clone()), stop.clone());
+        let watching = tls_files::watch(context.tls.clone());
+        let stopped = stop.clone();
         tasks.spawn(async move { stopped.run_until_cancelled(watching).await });
-        if let Some(acme) = &runtime.acme {
+        if let Some(acme) = &context.acme {
             acme.spawn(&tasks, &stop);
         }
-        if let Some(cluster) = &runtime.cluster {
+        if let Some(cluster) = &context.cluster {
             cluster.spawn_workers(&tasks, &stop);
         }
         if !is_backup {
-            let (watching, token) = (runtime.health.clone().watch(stores.mail_db.clone()), stop.clone());
+            let watching = context.readiness.clone().watch(stores.mail_db.clone());
+            let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(watching).await });
         }
-        if let Some(backups) = &runtime.backups {
+        if let Some(backups) = &context.backups {
             backups::spawn(backups.clone(), &tasks, stop.clone());
         }
         if !config.monitoring.listen.is_empty() {
-            let (counting, token) = (metrics::watch_queue(stores.queue.clone()), stop.clone());
+            let counting = metrics::watch_queue(stores.queue.clone());
+            let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(counting).await });
         }
         Self { tasks, stop }

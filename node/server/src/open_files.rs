@@ -50,7 +50,10 @@ fn left_for_connections(allowed: usize, outbound: usize) -> usize {
 
 /// Returns the sum of the configured connection limits.
 fn configured_connections(config: &Config) -> usize {
-    let (smtp, imap, pop3, public) = (&config.smtp, &config.imap, &config.pop3, &config.public);
+    let smtp = &config.smtp;
+    let imap = &config.imap;
+    let pop3 = &config.pop3;
+    let public = &config.public;
     let none = Vec::new();
     let listeners = [
         (smtp.connections, [&smtp.mx, &smtp.lmtp]),

@@ -47,7 +47,7 @@ enum Class {
 
 /// Handle that reports moved messages to [`Lessons`]. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Teacher {
+pub struct FilterTrainer {
     moves: mpsc::Sender<Moved>,
 }
 
@@ -58,7 +58,7 @@ pub struct Lessons {
     config: Arc<LearningConfig>,
 }
 
-impl Teacher {
+impl FilterTrainer {
     /// Creates the handle, and the task that trains the filters. Returns `None` if no filter is configured
     /// for training.
     pub fn new(config: &LearningConfig, mail: MailStore) -> Option<(Self, Lessons)> {
@@ -76,7 +76,7 @@ impl Teacher {
 }
 
 impl Lessons {
-    /// Trains the filters until every [`Teacher`] is dropped.
+    /// Trains the filters until every [`FilterTrainer`] is dropped.
     pub async fn run(mut self) {
         while let Some(moved) = self.moves.recv().await {
             if let Err(error) = self.teach(&moved).await {

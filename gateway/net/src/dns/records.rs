@@ -169,7 +169,8 @@ impl Resolver {
         if !self.silence.begin_test() {
             return;
         }
-        let (servers, silence) = (Arc::clone(&self.servers), Arc::clone(&self.silence));
+        let servers = Arc::clone(&self.servers);
+        let silence = Arc::clone(&self.silence);
         tokio::spawn(async move {
             let answer = servers.lookup(&Name::root(), RecordType::NS).await;
             let is_silent = answer.is_err_and(|error| is_silence(&error));

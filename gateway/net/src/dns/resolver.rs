@@ -121,7 +121,8 @@ impl Resolver {
             (host, found)
         });
         let found: Vec<_> = lookups.buffered(DNS_PARALLEL).collect().await;
-        let (mut unanswered, mut targets) = (None, Vec::new());
+        let mut unanswered = None;
+        let mut targets = Vec::new();
         for (host, (addresses, error)) in found {
             unanswered = unanswered.or(error);
             if !addresses.is_empty() {
@@ -235,7 +236,8 @@ fn unanswered(name: &str, error: &NetError) -> RouteError {
 /// Merges two address lists by taking from each in turn. If IPv4 or IPv6 is broken, the next attempt then
 /// uses the other protocol.
 pub fn interleave(first: Vec<IpAddr>, second: Vec<IpAddr>) -> Vec<IpAddr> {
-    let (mut first, mut second) = (first.into_iter(), second.into_iter());
+    let mut first = first.into_iter();
+    let mut second = second.into_iter();
     let mut addresses = Vec::new();
     loop {
         let pair = (first.next(), second.next());

@@ -68,7 +68,8 @@ impl TestNames {
 
     /// Starts the server and returns a resolver that also accepts mail hosts at loopback addresses.
     pub async fn resolver_with_loopback(self) -> Resolver {
-        let (servers, loopback) = (vec![self.start().await], true);
+        let servers = vec![self.start().await];
+        let loopback = true;
         let config = DnsConfig { servers, loopback, timeout_ms: 10_000, ..DnsConfig::default() };
         Resolver::new(&config).expect("a resolver")
     }

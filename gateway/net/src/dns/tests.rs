@@ -163,7 +163,9 @@ async fn failing_server(code: Option<u8>) -> SocketAddr {
 #[tokio::test]
 async fn next_name_server_is_asked_after_failure() {
     let zone = TestZone::start(&["plain A 127.0.0.5"]).await;
-    let (servfail, not_implemented, refused) = (Some(2), Some(4), Some(5));
+    let servfail = Some(2);
+    let not_implemented = Some(4);
+    let refused = Some(5);
     for failure in [servfail, not_implemented, refused, None] {
         let servers = vec![failing_server(failure).await, failing_server(failure).await, zone.address];
         let config = DnsConfig { servers, timeout_ms: 1000, loopback: true, ..DnsConfig::default() };

@@ -130,7 +130,8 @@ impl ZoneEditor {
                 answer.answers.iter().filter(|record| record.name == name && record.record_type() == kind);
             own.cloned().collect()
         };
-        let (records, aliases) = (of_type(kind.record_type()), of_type(RecordType::CNAME));
+        let records = of_type(kind.record_type());
+        let aliases = of_type(RecordType::CNAME);
         // The same server may also be authoritative for a child zone that contains the name.
         let is_below =
             aliases.is_empty() && self.updater.zone(&name).await.is_ok_and(|zone| zone != self.zone);

@@ -101,7 +101,8 @@ mod tests {
 
     /// Decides for the voter `own` in a cluster with the three voters a, b and c.
     fn decide(own: &str, answers: [(&str, Result<Option<ClusterId>, AskError>); 2]) -> Step {
-        let (own, voters) = (address(own), ["a:1", "b:1", "c:1"].map(address));
+        let own = address(own);
+        let voters = ["a:1", "b:1", "c:1"].map(address);
         let answers = answers.map(|(at, answer)| (address(at), answer)).into();
         Facts { own: &own, voters: &voters, answers }.next_step()
     }

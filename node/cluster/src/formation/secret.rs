@@ -131,7 +131,8 @@ mod tests {
     #[test]
     fn changed_file_counts_at_once() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (one, two) = (secret(folder.path(), "one"), secret(folder.path(), "two"));
+        let one = secret(folder.path(), "one");
+        let two = secret(folder.path(), "two");
         let connection = ConnectionId([1; 32]);
         let proof = two.current().prove(Side::Client, &connection);
         assert!(!one.current().verify(Side::Client, &connection, &proof));

@@ -84,9 +84,11 @@ impl FormationServer {
         peer: SocketAddr,
     ) -> Result<(), String> {
         let connection = ConnectionId::of_server(stream.get_ref().1).map_err(|error| error_chain(&error))?;
-        let (server, connection) = (self.clone(), Arc::new(connection));
+        let server = self.clone();
+        let connection = Arc::new(connection);
         let answer = move |request, is_first| {
-            let (server, connection) = (server.clone(), connection.clone());
+            let server = server.clone();
+            let connection = connection.clone();
             async move { server.respond(request, &connection, peer, is_first).await }
         };
         single_request::serve(stream, answer).await

@@ -34,9 +34,9 @@ const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// requests in progress get this much time to finish. The node's regular server then takes over the port.
 const FORMATION_GRACE: Duration = Duration::from_millis(500);
 
-/// Waits until this machine is a node of a cluster, and reports in `health` what it is waiting for. If
+/// Waits until this machine is a node of a cluster, and reports in `readiness` what it is waiting for. If
 /// `cluster.voters` is not set, it does not wait, and only checks that the node was not removed.
-pub async fn ensure_member(config: &Config, health: &Readiness) -> anyhow::Result<()> {
+pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);
     if has_left(&folder)? {
@@ -53,7 +53,7 @@ pub async fn ensure_member(config: &Config, health: &Readiness) -> anyhow::Resul
     let secret = config.cluster.secret_file.as_deref().context("cluster.secret_file is not set")?;
     let own = config.cluster.address.as_ref().context("cluster.address is not set")?;
     let starting =
-        Formation { config, own, secret: SecretFile::load(secret)?, waiting: Waiting { health, last: None } };
+        Formation { config, own, secret: SecretFile::load(secret)?, waiting: Waiting { readiness, last: None } };
     let drain = Drain::new();
     listen(config, FormationServer::new(starting.secret.clone(), None)?, &drain)?;
     let formed = starting.run().await;
@@ -104,7 +104,8 @@ impl Formation<'_> {
 
     /// Asks all other voters at the same time.
     async fn ask(&self) -> Facts<'_> {
-        let (voters, secret) = (&self.config.cluster.voters, &self.secret.current());
+        let voters = &self.config.cluster.voters;
+        let secret = &self.secret.current();
         let asked = voters
             .iter()
             .filter(|voter| *voter != self.own)
@@ -147,7 +148,8 @@ impl Formation<'_> {
     /// Joins the cluster through one of these nodes. Returns `None` on success, or the nodes' errors if none
     /// of them admits this node.
     async fn join(&self, nodes: &[NodeAddress]) -> anyhow::Result<Option<String>> {
-        let (secret, mut errors) = (self.secret.current(), Vec::new());
+        let secret = self.secret.current();
+        let mut errors = Vec::new();
         for node in nodes {
             let candidate = Candidate::prepare(self.data())?;
             match client::join_at(node, &secret, self.describe(&candidate)?).await {
@@ -174,7 +176,7 @@ impl Formation<'_> {
 /// Reports why this node has no cluster yet. A new reason is logged at once. An unchanged reason is repeated
 /// as a warning at intervals.
 struct Waiting<'a> {
-    health: &'a Readiness,
+    readiness: &'a Readiness,
     last: Option<(String, Instant)>,
 }
 
@@ -189,7 +191,7 @@ impl Waiting<'_> {
             }
             _ => {
                 tracing::info!(reason, errors, "no cluster yet, retrying");
-                self.health.set_startup_phase(reason.clone());
+                self.readiness.set_startup_phase(reason.clone());
                 self.last = Some((reason, Instant::now()));
             }
         }

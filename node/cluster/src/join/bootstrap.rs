@@ -96,7 +96,8 @@ pub async fn bootstrap(roster: &Roster, folder: &ClusterFolder, address: &NodeAd
     let founded = from.plus(CERTIFICATE_SKEW);
     let authority = credentials.authority.to_vec();
     let cluster = ClusterIdentity { id: identity.cluster, ca_certificate: authority, authority_key, founded };
-    let (address, joined) = (address.clone(), founded);
+    let address = address.clone();
+    let joined = founded;
     let node = Node {
         id: identity.node,
         address,

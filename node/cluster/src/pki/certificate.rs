@@ -71,7 +71,8 @@ impl Authority {
 
     /// Loads the CA of an existing cluster.
     pub fn of(cluster: &ClusterIdentity) -> Result<Self, CertificateError> {
-        let (id, certificate) = (cluster.id, cluster.ca_certificate.clone().into());
+        let id = cluster.id;
+        let certificate = cluster.ca_certificate.clone().into();
         Self::from_parts(id, certificate, cluster.authority_key.expose())
     }
 
@@ -264,7 +265,8 @@ impl CertificateInfo {
             .parse()
             .map_err(|error: sterna_storage_types::Error| CertificateError::new(error.to_string()))?;
         let time = |time: x509_parser::time::ASN1Time| Timestamp::from_secs(time.timestamp());
-        let (from, until) = (time(parsed.validity().not_before), time(parsed.validity().not_after));
+        let from = time(parsed.validity().not_before);
+        let until = time(parsed.validity().not_after);
         Ok(Self { identity, from, until, key: Fingerprint::of(parsed.public_key().raw) })
     }
 }

@@ -39,7 +39,8 @@ pub(crate) fn client_config(
     expected: NodeId,
 ) -> Result<ClientConfig, Error> {
     let current = live.current();
-    let (cluster, authority) = (current.facts.identity.cluster, current.authority.clone());
+    let cluster = current.facts.identity.cluster;
+    let authority = current.authority.clone();
     let judge = IdentityCheck { cluster, peers: peers.clone(), expected: Some(expected) };
     let verifier = ServerVerifier { trust: Trust::Authority(authority), judge: Some(judge) };
     let mut config = ClientConfig::builder_with_provider(crypto_provider())

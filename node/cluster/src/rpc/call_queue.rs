@@ -232,7 +232,9 @@ impl CallSender {
             }
             Some(dialing) => failure.dialing = Some(dialing),
             None if Instant::now() >= failure.until => {
-                let (dialer, to, address) = (self.dialer.clone(), self.to, failure.address.clone());
+                let dialer = self.dialer.clone();
+                let to = self.to;
+                let address = failure.address.clone();
                 let dialing = tokio::spawn(async move { dialer.dial(to, &address).await });
                 failure.dialing = Some(AbortOnDropHandle::new(dialing));
             }
@@ -264,7 +266,8 @@ impl CallSender {
         }
         drop(place);
         let answer = sender.try_send_request(connect::request(handshake::path(self.lane), request));
-        let (to, dialer) = (self.to, self.dialer.clone());
+        let to = self.to;
+        let dialer = self.dialer.clone();
         tokio::spawn(async move {
             tokio::select! {
                 outcome = received(answer, to, &dialer) => drop(reply.send(outcome)),

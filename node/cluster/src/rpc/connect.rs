@@ -84,7 +84,8 @@ impl DuplicateWarning {
 impl Dialer {
     /// Connects to the node at `address` and completes the handshake, or returns why that failed.
     pub(crate) async fn dial(&self, to: NodeId, address: &NodeAddress) -> Result<Sender, String> {
-        let (facts, now) = (self.live.current().facts, Timestamp::now());
+        let facts = self.live.current().facts;
+        let now = Timestamp::now();
         if facts.until < now {
             return Err("this node's own certificate has expired: remove this node and join again with an empty data folder".into());
         }

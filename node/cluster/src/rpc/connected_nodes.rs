@@ -157,7 +157,8 @@ mod tests {
         let grace = Duration::from_secs(10);
         let ((twins, mut leavers), node, start) = (ConnectedNodes::new(grace), NodeId(3), Instant::now());
         let address = |last| IpAddr::from([192, 0, 2, last]);
-        let (run, other) = (Incarnation::random(), Incarnation::random());
+        let run = Incarnation::random();
+        let other = Incarnation::random();
         let first = twins.enter(node, run, address(1), start).expect("the first");
         let second = twins.enter(node, run, address(1), start).expect("the same run");
         let refused = |is_certain, is_news| DuplicateNode { first: address(1), is_certain, is_news };

@@ -131,7 +131,8 @@ impl NodeConnection {
         let held = Held::take(&self.in_hand, octets)?;
         let request = read(request, CALL_OCTETS).await?;
         turn.comes().await;
-        let (answers, from) = (self.answers.clone(), self.from.node);
+        let answers = self.answers.clone();
+        let from = self.from.node;
         // A call that has begun is finished even if the caller disconnects.
         let answering = tokio::spawn(async move {
             let mut answering = answers.handle(from, lane, request);
@@ -278,7 +279,9 @@ mod tests {
     #[tokio::test]
     async fn cancelled_call_keeps_call_order() {
         let turns = CallOrder::default();
-        let (first, given_up, mut last) = (turns.next(), turns.next(), turns.next());
+        let first = turns.next();
+        let given_up = turns.next();
+        let mut last = turns.next();
         drop(given_up);
         let mut waiting = Box::pin(last.comes());
         assert!(futures::poll!(&mut waiting).is_pending(), "the first call has not begun");

@@ -35,9 +35,11 @@ where
     F: Future<Output = Response<Full<Bytes>>> + Send + 'static,
 {
     let answered = Arc::new(Notify::new());
-    let (told, is_asked) = (answered.clone(), AtomicBool::new(false));
+    let told = answered.clone();
+    let is_asked = AtomicBool::new(false);
     let service = service_fn(move |request| {
-        let (told, answer) = (told.clone(), handler(request, !is_asked.swap(true, Ordering::Relaxed)));
+        let told = told.clone();
+        let answer = handler(request, !is_asked.swap(true, Ordering::Relaxed));
         async move {
             let answer = answer.await;
             told.notify_one();

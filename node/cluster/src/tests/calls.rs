@@ -79,9 +79,11 @@ struct Wire {
 impl Wire {
     async fn to(node: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (address, cut) = (listener.local_addr().expect("bound"), Drain::new());
+        let address = listener.local_addr().expect("bound");
+        let cut = Drain::new();
         let accepted = Arc::new(AtomicUsize::new(0));
-        let (tasks, count) = (cut.clone(), accepted.clone());
+        let tasks = cut.clone();
+        let count = accepted.clone();
         tokio::spawn(async move {
             loop {
                 let accepted = tokio::select! {

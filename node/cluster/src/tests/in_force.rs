@@ -21,7 +21,8 @@ struct Pair {
 impl Pair {
     async fn new() -> Self {
         let realm = TestPki::new().await;
-        let (own, other) = (AppliedVersion::default(), AppliedVersion::default());
+        let own = AppliedVersion::default();
+        let other = AppliedVersion::default();
         own.set(watch::Sender::new(9).subscribe());
         let node =
             realm.start(1, Arc::new(RpcHandler::new(Arc::new(GroupRegistry::default()), other.clone())));
@@ -66,7 +67,8 @@ async fn lagging_node_answers_before_timeout() {
     let pair = Pair::new().await;
     let version = watch::Sender::new(8);
     pair.other.set(version.subscribe());
-    let (begun, limit) = (std::time::Instant::now(), PROPAGATION_TIMEOUT);
+    let begun = std::time::Instant::now();
+    let limit = PROPAGATION_TIMEOUT;
     assert_behind(&pair.standing(9, limit).await, &[(1, "node 1 has not applied the change yet")]);
     assert!(begun.elapsed() >= PROPAGATION_POLL_TIMEOUT, "the node waits for the poll timeout");
     // The node that asks can itself be the node that has not applied the change.
@@ -85,7 +87,8 @@ async fn unreachable_node_is_named_as_pending() {
     assert_eq!(named, BTreeSet::from([3]), "{standing:?}");
     let realm = TestPki::new().await;
     let echo = realm.start(1, Arc::new(EchoWithSender));
-    let (asking, members) = (caller(realm.live(2), &echo), only(echo.node, echo.address));
+    let asking = caller(realm.live(2), &echo);
+    let members = only(echo.node, echo.address);
     let own = OwnVersion { node: NodeId(2), applied: &pair.own };
     let standing = Propagation::asked(&asking, &members, own, 9, TIMEOUT).await;
     assert!(standing.pending[0].1.contains("unexpected response"), "{standing:?}");

@@ -32,7 +32,8 @@ async fn ask(
     token: Option<&JoinSecret>,
 ) -> anyhow::Result<NodeCertificate> {
     let invitation = realm.registrar().invite(1, until()).await.expect("made");
-    let (at, own) = (address(&at.to_string()), address("new.example:8426"));
+    let at = address(&at.to_string());
+    let own = address("new.example:8426");
     let token = token.unwrap_or(&invitation.token);
     client::join(data, &JoinOptions { at: &at, token, authority: invitation.authority, address: &own }).await
 }
@@ -126,7 +127,8 @@ async fn first_node_moves_ca_key_to_storage() {
     let data = tempfile::tempdir().expect("a folder");
     let own = address("one.example:8426");
     let founder = bootstrap::init(data.path(), &own, Timestamp::now()).expect("made");
-    let (folder, database) = (ClusterFolder::below(data.path()), Database::new(MemoryEngine::new()));
+    let folder = ClusterFolder::below(data.path());
+    let database = Database::new(MemoryEngine::new());
     let key = cluster_key::load_or_create(&data.path().join("cluster.key")).expect("there");
     let roster = Roster::new(database, key);
     bootstrap::bootstrap(&roster, &folder, &own).await.expect("founded");
@@ -147,7 +149,8 @@ async fn certificate_renews_with_third_of_lifetime_left() {
     let folder = ClusterFolder::below(data.path());
     folder.make().expect("made");
     let live = realm.live(1);
-    let (roster, before) = (realm.roster.clone(), live.current().facts);
+    let roster = realm.roster.clone();
+    let before = live.current().facts;
     let renewal =
         Renewal { roster, live: live.clone(), folder: folder.clone(), lifetime: CERTIFICATE_LIFETIME };
     let now = Timestamp::now();
@@ -170,7 +173,9 @@ async fn certificate_not_yet_valid_uses_previous_one() {
     let data = tempfile::tempdir().expect("a folder");
     let folder = ClusterFolder::below(data.path());
     folder.make().expect("made");
-    let (roster, live, now) = (realm.roster.clone(), realm.live(1), Timestamp::now());
+    let roster = realm.roster.clone();
+    let live = realm.live(1);
+    let now = Timestamp::now();
     folder.save_certificate(&live.current()).expect("kept");
     let before = live.current().facts;
     let renewal =
@@ -197,7 +202,8 @@ async fn node_table_follows_stored_node_list() {
     let data = tempfile::tempdir().expect("a folder");
     let folder = ClusterFolder::below(data.path());
     folder.make().expect("made");
-    let (peers, roster) = (NodeTable::default(), realm.roster.clone());
+    let peers = NodeTable::default();
+    let roster = realm.roster.clone();
     let own = address("moved.example:8426");
     let follower = NodeSync {
         roster,
@@ -228,8 +234,10 @@ async fn node_table_follows_stored_node_list() {
 async fn new_data_format_waits_for_every_listed_node() {
     let realm = TestPki::new().await;
     let data = tempfile::tempdir().expect("a folder");
-    let (peers, roster) = (NodeTable::default(), realm.roster.clone());
-    let (token, now) = (JoinSecret::random(), Timestamp::now());
+    let peers = NodeTable::default();
+    let roster = realm.roster.clone();
+    let token = JoinSecret::random();
+    let now = Timestamp::now();
     roster.create_token(&token, 1, now, now).await.expect("created");
     let joining = NewNode {
         token,
@@ -276,7 +284,8 @@ async fn failed_node_list_write_is_retried() {
     let data = tempfile::tempdir().expect("a folder");
     let folder = ClusterFolder::below(data.path());
     // The folder does not exist yet, so the write fails.
-    let (peers, roster) = (NodeTable::default(), realm.roster.clone());
+    let peers = NodeTable::default();
+    let roster = realm.roster.clone();
     let own = address("one.example:8426");
     let follower = NodeSync {
         roster,

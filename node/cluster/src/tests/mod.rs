@@ -88,7 +88,9 @@ impl TestPki {
     }
 
     fn start_at(&self, node: u64, answers: Arc<dyn RequestHandler>, at: SocketAddr) -> TestNode {
-        let (live, peers, drain) = (self.live(node), NodeTable::default(), Drain::new());
+        let live = self.live(node);
+        let peers = NodeTable::default();
+        let drain = Drain::new();
         let parts = ExchangeParts {
             live: live.clone(),
             peers: peers.clone(),

@@ -72,8 +72,10 @@ async fn stalling(node: SocketAddr) -> Stalling {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("bound");
-    let (passed, stop) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let (told, stopped) = (passed.clone(), stop.clone());
+    let passed = Arc::new(Notify::new());
+    let stop = Arc::new(Notify::new());
+    let told = passed.clone();
+    let stopped = stop.clone();
     tokio::spawn(async move {
         let (near, _) = listener.accept().await.expect("a connection");
         let far = TcpStream::connect(node).await.expect("listening");

@@ -37,7 +37,8 @@ async fn server_identifies_calling_node() {
 
 #[tokio::test]
 async fn node_of_other_cluster_is_rejected() {
-    let (realm, other) = (TestPki::new().await, TestPki::new().await);
+    let realm = TestPki::new().await;
+    let other = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));
     // The caller has another CA and belongs to another cluster, so each side rejects the other.
     assert_not_sent(call(&caller(other.live(7), &node), "x").await, "certificate");
@@ -174,7 +175,9 @@ async fn only_known_node_reports_removal() {
 async fn unlisted_certificate_key_is_rejected() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));
-    let (seven, forged, invented) = (realm.live(7), realm.live(7), realm.live(777));
+    let seven = realm.live(7);
+    let forged = realm.live(7);
+    let invented = realm.live(777);
     let early = caller(invented.clone(), &node);
     call(&early, "I may have joined while you were off").await.expect("an answer");
     let stored = early.call(NodeId(1), Channel::Transactions, "all mail".into(), TIMEOUT.into()).await;
@@ -217,7 +220,8 @@ async fn duplicate_node_identity_is_reported_to_both() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));
     let live = realm.live(7);
-    let (first, second) = (caller(live.clone(), &node), caller(live, &node));
+    let first = caller(live.clone(), &node);
+    let second = caller(live, &node);
     call(&first, "I am seven").await.expect("an answer");
     assert_eq!(first.rival(), None);
     assert_not_sent(call(&second, "so am I").await, "two nodes run with the identity");

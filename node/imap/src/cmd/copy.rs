@@ -67,13 +67,13 @@ pub(super) async fn run(
         let seen = copies.filter(|(source, _)| is_seen(**source)).map(|(_, target)| *target).collect();
         own_seen::mark(context, target, &seen).await;
     }
-    if let Some(teacher) = &context.imap.teacher
+    if let Some(trainer) = &context.imap.trainer
         && from.account == target_key.account
     {
         let account = from.account;
         let from = from.mailbox;
         let to = target_key.mailbox;
-        teacher.moved(Moved { account, from, to, uids: copied.target.clone() });
+        trainer.moved(Moved { account, from, to, uids: copied.target.clone() });
     }
     let code = format!(
         "COPYUID {} {} {}",

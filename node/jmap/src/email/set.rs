@@ -246,8 +246,8 @@ impl Changes {
             let source = MailboxKey { account, mailbox: *from };
             let moved = store.move_to(source, target(*to, quota), &group.uids).await;
             let moved = moved.map(|moved| {
-                if let Some(teacher) = &request.context.services.teacher {
-                    teacher.moved(Moved { account, from: *from, to: *to, uids: moved.target });
+                if let Some(trainer) = &request.context.services.trainer {
+                    trainer.moved(Moved { account, from: *from, to: *to, uids: moved.target });
                 }
             });
             note(group, moved);

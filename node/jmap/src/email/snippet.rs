@@ -69,7 +69,8 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     });
     let properties = EmailProperties::new(arguments(wanted)?, false)?;
     let source = TextSource { folders, properties };
-    let (mut list, mut emails) = (Vec::new(), emails.into_iter().flatten());
+    let mut list = Vec::new();
+    let mut emails = emails.into_iter().flatten();
     let output = request.budget.output();
     loop {
         let step = emails.by_ref().take(JMAP_PARALLEL_READS);

@@ -122,7 +122,8 @@ impl CommandDecoder {
 }
 
 fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
-    let (mut text, mut position) = (Vec::new(), 1);
+    let mut text = Vec::new();
+    let mut position = 1;
     loop {
         match octets.get(position)? {
             b'"' => return Some((text, &octets[position + 1..])),
@@ -162,7 +163,9 @@ mod tests {
     }
 
     fn commands(input: &[u8], chunk: usize) -> Vec<Result<Vec<Argument>, DecodeError>> {
-        let (mut decoder, mut buffer, mut found) = (CommandDecoder::default(), BytesMut::new(), Vec::new());
+        let mut decoder = CommandDecoder::default();
+        let mut buffer = BytesMut::new();
+        let mut found = Vec::new();
         for piece in input.chunks(chunk) {
             buffer.extend_from_slice(piece);
             while let Some(command) = decoder.decode(&mut buffer) {

@@ -19,7 +19,8 @@ pub(super) fn quit(session: &mut Session, output: &mut BytesMut) -> Step {
         ok(output, format_args!("{} POP3 server signing off", session.host_name));
         return Step::Close;
     };
-    let (deleted, remaining) = (maildrop.deleted(), maildrop.remaining());
+    let deleted = maildrop.deleted();
+    let remaining = maildrop.remaining();
     session.state = State::Update { remaining };
     if deleted.is_empty() {
         updated(session, &Ok(()), output);

@@ -64,7 +64,9 @@ mod tests {
     use super::*;
 
     fn all(chunks: &[&[u8]]) -> Vec<Line> {
-        let (mut decoder, mut buffer, mut lines) = (LineDecoder::default(), BytesMut::new(), Vec::new());
+        let mut decoder = LineDecoder::default();
+        let mut buffer = BytesMut::new();
+        let mut lines = Vec::new();
         for chunk in chunks {
             buffer.extend_from_slice(chunk);
             while let Some(line) = decoder.decode(&mut buffer) {
@@ -88,7 +90,8 @@ mod tests {
             text in "([A-Z \r\n]|a{2000}){0,40}", cuts in prop::collection::vec(1usize..50, 1..20),
         ) {
             let octets = text.as_bytes();
-            let (mut rest, mut chunks) = (octets, Vec::new());
+            let mut rest = octets;
+            let mut chunks = Vec::new();
             for cut in cuts.iter().cycle() {
                 if rest.is_empty() { break }
                 let (chunk, after) = rest.split_at((*cut).min(rest.len()));

@@ -71,7 +71,8 @@ mod tests {
     use super::*;
 
     fn stuffed(chunks: &[&[u8]]) -> Vec<u8> {
-        let (mut stuffer, mut output) = (Stuffer::default(), BytesMut::new());
+        let mut stuffer = Stuffer::default();
+        let mut output = BytesMut::new();
         chunks.iter().for_each(|chunk| stuffer.push(chunk, &mut output));
         stuffer.finish(&mut output);
         output.to_vec()
@@ -86,7 +87,8 @@ mod tests {
 
     /// Undoes byte-stuffing as RFC 1939 §3 describes it for clients.
     fn unstuffed(wire: &[u8]) -> Vec<u8> {
-        let (mut message, mut rest) = (Vec::new(), wire);
+        let mut message = Vec::new();
+        let mut rest = wire;
         loop {
             let end = rest.windows(2).position(|pair| pair == b"\r\n").expect("a line end") + 2;
             let (line, after) = rest.split_at(end);

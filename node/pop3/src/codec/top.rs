@@ -67,7 +67,8 @@ mod tests {
     use super::*;
 
     fn top(chunks: &[&[u8]], lines: u64) -> Vec<u8> {
-        let (mut cutter, mut taken) = (TopCutter::new(lines), Vec::new());
+        let mut cutter = TopCutter::new(lines);
+        let mut taken = Vec::new();
         for chunk in chunks {
             let octets = cutter.take(chunk);
             taken.extend_from_slice(&chunk[..octets]);

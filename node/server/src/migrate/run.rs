@@ -98,7 +98,8 @@ impl Migration<'_> {
     }
 
     async fn objects(&self) -> anyhow::Result<Option<Objects>> {
-        let (source, target) = (BodyStorage::of(self.old), BodyStorage::of(self.new));
+        let source = BodyStorage::of(self.old);
+        let target = BodyStorage::of(self.new);
         if source.is_same(&target) {
             return Ok(None);
         }
@@ -197,7 +198,8 @@ impl MigrationRun<'_> {
     }
 
     async fn sync_metadata(&mut self) -> anyhow::Result<PassResult> {
-        let (known, watcher) = (AtomicU64::new(0), self.watcher);
+        let known = AtomicU64::new(0);
+        let watcher = self.watcher;
         let told_keys = |stand: &PassProgress| {
             // A run may begin by finishing a pass that an earlier run started, so its first pass may not see
             // all keys. The total number of keys is therefore known only from the second pass on.
@@ -220,7 +222,8 @@ impl MigrationRun<'_> {
             Some(home) => identity(&home.mail).await.map_err(into_anyhow)?,
             None => None,
         };
-        let (from, to) = (objects.source.clone(), objects.target.clone());
+        let from = objects.source.clone();
+        let to = objects.target.clone();
         let relocation = ObjectMigration::new(from, to, self.mover.progress_db().clone(), whose);
         relocation.prepare(is_new).await.map_err(into_anyhow)?;
         let all = relocation.totals(Side::Source).await.map_err(into_anyhow)?;

@@ -23,20 +23,20 @@ pub(crate) struct OpenedEarly {
 /// Binds all ports that are not open yet, without serving them. Fails if any of these ports cannot be bound.
 pub(crate) fn bind(
     config: &Config,
-    runtime: &NodeContext,
+    context: &NodeContext,
     clients: &Arc<ClientAdmission>,
     early: Option<OpenedEarly>,
 ) -> anyhow::Result<Vec<BoundListener>> {
-    let mut ports = Ports::new(&runtime.sessions(), clients);
-    let submission = smtp::bind(config, runtime, early.is_none(), &mut ports)?;
-    pop3::bind(config, runtime, &mut ports)?;
-    let imap = imap::bind(config, runtime, &mut ports)?;
-    managesieve::bind(config, runtime, &mut ports)?;
+    let mut ports = Ports::new(&context.sessions(), clients);
+    let submission = smtp::bind(config, context, early.is_none(), &mut ports)?;
+    pop3::bind(config, context, &mut ports)?;
+    let imap = imap::bind(config, context, &mut ports)?;
+    managesieve::bind(config, context, &mut ports)?;
     let (backup, early_api) = early.map_or((None, None), |early| (Some(early.mx), early.api));
-    let jmap = jmap::build(config, runtime, &imap, submission);
-    let admin = api_state(config, runtime, backup, jmap)?;
-    spawn_doctor(config, runtime, &admin);
-    http::bind_public(config, runtime, &admin, &mut ports)?;
-    http::bind_admin(config, admin, early_api, &runtime.drain, &mut ports)?;
+    let jmap = jmap::build(config, context, &imap, submission);
+    let state = api_state(config, context, backup, jmap)?;
+    spawn_doctor(config, context, &state);
+    http::bind_public(config, context, &state, &mut ports)?;
+    http::bind_admin(config, state, early_api, &context.drain, &mut ports)?;
     Ok(ports.into_bound())
 }

@@ -8,7 +8,7 @@ use sterna_node_driver::{DriverConfig, DriverContext};
 use crate::context::NodeContext;
 
 /// Returns the context for a protocol with these ALPN names.
-pub(super) fn driver_context(config: &Config, runtime: &NodeContext, alpn: &[&str]) -> DriverContext {
+pub(super) fn driver_context(config: &Config, context: &NodeContext, alpn: &[&str]) -> DriverContext {
     DriverContext {
         config: DriverConfig {
             login_timeout: Duration::from_secs(config.limits.login_timeout_seconds),
@@ -16,9 +16,9 @@ pub(super) fn driver_context(config: &Config, runtime: &NodeContext, alpn: &[&st
             write_timeout: Duration::from_secs(config.limits.write_timeout_seconds),
             trusted_networks: config.login.trusted_networks.clone(),
         },
-        tls: Some(runtime.tls.for_protocols(alpn)),
-        authenticator: runtime.authenticator.clone(),
-        directory: runtime.stores.directory.clone(),
-        drain: runtime.drain.clone(),
+        tls: Some(context.tls.for_protocols(alpn)),
+        authenticator: context.authenticator.clone(),
+        directory: context.stores.directory.clone(),
+        drain: context.drain.clone(),
     }
 }

@@ -30,23 +30,23 @@ const BUSY_HTTP: &[u8] =
 
 pub(super) fn bind_public(
     config: &Config,
-    runtime: &NodeContext,
-    admin: &Arc<ApiState>,
+    context: &NodeContext,
+    state: &Arc<ApiState>,
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
     let public = &config.public;
-    let tls = TlsMode::ImplicitTls(runtime.tls.for_protocols(&["http/1.1"]));
-    let mut plain_routes = client_setup::redirect_to_https(admin.client_setup.servers.clone());
+    let tls = TlsMode::ImplicitTls(context.tls.for_protocols(&["http/1.1"]));
+    let mut plain_routes = client_setup::redirect_to_https(state.client_setup.servers.clone());
     if config.acme.enabled {
-        plain_routes = plain_routes.merge(acme::routes(runtime.stores.certificates.clone()));
+        plain_routes = plain_routes.merge(acme::routes(context.stores.certificates.clone()));
     }
-    let hosts = MailHostSource { public_names: config.public_names(), cluster: runtime.cluster.clone() };
-    let policies = PolicySource { directory: runtime.stores.directory.clone(), hosts };
-    let mut secure_routes = client_setup::router(admin.client_setup.clone())
+    let hosts = MailHostSource { public_names: config.public_names(), cluster: context.cluster.clone() };
+    let policies = PolicySource { directory: context.stores.directory.clone(), hosts };
+    let mut secure_routes = client_setup::router(state.client_setup.clone())
         .merge(tls_policy::routes(policies))
-        .merge(list_pages::routes(runtime.stores.directory.clone()));
+        .merge(list_pages::routes(context.stores.directory.clone()));
     if public.console {
-        secure_routes = secure_routes.merge(http::public_routes(admin));
+        secure_routes = secure_routes.merge(http::public_routes(state));
     }
     for (name, addresses, mode, routes) in [
         ("https", &public.https, tls, secure_routes),
@@ -60,7 +60,7 @@ pub(super) fn bind_public(
             for_users: true,
             busy: BUSY_HTTP,
         };
-        let serve = http::serve_routes(routes, runtime.drain.clone());
+        let serve = http::serve_routes(routes, context.drain.clone());
         let handler = move |connection: Connection| {
             let client = connection.eviction().cloned().unwrap_or_default();
             let served = serve(connection);
@@ -91,16 +91,16 @@ pub(crate) fn bind_early_api(
     clients: &Arc<ClientAdmission>,
     region: RegionState,
 ) -> anyhow::Result<(Vec<BoundListener>, EarlyApi)> {
-    let SessionResources { health, drain, .. } = sessions.clone();
+    let SessionResources { readiness, drain, .. } = sessions.clone();
     let mut ports = Ports::new(sessions, clients);
-    let api = EarlyApi::new(region, admin_token(config)?, health);
+    let api = EarlyApi::new(region, admin_token(config)?, readiness);
     ports.add(&config.http.listen, admin_options(), api.handler(drain))?;
     Ok((ports.into_bound(), api))
 }
 
 pub(super) fn bind_admin(
     config: &Config,
-    admin: Arc<ApiState>,
+    state: Arc<ApiState>,
     early: Option<EarlyApi>,
     drain: &Drain,
     ports: &mut Ports,
@@ -109,10 +109,10 @@ pub(super) fn bind_admin(
         tracing::warn!(%address, "admin API is reachable from other machines without TLS: use loopback or a reverse proxy with TLS");
     }
     if let Some(early) = early {
-        early.complete(admin);
+        early.complete(state);
         return Ok(());
     }
-    let handler = http::handler(admin, drain.clone());
+    let handler = http::handler(state, drain.clone());
     ports.add(&config.http.listen, admin_options(), handler)
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_checks::filters::learning::Teacher;
+use sterna_gateway_checks::filters::learning::FilterTrainer;
 use sterna_gateway_net::TlsMode;
 use sterna_node_config::Config;
 use sterna_node_imap as imap;
@@ -16,7 +16,7 @@ const BUSY_IMAP: &[u8] = b"* BYE [UNAVAILABLE] Too many connections, try again l
 
 pub(super) fn bind(
     config: &Config,
-    runtime: &NodeContext,
+    context: &NodeContext,
     ports: &mut Ports,
 ) -> anyhow::Result<Arc<ImapContext>> {
     let settings = ImapConfig {
@@ -30,21 +30,22 @@ pub(super) fn bind(
         search_index: config.search.index,
         ..ImapConfig::default()
     };
-    let (stores, tls) = (&runtime.stores, runtime.tls.for_protocols(&["imap"]));
-    let teacher = Teacher::new(&config.filters.learning, stores.mail.clone()).map(|(teacher, lessons)| {
-        runtime.drain.spawn_until_shutdown(lessons.run());
-        teacher
+    let stores = &context.stores;
+    let tls = context.tls.for_protocols(&["imap"]);
+    let trainer = FilterTrainer::new(&config.filters.learning, stores.mail.clone()).map(|(trainer, lessons)| {
+        context.drain.spawn_until_shutdown(lessons.run());
+        trainer
     });
-    let context = Arc::new(ImapContext {
+    let imap_context = Arc::new(ImapContext {
         store: stores.mail.clone(),
         bodies: stores.bodies.clone(),
         directory: stores.directory.clone(),
-        authenticator: runtime.authenticator.clone(),
+        authenticator: context.authenticator.clone(),
         tls: Some(tls.clone()),
-        budget: runtime.budget.clone(),
-        drain: runtime.drain.clone(),
+        budget: context.budget.clone(),
+        drain: context.drain.clone(),
         config: settings,
-        teacher,
+        trainer,
         recent: RecentMarks::default(),
         columns: imap::ColumnCache::default(),
     });
@@ -60,8 +61,8 @@ pub(super) fn bind(
             for_users: true,
             busy: BUSY_IMAP,
         };
-        let context = context.clone();
-        ports.add(addresses, options, move |connection| imap::serve(connection, context.clone()))?;
+        let imap_context = imap_context.clone();
+        ports.add(addresses, options, move |connection| imap::serve(connection, imap_context.clone()))?;
     }
-    Ok(context)
+    Ok(imap_context)
 }

@@ -12,21 +12,21 @@ use crate::context::NodeContext;
 /// Builds the state of JMAP. It shares IMAP's cache of columns, and its queue for the spam filters.
 pub(super) fn build(
     config: &Config,
-    runtime: &NodeContext,
+    context: &NodeContext,
     imap: &ImapContext,
     submission: Arc<Submission>,
 ) -> Arc<JmapContext> {
     let services = JmapServices {
-        store: runtime.stores.mail.clone(),
-        bodies: runtime.stores.bodies.clone(),
-        directory: runtime.stores.directory.clone(),
-        authenticator: runtime.authenticator.clone(),
-        budget: runtime.budget.clone(),
-        drain: runtime.drain.clone(),
-        teacher: imap.teacher.clone(),
+        store: context.stores.mail.clone(),
+        bodies: context.stores.bodies.clone(),
+        directory: context.stores.directory.clone(),
+        authenticator: context.authenticator.clone(),
+        budget: context.budget.clone(),
+        drain: context.drain.clone(),
+        trainer: imap.trainer.clone(),
         columns: imap.columns.clone(),
         submission,
-        push: runtime.push.clone(),
+        push: context.push.clone(),
     };
     let settings = JmapConfig {
         host_name: config.host_name().to_string(),

@@ -10,8 +10,8 @@ use super::driver::driver_context;
 use crate::context::NodeContext;
 use crate::listeners::{ListenerOptions, Ports};
 
-pub(super) fn bind(config: &Config, runtime: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
-    let shared = Arc::new(driver_context(config, runtime, ALPN));
+pub(super) fn bind(config: &Config, context: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
+    let shared = Arc::new(driver_context(config, context, ALPN));
     let section = &config.managesieve;
     let options = ListenerOptions {
         name: "managesieve",

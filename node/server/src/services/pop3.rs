@@ -10,15 +10,15 @@ use super::driver::driver_context;
 use crate::context::NodeContext;
 use crate::listeners::{ListenerOptions, Ports};
 
-pub(super) fn bind(config: &Config, runtime: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
+pub(super) fn bind(config: &Config, context: &NodeContext, ports: &mut Ports) -> anyhow::Result<()> {
     let shared = Arc::new(Pop3Context::new(
-        driver_context(config, runtime, ALPN),
+        driver_context(config, context, ALPN),
         config.host_name().to_string(),
-        runtime.stores.mail.clone(),
-        runtime.stores.queue.incarnation(),
-        runtime.budget.clone(),
+        context.stores.mail.clone(),
+        context.stores.queue.incarnation(),
+        context.budget.clone(),
     ));
-    let tls = TlsMode::ImplicitTls(runtime.tls.for_protocols(ALPN));
+    let tls = TlsMode::ImplicitTls(context.tls.for_protocols(ALPN));
     for (name, addresses, mode) in
         [("pop3", &config.pop3.pop3, TlsMode::Plain), ("pop3s", &config.pop3.pop3s, tls)]
     {

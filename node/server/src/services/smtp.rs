@@ -33,27 +33,29 @@ const BUSY_SMTP: &[u8] = b"421 4.3.2 Too many connections, try again later\r\n";
 /// Binds the ports. Port 25 is left out unless `has_mx` is set.
 pub(super) fn bind(
     config: &Config,
-    runtime: &NodeContext,
+    context: &NodeContext,
     has_mx: bool,
     ports: &mut Ports,
 ) -> anyhow::Result<Arc<Submission>> {
-    let (smtp, stores, sessions) = (&config.smtp, &runtime.stores, runtime.sessions());
+    let smtp = &config.smtp;
+    let stores = &context.stores;
+    let sessions = context.sessions();
     let recipients =
         RecipientResolver::new(stores.directory.clone(), stores.mail.clone(), config.host_name());
     let milters = Milters::new(&config.filters.milter);
     let inbound = Arc::new(Mx {
         recipients: recipients.clone(),
-        acceptor: runtime.deliverer.clone().into(),
+        acceptor: context.deliverer.clone().into(),
         judge: judge(config, stores.directory.clone())?,
-        probing: runtime.probing.clone(),
-        rates: runtime.rates.clone(),
-        observer: runtime.observer.clone(),
+        probing: context.probing.clone(),
+        rates: context.rates.clone(),
+        observer: context.observer.clone(),
         milters: milters.clone(),
     });
     let users = Arc::new(Submission {
-        authenticator: runtime.authenticator.clone(),
+        authenticator: context.authenticator.clone(),
         recipients,
-        acceptor: runtime.deliverer.clone().into(),
+        acceptor: context.deliverer.clone().into(),
         signers: Arc::new(dkim::SignerCache::default()),
         milters: if config.filters.outgoing { milters } else { Milters::default() },
         outgoing_filter: OutgoingFilter::new(&config.filters, &config.host_name()),
@@ -65,11 +67,12 @@ pub(super) fn bind(
     }
     let lmtp = serve_inbound(config, &sessions, inbound, Role::Lmtp);
     ports.add(&smtp.lmtp, smtp_options(config, "lmtp", TlsMode::Plain), lmtp)?;
-    let tls = TlsMode::ImplicitTls(runtime.tls.for_protocols(SMTP_PROTOCOLS));
+    let tls = TlsMode::ImplicitTls(context.tls.for_protocols(SMTP_PROTOCOLS));
     let of_users =
         [("submission", &smtp.submission, TlsMode::Plain), ("submissions", &smtp.submissions, tls)];
     for (name, addresses, mode) in of_users {
-        let (service, users) = (smtp_service(config, &sessions, Role::Submission), users.clone());
+        let service = smtp_service(config, &sessions, Role::Submission);
+        let users = users.clone();
         let handler = move |connection| submission::serve(service.clone(), users.clone(), connection);
         ports.add(addresses, smtp_options(config, name, mode), handler)?;
     }
@@ -114,7 +117,8 @@ fn add_mx(
     inbound: Arc<Mx>,
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
-    let (options, is_open) = (smtp_options(config, "mx", TlsMode::Plain), sessions.health.is_mx_open());
+    let options = smtp_options(config, "mx", TlsMode::Plain);
+    let is_open = sessions.readiness.is_mx_open();
     sessions.drain.spawn(inbound.judge.clone().watch_lists(sessions.drain.clone()));
     let handler = serve_inbound(config, sessions, inbound, Role::Mx);
     ports.add_closable(&config.smtp.mx, &options, &is_open, handler)
