@@ -1,5 +1,6 @@
-//! Measures what the costliest inputs of one account cost another user (invariant I9). For each worst case, one
-//! account sends the input on all its connections at once, while a neighbour sends NOOP and receives mail.
+//! Measures what the costliest inputs of one account cost another user (invariant I9). For each worst case,
+//! one account sends the input on all its connections at once, while a neighbour sends NOOP and receives
+//! mail.
 //!
 //! `cargo bench --bench neighbour [-- PART_OF_A_NAME…]`; `docs/develop/performance.md` has the method.
 
@@ -11,7 +12,7 @@ mod neighbour;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, ScopedJoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use sterna_cluster_tests::process::{Process, raise_descriptors};
@@ -26,15 +27,20 @@ use crate::neighbour::{NEIGHBOUR, Neighbour};
 const CONNECTIONS: u64 = 100;
 /// The server is killed if it needs more memory, together with its child processes.
 const MEMORY_CAP_OCTETS: u64 = 1 << 30;
-/// Time for which the neighbour goes on after the last reply, because the queue and the indexer work afterwards.
+/// Time for which the neighbour goes on after the last reply, because the queue and the indexer work
+/// afterwards.
 const AFTERMATH: Duration = Duration::from_secs(2);
 
 fn main() -> ExitCode {
     raise_descriptors();
-    let wanted: Vec<String> =
-        std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if arguments.first().is_some_and(|first| first == neighbour::ARGUMENT) {
+        neighbour::run(&arguments[1..]);
+        return ExitCode::SUCCESS;
+    }
+    let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with("--")).collect();
     let is_wanted =
-        |case: &&WorstCase| wanted.is_empty() || wanted.iter().any(|part| case.name.contains(part));
+        |case: &&WorstCase| wanted.is_empty() || wanted.iter().any(|part| case.name.contains(*part));
     let connections = setting("STERNA_BENCH_CONNECTIONS").unwrap_or(CONNECTIONS);
     println!("| input on {connections} connections | NOOP | delivery | memory | time | outcomes |");
     println!("| --- | --- | --- | --- | --- | --- |");
@@ -56,28 +62,24 @@ fn measure(case: &WorstCase, connections: u64) -> bool {
     let options = Options { log_filter: Some("warn".to_owned()), ..Options::default() };
     let server = TestServer::start_with(&[SENDER, NEIGHBOUR], &options);
     (case.prepare)(&server);
-    let neighbour = Neighbour::log_in(&server);
+    let neighbour = Neighbour::start(&server);
     let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
         let memory = scope.spawn(|| memory_cap::enforce(Process(server.pid()), MEMORY_CAP_OCTETS, &is_over));
-        let noop = scope.spawn(|| neighbour.longest_noop(&is_over));
-        let delivery = scope.spawn(|| neighbour::longest_delivery(&server, &is_over));
         let started = Instant::now();
         let senders: Vec<_> = (0..connections).map(|_| scope.spawn(|| send(case, &server))).collect();
         let outcomes: Vec<Option<String>> = senders.into_iter().map(|sender| sender.join().ok()).collect();
         let seconds = started.elapsed().as_secs_f32();
         thread::park_timeout(AFTERMATH);
+        let waits = neighbour.finish();
         is_over.store(true, Ordering::Relaxed);
 
-        let milliseconds =
-            |probe: ScopedJoinHandle<'_, Duration>| probe.join().ok().map(|wait| wait.as_millis());
-        let waits = [milliseconds(noop), milliseconds(delivery)];
-        let [noop, delivery] =
-            waits.map(|wait| wait.map_or("FAILED".to_owned(), |wait| format!("{wait} ms")));
+        let failed = || ["FAILED"; 2].map(str::to_owned);
+        let [noop, delivery] = waits.map_or_else(failed, |waits| waits.map(|wait| format!("{wait} ms")));
         let peak = memory.join().expect("no panic");
         let summary = summarize(&outcomes);
         println!("| {} | {noop} | {delivery} | {} MiB | {seconds:.0} s | {summary} |", case.name, peak >> 20);
-        peak <= MEMORY_CAP_OCTETS && waits.iter().all(Option::is_some) && outcomes.iter().all(Option::is_some)
+        peak <= MEMORY_CAP_OCTETS && waits.is_some() && outcomes.iter().all(Option::is_some)
     })
 }
 
