@@ -8,18 +8,21 @@
 
 #![no_main]
 
-use sterna_node_imap::{IMAP_COMMAND_OCTETS, IMAP_COMMAND_OCTETS_BEFORE_LOGIN};
-use sterna_node_imap::codec::{IMAP_FETCH_ITEMS, IMAP_PART_DEPTH, IMAP_SEARCH_DEPTH, IMAP_LIST_PATTERNS, date, message_data, parse, writer};
-use sterna_node_imap::codec::sort::IMAP_SORT_CRITERIA;
+use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
 use sterna_gateway_message::Summary;
 use sterna_node_imap::codec::command::{Command, FetchItem, SearchKey};
 use sterna_node_imap::codec::cursor::Cursor;
 use sterna_node_imap::codec::frame::{Frame, Framer, LiteralError, literal_at_end};
-use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
 use sterna_node_imap::codec::sequence_set::SequenceSet;
-use libfuzzer_sys::fuzz_target;
+use sterna_node_imap::codec::sort::IMAP_SORT_CRITERIA;
+use sterna_node_imap::codec::{
+    IMAP_FETCH_ITEMS, IMAP_LIST_PATTERNS, IMAP_PART_DEPTH, IMAP_SEARCH_DEPTH, date, message_data, parse,
+    writer,
+};
+use sterna_node_imap::{IMAP_COMMAND_OCTETS, IMAP_COMMAND_OCTETS_BEFORE_LOGIN};
+use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
 
 fuzz_target!(|input: &[u8]| {
     let Some(([mode, seed], wire)) = wire::settings::<2>(input) else { return };

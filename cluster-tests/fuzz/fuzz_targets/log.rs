@@ -11,14 +11,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 
+use arbitrary::Arbitrary;
+use bytes::Bytes;
+use libfuzzer_sys::fuzz_target;
 use sterna_storage_kv::simulation::disk::SimulatedDisk;
 use sterna_storage_kv::wal::record::{self, HEADER_OCTETS, Header};
 use sterna_storage_kv::wal::segment::{self, SEGMENT_HEADER_OCTETS};
 use sterna_storage_kv::wal::{Config, Entry, Log};
 use sterna_storage_types::{Error, Result};
-use arbitrary::Arbitrary;
-use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: Input| match input {
     Input::Story { segment_octets, acts, damage } => story(segment_octets, acts, &damage),

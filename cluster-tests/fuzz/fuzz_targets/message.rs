@@ -7,20 +7,25 @@
 
 #![no_main]
 
-use sterna_gateway_message::address::{HEADER_ADDRESSES, self};
-use sterna_gateway_message::parameter::{MIME_PARAMETERS, self};
-use sterna_gateway_delivery::inbound::REPORT_MEMORY_OCTETS;
+use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, sieve};
-use sterna_gateway_checks::filters::milter;
-use sterna_gateway_message::dsn::{self, Action, Report, ReportedRecipient, Returned};
-use sterna_gateway_message::search::{Needle, PartText, RegionKind, TextMatch, TextNeedle, push_header, push_part_names, regions};
-use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
-use sterna_gateway_message::{ImapEnvelope, Kind, Part, Section, Structure, Summary, authors, cleanup, date, encoded_word, fuzzing, header, received, seven_bit};
 use sterna_gateway_checks as checks;
+use sterna_gateway_checks::filters::milter;
+use sterna_gateway_delivery::inbound::REPORT_MEMORY_OCTETS;
 use sterna_gateway_delivery::reports;
+use sterna_gateway_message::address::{self, HEADER_ADDRESSES};
+use sterna_gateway_message::dsn::{self, Action, Report, ReportedRecipient, Returned};
+use sterna_gateway_message::parameter::{self, MIME_PARAMETERS};
+use sterna_gateway_message::search::{
+    Needle, PartText, RegionKind, TextMatch, TextNeedle, push_header, push_part_names, regions,
+};
+use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
+use sterna_gateway_message::{
+    ImapEnvelope, Kind, Part, Section, Structure, Summary, authors, cleanup, date, encoded_word, fuzzing,
+    header, received, seven_bit,
+};
 use sterna_storage_types::Timestamp;
-use libfuzzer_sys::fuzz_target;
 
 const WITH_SCRIPT: u8 = 192;
 

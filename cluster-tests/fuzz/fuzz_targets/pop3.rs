@@ -7,16 +7,16 @@
 
 #![no_main]
 
-use sterna_node_pop3::POP3_FAILED_LOGINS;
-use sterna_node_pop3::codec::{POP3_LINE_OCTETS, LineDecoder, Stuffer, TopCutter};
-use sterna_node_pop3::session::{ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
+use bytes::BytesMut;
+use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
 use sterna_gateway_login::sasl::Mechanisms;
+use sterna_node_pop3::POP3_FAILED_LOGINS;
+use sterna_node_pop3::codec::{LineDecoder, POP3_LINE_OCTETS, Stuffer, TopCutter};
 use sterna_node_pop3::maildrop::Maildrop;
+use sterna_node_pop3::session::{ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
 use sterna_storage_types::Uid;
-use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
 
 const MESSAGES: [&[u8]; 5] = [
     b"Subject: dots\r\n\r\n.\r\n..two\r\nthree.\r\n.",

@@ -5,15 +5,15 @@
 
 #![no_main]
 
+use bytes::Bytes;
+use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::{memory, wire};
 use sterna_gateway_delivery::deliver::envelope::Envelope;
 use sterna_gateway_message::Summary;
-use sterna_storage_types::Result;
-use sterna_storage_transfer::fuzzing;
 use sterna_storage_kv::fuzzing::Check;
 use sterna_storage_kv::record::Record;
-use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
+use sterna_storage_transfer::fuzzing;
+use sterna_storage_types::Result;
 
 /// Checks for the decoders outside the storage layer. The storage layer's checks are appended to this list,
 /// and the first octet of the input is an index into the combined list.

@@ -11,21 +11,23 @@ use std::cell::RefCell;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use bytes::Bytes;
+use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::replies::ImapClient;
 use sterna_fuzz::{memory, wire};
-use sterna_gateway_net::budget::Budget;
 use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_gateway_message::Summary;
+use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Connection, Drain};
 use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{self as imap, ImapConfig, ImapContext};
+use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
-use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::mailstore::{BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
+use sterna_storage_stores::mailstore::{
+    BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
+};
 use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp};
-use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;

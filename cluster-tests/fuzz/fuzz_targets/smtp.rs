@@ -7,19 +7,24 @@
 
 #![no_main]
 
-use std::time::Instant;
 use std::sync::{Arc, LazyLock};
+use std::time::Instant;
 
-use sterna_gateway_smtp::codec::{PEER_REPLY_LINE_OCTETS, EnhancedCode, Reply};
-use sterna_gateway_smtp::session::{LOGIN_LINE_OCTETS, COMMAND_TIMEOUT, CLIENT_ERRORS, REFUSED_RECIPIENTS, MESSAGE_MEMORY_SLACK_OCTETS, ChannelSecurity, Config, Role, Session, Step};
-use sterna_gateway_smtp::CONNECTION_LOGIN_FAILURES;
+use bytes::BytesMut;
+use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::wire::{self, Cut};
 use sterna_fuzz::{memory, replies};
 use sterna_gateway_login::sasl::Mechanisms;
 use sterna_gateway_net as net;
-use sterna_gateway_smtp::client::{self, Client, ClientConfig, OutgoingRecipient, OutgoingTransaction, TlsUse};
-use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
+use sterna_gateway_smtp::CONNECTION_LOGIN_FAILURES;
+use sterna_gateway_smtp::client::{
+    self, Client, ClientConfig, OutgoingRecipient, OutgoingTransaction, TlsUse,
+};
+use sterna_gateway_smtp::codec::{EnhancedCode, PEER_REPLY_LINE_OCTETS, Reply};
+use sterna_gateway_smtp::session::{
+    CLIENT_ERRORS, COMMAND_TIMEOUT, ChannelSecurity, Config, LOGIN_LINE_OCTETS, MESSAGE_MEMORY_SLACK_OCTETS,
+    REFUSED_RECIPIENTS, Role, Session, Step,
+};
 
 /// The session reads no clock; everything happens at this time.
 static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
