@@ -52,8 +52,8 @@ impl RelayHost {
         Self::start_with(first_port, &(SENDER.to_owned() + &fallback), "", None)
     }
 
-    /// Starts one Postfix that serves every mail host in `hosts`. Each host listens on `port`, and forwards all
-    /// mail to `next_port` on 127.0.0.1.
+    /// Starts one Postfix that serves every mail host in `hosts`. Each host listens on `port`, and forwards
+    /// all mail to `next_port` on 127.0.0.1.
     pub fn start_hosts(port: u16, hosts: &[MailHost], next_port: u16) -> Self {
         let service = |host: &MailHost| {
             let tls = match &host.tls {

@@ -1,6 +1,6 @@
 //! The router between the hosts. It reads packets from each host's tun device and writes them to the
-//! destination's device, and can delay or drop them, or limit their rate. The kernel module `netem` would do the same, but many
-//! kernels lack it.
+//! destination's device, and can delay or drop them, or limit their rate. The kernel module `netem` would do
+//! the same, but many kernels lack it.
 
 use std::collections::BTreeMap;
 use std::fmt;

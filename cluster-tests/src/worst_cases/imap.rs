@@ -1,4 +1,5 @@
-//! Worst cases of IMAP and POP3. Cases that need the same mailbox share it, so that one server can run them all.
+//! Worst cases of IMAP and POP3. Cases that need the same mailbox share it, so that one server can run them
+//! all.
 
 use super::case::{SENDER, WorstCase};
 use super::imap_client::{Client, TIMEOUT};
@@ -203,8 +204,8 @@ fn many_mailboxes(server: &TestServer) {
     }
 }
 
-/// Sends a literal that is too long, and then creates a mailbox. The client cannot read compressed responses, so
-/// that mailbox shows that the server has read the literal to its end.
+/// Sends a literal that is too long, and then creates a mailbox. The client cannot read compressed responses,
+/// so that mailbox shows that the server has read the literal to its end.
 fn compressed_literal(server: &TestServer) -> String {
     const REPEATS: usize = 65_000;
     let mut client = Client::log_in(server);

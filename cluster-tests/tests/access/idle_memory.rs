@@ -17,9 +17,9 @@ const CLIENTS: usize = 400;
 const SOURCES: usize = 5;
 
 /// Server memory that one idle client without TLS may use before the test fails. The limit leaves a margin
-/// above the measured 5 KiB, and is stricter than the target of 12 KiB in `docs/develop/performance.md`.
+/// above the measured 5 KiB.
 const PLAIN_OCTETS: usize = 8 << 10;
-/// The same limit for a client with TLS. The measured use is 13 KiB, and the target is 30 KiB.
+/// The same limit for a client with TLS. The measured use is 13 KiB.
 const TLS_OCTETS: usize = 18 << 10;
 
 fn server() -> TestServer {

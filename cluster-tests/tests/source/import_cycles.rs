@@ -1,6 +1,6 @@
-//! Checks that the modules of a crate, files and folders alike, have no import cycles, direct or indirect. Tests are exempt, and so are
-//! `mod.rs` and `lib.rs`. An item that `mod.rs` or `lib.rs` re-exports counts as imported from the file that
-//! defines the item.
+//! Checks that the modules of a crate, files and folders alike, have no import cycles, direct or indirect.
+//! Tests are exempt, and so are `mod.rs` and `lib.rs`. An item that `mod.rs` or `lib.rs` re-exports counts as
+//! imported from the file that defines the item.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -151,8 +151,8 @@ fn definition(mut item: ItemPath, exports: &BTreeMap<ItemPath, ItemPath>) -> Ite
     item
 }
 
-/// Returns the two modules of one folder in which the files lie, at any depth. `a/b/c.rs` and `a/d.rs` give `a::b`
-/// and `a::d`. Returns `None` for files of different crates, and for a file and its own child.
+/// Returns the two modules of one folder in which the files lie, at any depth. `a/b/c.rs` and `a/d.rs` give
+/// `a::b` and `a::d`. Returns `None` for files of different crates, and for a file and its own child.
 fn siblings(first: &str, second: &str) -> Option<[String; 2]> {
     let [first, second] = [first, second].map(module_of);
     let common =
@@ -238,8 +238,8 @@ fn import_cycle_through_reexport_is_found() {
         source("queue/store.rs", "use super::lease;\nfn next() -> crate::Entry {}"),
         source("queue/lease.rs", "// use super::store::Queue;\n#[cfg(test)]\nuse super::store::Queue;"),
     ];
-    let expected = "2 modules import each other:\n  storage/src/entry.rs -> storage/stores/src/queue/store.rs: Queue\n  \
-                    storage/stores/src/queue/store.rs -> storage/src/entry.rs: Entry\n";
+    let expected = "2 modules import each other:\n  storage/src/entry.rs -> storage/src/queue/store.rs: Queue\n  \
+                    storage/src/queue/store.rs -> storage/src/entry.rs: Entry\n";
     assert!(cycles(&sources).contains(&expected.to_owned()), "{:?}", cycles(&sources));
     sources[1].1.clear();
     assert_eq!(cycles(&sources), [""; 0]);

@@ -1,6 +1,6 @@
 //! Rules for the source tree that no compiler checks. They cover module documentation, logic in `mod.rs`, and
-//! dependencies between the layers. Two lists must also be complete: the limits in `docs/reference/limits.md`, and the
-//! files that read the wall clock.
+//! dependencies between the layers. Two lists must also be complete: the limits in
+//! `docs/reference/limits.md`, and the files that read the wall clock.
 
 use std::fs;
 use std::path::{Path, PathBuf};

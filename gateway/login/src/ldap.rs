@@ -34,7 +34,8 @@ const DISABLING_ATTRIBUTES: [&str; 3] = ["userAccountControl", "nsAccountLock", 
 pub struct LdapConfig {
     /// Domains of the accounts that use this LDAP directory. An empty list means all domains.
     pub domains: Vec<DomainName>,
-    /// URLs of the servers, in the order in which they are asked: `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`.
+    /// URLs of the servers, in the order in which they are asked: `ldaps://HOST[:PORT]` or
+    /// `ldap://HOST[:PORT]`.
     pub servers: Vec<String>,
     /// Whether `ldap://` connections switch to TLS before anything else is sent.
     pub starttls: bool,

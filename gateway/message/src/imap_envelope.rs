@@ -58,7 +58,8 @@ impl<'a> ImapEnvelope<'a> {
         }
     }
 
-    /// Subtracts the addresses from `left`. Of a list for which too few are left, keeps only the first address.
+    /// Subtracts the addresses from `left`. Of a list for which too few are left, keeps only the first
+    /// address.
     pub(super) fn limit_addresses(&mut self, left: &mut usize) {
         for list in
             [&mut self.from, &mut self.sender, &mut self.reply_to, &mut self.to, &mut self.cc, &mut self.bcc]

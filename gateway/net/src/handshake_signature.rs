@@ -1,5 +1,5 @@
-//! Verifies the signature by which a peer proves that it has the key of its certificate. All custom certificate
-//! verifiers share this code.
+//! Verifies the signature by which a peer proves that it has the key of its certificate. All custom
+//! certificate verifiers share this code.
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};

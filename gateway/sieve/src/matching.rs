@@ -117,7 +117,8 @@ fn start<'v>(value: &'v str, key: &str) -> &'v str {
     &value[..value.floor_char_boundary(5 * key.len() + 16)]
 }
 
-/// Returns the most memory that comparing a value with a key takes, in octets, for any match type but `:regex`.
+/// Returns the most memory that comparing a value with a key takes, in octets, for any match type but
+/// `:regex`.
 pub(super) fn comparison_octets(match_type: MatchType, value: &str, key: &str) -> usize {
     match match_type {
         MatchType::Contains => 8 * (value.len().min(PIECE_OCTETS) + key.len()),

@@ -62,8 +62,8 @@ pub trait Policy: Send {
     /// recipient, in the order of the recipients.
     ///
     /// A positive reply transfers responsibility (RFC 5321 §6.1), so the message must be durable first
-    /// (invariant I1, docs/develop/architecture.md). `memory` is the reservation for the message and must live as
-    /// long as the message's octets.
+    /// (invariant I1, docs/develop/architecture.md). `memory` is the reservation for the message and must
+    /// live as long as the message's octets.
     fn accept_message(
         &mut self,
         peer: &Peer,

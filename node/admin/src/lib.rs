@@ -1,5 +1,5 @@
-//! Everything that a node serves over HTTP beside JMAP: the admin API, the console, the metrics and the public
-//! pages. Also the services behind them: checks, certificate orders and scheduled backups.
+//! Everything that a node serves over HTTP beside JMAP: the admin API, the console, the metrics and the
+//! public pages. Also the services behind them: checks, certificate orders and scheduled backups.
 
 pub mod acme;
 pub mod backups;

@@ -186,8 +186,9 @@ impl Generation {
     }
 }
 
-/// Keeps lost nodes from taking part in a group if they start again. Adds `SKIPPED_GENERATIONS` to each node's
-/// generation in the bucket. The generation in the node's folders is then lower, so they count as old copies.
+/// Keeps lost nodes from taking part in a group if they start again. Adds `SKIPPED_GENERATIONS` to each
+/// node's generation in the bucket. The generation in the node's folders is then lower, so they count as old
+/// copies.
 pub(super) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
     ensure_owned(bucket).await?;
     for Identity { cluster, node } in lost {

@@ -113,8 +113,7 @@ impl ClusterNode {
         let formats = CommonFormat::of_cluster();
         let standby = if config.cluster.standby {
             let database = Database::shared(mail.clone(), formats.clone());
-            let opened = (database, opening.elapsed());
-            Some(Arc::new(Standby::start(config, identity, mail.clone(), opened).await?))
+            Some(Arc::new(Standby::start(config, identity, mail.clone(), database, opening.elapsed()).await?))
         } else {
             None
         };

@@ -97,7 +97,7 @@ impl RegionMerge {
         }
         let here = Primary::new(trace.clone(), Standbys::default());
         here.opened(stores.for_hand_over());
-        report.queue = merge_queue(&former, (&here, &stores.queue), is_dry_run).await?;
+        report.queue = merge_queue(&former, &here, &stores.queue, is_dry_run).await?;
         if !is_dry_run {
             let messages: u64 = report.mailboxes.iter().map(|(_, mailbox)| mailbox.new).sum();
             tracing::info!(messages, queued = report.queue.new, "mail of the former primary region merged");

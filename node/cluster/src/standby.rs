@@ -82,7 +82,8 @@ impl Standby {
         config: &Config,
         identity: Identity,
         mail: Arc<Group>,
-        (database, opened_in): (Database, Duration),
+        database: Database,
+        opened_in: Duration,
     ) -> anyhow::Result<Self> {
         let own = body_storage::open_own(config).await.context("opening standby.bodies")?;
         let shared = body_storage::open(config, false).await.context("opening the bodies")?;

@@ -38,8 +38,8 @@ section_with_bucket! {
         pub segment_age_seconds: u64 = BodyStoreConfig::default().max_staged_age.as_secs(),
         /// Size of the cache of bodies, in octets.
         pub cache_octets: u64 = BodyStoreConfig::default().cache_octets,
-        /// How long an unreferenced object is kept before it is deleted. The default is an hour if a backup of
-        /// the data folder contains the bodies too, and 30 days otherwise.
+        /// How long an unreferenced object is kept before it is deleted. The default is an hour if a backup
+        /// of the data folder contains the bodies too, and 30 days otherwise.
         pub grace_seconds: Option<u64> = None,
     }
 }

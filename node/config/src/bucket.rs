@@ -65,8 +65,8 @@ macro_rules! section_with_bucket {
             pub region: Option<String>,
             /// URL of the service. If `None`, the cloud provider's standard endpoint is used.
             pub endpoint: Option<String>,
-            /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, path style is used
-            /// when `endpoint` is set.
+            /// Whether the bucket's name goes into the URL's path instead of its host. If `None`, path style
+            /// is used when `endpoint` is set.
             pub path_style: Option<bool>,
             /// Allows an `http://` endpoint.
             pub plain_http: bool,

@@ -2,10 +2,10 @@
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
-//! `outbound_route`, `bucket`, `bodies`, `standby`, `backup`, `search`, `sharing`, `push`, `reports`, `doctor`, `ldap`, `sql`,
-//! `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to `trace` define the sections
-//! of the file), `load` (reads a file), `environment` (variables that replace settings), `validate` (ranges,
-//! combinations, warnings), `error`.
+//! `outbound_route`, `bucket`, `bodies`, `standby`, `backup`, `search`, `sharing`, `push`, `reports`,
+//! `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
+//! `trace` define the sections of the file), `load` (reads a file), `environment` (variables that replace
+//! settings), `validate` (ranges, combinations, warnings), `error`.
 
 mod acme;
 mod audit;

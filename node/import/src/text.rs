@@ -6,7 +6,8 @@ use sterna_node_mailbox::line_ends::{bare_line_feeds, needs_repair, with_line_en
 use sterna_storage_types::{ImportId, Timestamp};
 
 /// Returns the text with CR LF at the end of each line, and with each NUL replaced by the octet 0x80. IMAP
-/// cannot return NUL, and Dovecot makes the same replacement. Attached files that would change are encoded first.
+/// cannot return NUL, and Dovecot makes the same replacement. Attached files that would change are encoded
+/// first.
 pub(super) fn storable(mut text: Vec<u8>) -> Vec<u8> {
     if needs_repair(&text) && raw_files::has_any(&text) {
         text = raw_files::encode(&text);

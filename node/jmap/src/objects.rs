@@ -19,7 +19,8 @@ pub(crate) const JMAP_OBJECTS_IN_SET: usize = 1_000;
 /// Maximum identifiers that a query returns.
 pub(crate) const JMAP_QUERY_IDS: usize = 100_000;
 
-/// Maximum different names in `properties` and in `bodyProperties`. An Email has 26 besides its header fields.
+/// Maximum different names in `properties` and in `bodyProperties`. An Email has 26 besides its header
+/// fields.
 const PROPERTIES_IN_LIST: usize = 256;
 /// Maximum comparators in `sort`. There are nine properties to sort by.
 const SORT_CRITERIA: usize = 16;

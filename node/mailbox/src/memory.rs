@@ -9,8 +9,8 @@ use crate::error::MailboxResult;
 /// How long a command waits for memory from the node's budget.
 pub const MAILBOX_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A buffer of up to this many octets needs no reservation. Ordinary commands therefore never wait for memory,
-/// and a command holds only a few such buffers.
+/// A buffer of up to this many octets needs no reservation. Ordinary commands therefore never wait for
+/// memory, and a command holds only a few such buffers.
 pub const UNRESERVED_OCTETS: usize = 128 * 1024;
 
 /// Reserves `octets`, an upper estimate.

@@ -31,8 +31,8 @@ const RANGE_GAP: u32 = 8;
 /// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
 pub const READ_HEADER_OCTETS: u64 = 1 << 20;
 
-/// Loads messages of one mailbox. It also finds expunged messages, because a client may not know of an expunge
-/// yet. So each UID must come from a snapshot or a record, and never directly from a client.
+/// Loads messages of one mailbox. It also finds expunged messages, because a client may not know of an
+/// expunge yet. So each UID must come from a snapshot or a record, and never directly from a client.
 #[derive(Clone, Copy)]
 pub struct MessageLoader<'c> {
     /// The store and the budget.
@@ -221,8 +221,9 @@ pub async fn read_references(
     Ok(Some(references::from_header(&header, &summary.envelope)))
 }
 
-/// Returns the most memory that a summary takes while it is used. An address of four octets is decoded to about
-/// a hundred, and ENVELOPE may repeat it three times. However, the parser limits the entries of all lists.
+/// Returns the most memory that a summary takes while it is used. An address of four octets is decoded to
+/// about a hundred, and ENVELOPE may repeat it three times. However, the parser limits the entries of all
+/// lists.
 fn decoded_octets(stored: &Bytes) -> usize {
     (stored.len() * 64).min(stored.len() * 6 + (24 << 20))
 }

@@ -1,5 +1,5 @@
-//! Keeps long commands from delaying other sessions. Reading data that is already in memory never yields, so a
-//! loop yields through a [`Pacer`], and work that cannot be divided leaves the async workers.
+//! Keeps long commands from delaying other sessions. Reading data that is already in memory never yields, so
+//! a loop yields through a [`Pacer`], and work that cannot be divided leaves the async workers.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! ManageSieve (RFC 5804): mail programs list, check, store and activate the scripts that filter incoming mail.
+//! ManageSieve (RFC 5804): mail programs list, check, store and activate the scripts that filter incoming
+//! mail.
 
 pub mod codec;
 mod driver;

@@ -1,5 +1,5 @@
-//! The generated pages in `docs/reference`. Each test generates one page from the code, and either compares the page
-//! with its file or writes the file:
+//! The generated pages in `docs/reference`. Each test generates one page from the code, and either compares
+//! the page with its file or writes the file:
 //!
 //! ```sh
 //! STERNA_WRITE_REFERENCE=1 cargo test --workspace reference_page

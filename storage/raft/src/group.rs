@@ -28,7 +28,8 @@ use crate::transport::NodeId;
 /// `CommitUnknown`.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A group on this node, which is a voter, a learner or not a member yet. Implements [`sterna_storage_kv::Engine`].
+/// A group on this node, which is a voter, a learner or not a member yet. Implements
+/// [`sterna_storage_kv::Engine`].
 pub struct Group {
     /// Reference for background tasks, which must not keep the group alive.
     pub(super) this: Weak<Self>,

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_stores::bodies::objects::ObjectName;
+use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_types::Result;
 
 /// The uploads to one target. Each is a key that ends with the object's name; its value is the upload's id.

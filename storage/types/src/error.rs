@@ -24,7 +24,7 @@ pub enum Error {
     /// The named object does not have the revision that the caller expects. Read it again.
     #[error("{0} has changed since it was read")]
     Changed(Cow<'static, str>),
-    /// Another transaction changed data that this transaction read. [`sterna_storage_kv::Database::run`] retries
+    /// Another transaction changed data that this transaction read. `Database::run` retries
     /// automatically.
     #[error("transaction conflict")]
     Conflict,

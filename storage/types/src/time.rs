@@ -1,5 +1,5 @@
-//! Timestamps, either of a wall clock or of the store clock (`sterna_storage_kv::clock`). Wall clocks supply dates
-//! for people; the store clock decides when stored data expires. Leases use monotonic clocks.
+//! Timestamps, either of a wall clock or of the store clock (`sterna_storage_kv::clock`). Wall clocks supply
+//! dates for people; the store clock decides when stored data expires. Leases use monotonic clocks.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

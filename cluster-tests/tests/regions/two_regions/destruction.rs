@@ -1,8 +1,8 @@
 //! The primary region is destroyed during or after an outage of the link. Each message that the backup region
 //! has acknowledged must arrive exactly once after the promotion (invariant I11).
 //!
-//! `STERNA_DESTRUCTIONS` sets the number of random plans, `STERNA_DESTRUCTION_SEED` the seed of the first one,
-//! and `STERNA_DESTRUCTIONS_PARALLEL` how many run at once.
+//! `STERNA_DESTRUCTIONS` sets the number of random plans, `STERNA_DESTRUCTION_SEED` the seed of the first
+//! one, and `STERNA_DESTRUCTIONS_PARALLEL` how many run at once.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

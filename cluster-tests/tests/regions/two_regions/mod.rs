@@ -1,8 +1,8 @@
 //! Two regions, of which the primary one is destroyed.
 //!
 //! Reading order: `failover` (three nodes in each region, and another mail server that finds them by their MX
-//! records) with `installation`, `region`, `faults` and `mail_program`; `destruction` (many destructions after
-//! random faults) with `plan` and `small_installation`; `own_bodies`.
+//! records) with `installation`, `region`, `faults` and `mail_program`; `destruction` (many destructions
+//! after random faults) with `plan` and `small_installation`; `own_bodies`.
 
 mod destruction;
 mod failover;

@@ -107,8 +107,9 @@ impl SmallInstallation {
         });
     }
 
-    /// Destroys the primary region with its disk and its bucket, kills the backup region's nodes, and promotes
-    /// the standby. A second node then joins again with its holding store, as `docs/operate/regions.md` says.
+    /// Destroys the primary region with its disk and its bucket, kills the backup region's nodes, and
+    /// promotes the standby. A second node then joins again with its holding store, as
+    /// `docs/operate/regions.md` says.
     pub(super) fn destroy_and_promote(&mut self) {
         self.begin(Outage::Cut);
         self.primary.kill();

@@ -12,8 +12,8 @@ pub(super) const BOSS: &str = "boss@example.test";
 pub(super) const EVE: &str = "eve@other.test";
 pub(super) const NONE: &Value = &Value::Null;
 
-/// Starts a server with [`ANN`], [`BOSS`] and [`EVE`]. Mail to other servers stays in its queue, because its name
-/// server does not answer.
+/// Starts a server with [`ANN`], [`BOSS`] and [`EVE`]. Mail to other servers stays in its queue, because its
+/// name server does not answer.
 pub(super) fn start() -> (TestServer, ApiCaller) {
     start_with(&Options::default())
 }

@@ -5,8 +5,8 @@ use sterna_cluster_tests::server::TestServer;
 use sterna_cluster_tests::worst_cases::case::SENDER;
 use sterna_cluster_tests::worst_cases::imap::CASES;
 
-/// The most that one command may add to the server's memory. CATENATE may hold a message of 50 MiB, and copy it
-/// once while it grows.
+/// The most that one command may add to the server's memory. CATENATE may hold a message of 50 MiB, and copy
+/// it once while it grows.
 const COMMAND_OCTETS: u64 = 128 << 20;
 
 /// The cases that are refused, by a part of their name.

@@ -115,7 +115,8 @@ struct Users<'s> {
 }
 
 impl Users<'_> {
-    /// Returns whether the command works when Bob has these rights. He selects his mailbox before he loses any.
+    /// Returns whether the command works when Bob has these rights. He selects his mailbox before he loses
+    /// any.
     fn works(&mut self, (command, needs): Row, rights: &[String; 3]) -> bool {
         if !needs[0].is_empty() {
             mail::command(&mut self.ann, &format!("SETACL S bob {ALL_RIGHTS}"));

@@ -27,7 +27,8 @@ pub struct MergedQueue {
 /// `here`. The call is idempotent. With `is_dry_run` it only counts the messages.
 pub async fn merge_queue(
     former: &FormerPrimary,
-    (here, queue): (&Primary, &Queue),
+    here: &Primary,
+    queue: &Queue,
     is_dry_run: bool,
 ) -> Result<MergedQueue> {
     let mut merged = MergedQueue::default();
@@ -77,8 +78,8 @@ async fn merge_entry(
     if envelope.is_done() {
         return Ok(false);
     }
-    // `holds_on_failure` suppresses failure DSNs. The message may have waited long for this merge, so external
-    // senders get no DSN (invariant I7 in docs/develop/architecture.md). Local users still get one.
+    // `holds_on_failure` suppresses failure DSNs. The message may have waited long for this merge, so
+    // external senders get no DSN (invariant I7 in docs/develop/architecture.md). Local users still get one.
     envelope.holds_on_failure |= envelope.origin.account.is_none();
     if !is_dry_run {
         let message = former.queued_message(entry).await?;

@@ -16,8 +16,8 @@ pub(super) struct HandOvers(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     in_progress: HashSet<QueueId>,
-    /// Messages that were handed over, which the holding store cannot record yet. They are identified by body id,
-    /// because queue ids are not unique.
+    /// Messages that were handed over, which the holding store cannot record yet. They are identified by body
+    /// id, because queue ids are not unique.
     unrecorded: HashMap<BodyId, Receipt>,
 }
 
@@ -33,7 +33,8 @@ impl HandOvers {
         self.0.lock().in_progress.insert(id).then(|| HandOver { all: self.clone(), id })
     }
 
-    /// Returns the receipt of the message with this body, if the holding store has not recorded its hand-over.
+    /// Returns the receipt of the message with this body, if the holding store has not recorded its
+    /// hand-over.
     pub(super) fn unrecorded(&self, body: BodyId) -> Option<Receipt> {
         self.0.lock().unrecorded.get(&body).copied()
     }

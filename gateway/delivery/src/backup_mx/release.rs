@@ -1,6 +1,6 @@
 //! Deletes a message that was handed over, once it would survive the loss of the primary region (invariant
-//! I11 in docs/develop/architecture.md). After such a loss, supplies what the standby's copies lack: the whole
-//! message, or only its body.
+//! I11 in docs/develop/architecture.md). After such a loss, supplies what the standby's copies lack: the
+//! whole message, or only its body.
 
 use std::time::Duration;
 

@@ -196,7 +196,8 @@ async fn settle(mx: &BackupMx) -> (u64, u64) {
     (mx.store().counts().await.expect("counts").messages, mx.store().count_kept().await.expect("counts"))
 }
 
-/// Answers the requests as a standby whose replica is current. `records` lists the objects that it has copied.
+/// Answers the requests as a standby whose replica is current. `records` lists the objects that it has
+/// copied.
 async fn confirm(primary: &Region, records: Option<&Database>) {
     let standby =
         Confirmer { node: STANDBY, metadata: &primary.database, replica: &primary.database, records };

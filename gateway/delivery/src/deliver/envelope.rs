@@ -98,8 +98,8 @@ pub struct Envelope {
     /// The path by which the message reaches each recipient; `None` if an earlier release wrote the entry.
     #[serde(default)]
     pub routes: Option<Box<Routes>>,
-    /// Positions of the local recipients whose scripts have not run yet, because the envelope had no space for
-    /// their results. The queue worker runs them before it delivers to these recipients.
+    /// Positions of the local recipients whose scripts have not run yet, because the envelope had no space
+    /// for their results. The queue worker runs them before it delivers to these recipients.
     #[serde(default)]
     pub unfiltered: Vec<u32>,
 }
@@ -170,8 +170,8 @@ pub struct Recipient {
     pub state: RecipientState,
     /// Number of delivery attempts so far.
     pub attempts: u32,
-    /// Earliest time of the next attempt, by the queue's clock ([`sterna_storage_stores::queue::Queue::now`]);
-    /// ignored once `state` is final.
+    /// Earliest time of the next attempt, by the queue's clock
+    /// ([`sterna_storage_stores::queue::Queue::now`]); ignored once `state` is final.
     pub next_attempt: Timestamp,
     /// The last failed attempt, if any.
     pub last_failure: Option<LastFailure>,

@@ -35,8 +35,8 @@ pub enum Counted {
 /// Declares the paths together with their rules, so that a path cannot lack its rule.
 macro_rules! paths {
     ($($(#[$about:meta])* $path:ident: $right:ident, $counted:ident;)*) => {
-        /// How a message reaches a recipient. This enum is stored with queued mail, so only append variants, and
-        /// store a new one only once all nodes can read it.
+        /// How a message reaches a recipient. This enum is stored with queued mail, so only append variants,
+        /// and store a new one only once all nodes can read it.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
         pub enum DeliveryPath {
             $($(#[$about])* $path,)*

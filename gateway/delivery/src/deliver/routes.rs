@@ -1,5 +1,6 @@
-//! Records by which path a queued message reaches each of its recipients, and on whose behalf. These types are
-//! stored with queued mail, so they must never change. Add new data as new fields of the envelope instead.
+//! Records by which path a queued message reaches each of its recipients, and on whose behalf. These types
+//! are stored with queued mail, so they must never change. Add new data as new fields of the envelope
+//! instead.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -38,8 +38,8 @@ impl SendingLimits {
             Some(account) => directory.account(account).await?.and_then(|account| account.recipients_per_day),
             None => None,
         };
-        // An account that may reach more recipients than a group may do so through the groups that are counted
-        // against it, so that a newsletter needs only one setting.
+        // An account that may reach more recipients than a group may do so through the groups that are
+        // counted against it, so that a newsletter needs only one setting.
         let is_account_counted =
             counters.iter().any(|counter| matches!(counter, RecipientCounter::Sender(_)));
         let limit = |counter| {

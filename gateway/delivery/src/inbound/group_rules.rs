@@ -26,8 +26,8 @@ const GROUP_ALONE: Reply =
 const AUTOMATIC: Reply = Reply::new(550, E(5, 7, 1), "Mailing lists accept no automatic replies");
 const LIST_LOOP: Reply = Reply::new(554, E(5, 4, 6), "The mailing list has sent this message before");
 
-/// Maximum number of authors that a restricted group checks, and that are stored with a queued message. If there
-/// are more, none of them counts.
+/// Maximum number of authors that a restricted group checks, and that are stored with a queued message. If
+/// there are more, none of them counts.
 const GROUP_AUTHORS: usize = 16;
 
 /// Returns whether the account may use the group's address as sender.

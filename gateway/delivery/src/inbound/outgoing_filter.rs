@@ -130,8 +130,8 @@ pub async fn lift_block(queue: &Queue, account: AccountId) -> sterna_storage_typ
     queue.shared_counters().reset(counter(account)).await
 }
 
-/// Returns the id of the account's spam counter. Stored keys are derived from the string `spam of account`, so
-/// do not change that string.
+/// Returns the id of the account's spam counter. Stored keys are derived from the string `spam of account`,
+/// so do not change that string.
 fn counter(account: AccountId) -> OperationId {
     OperationId::derived(&[b"spam of account", &account.0.to_be_bytes()])
 }

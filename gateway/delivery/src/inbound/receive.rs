@@ -24,9 +24,9 @@ use super::recipients::{Admission, RecipientResolver};
 use super::{routing, sent_copy};
 use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction};
+use crate::deliver::metrics;
 use crate::deliver::paths::{Counted, DeliveryPath};
 use crate::deliver::{PreparedMessage, expand, journal, storage_reply};
-use crate::deliver::metrics;
 use crate::scripts::{FollowUp, MailFilter};
 
 /// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit
@@ -296,8 +296,8 @@ impl PendingMessage {
         })
     }
 
-    /// Returns the fields that precede the message in every copy: the results of the checks, Received, and the
-    /// signatures.
+    /// Returns the fields that precede the message in every copy: the results of the checks, Received, and
+    /// the signatures.
     fn added_header(&self, host: &str, peer: &Peer) -> String {
         let results = self.judged.as_ref().map_or("", |judged| &judged.header);
         [results, &self.received_field(host, peer), &self.signatures].concat()

@@ -40,10 +40,11 @@ async fn group_of_owners(directory: &Directory, address: &SmtpAddress) -> Result
     }
 }
 
-/// Returns how many recipients of a submitted message count against its sender's limit at acceptance: those at
-/// other systems that the sender has named, and those to which addresses in `expanded_domain` forward. Forwards
-/// in other domains do not count, or another customer could use up the sender's limit. Returns `None` if the
-/// limit does not concern the message. A group counts as 0: the queue worker counts its members.
+/// Returns how many recipients of a submitted message count against its sender's limit at acceptance: those
+/// at other systems that the sender has named, and those to which addresses in `expanded_domain` forward.
+/// Forwards in other domains do not count, or another customer could use up the sender's limit. Returns
+/// `None` if the limit does not concern the message. A group counts as 0: the queue worker counts its
+/// members.
 pub(super) async fn counted_recipients(
     directory: &Directory,
     wanted: &[ResolvedRecipient],

@@ -77,7 +77,8 @@ impl Sender<'_> {
         Ok(None)
     }
 
-    /// Returns whether one of the addresses is in another domain of this system, and the account may not use it.
+    /// Returns whether one of the addresses is in another domain of this system, and the account may not use
+    /// it.
     async fn names_other_domain(&self, addresses: &[Written<'_>]) -> StorageResult<bool> {
         if addresses.len() > RESENT_AUTHORS {
             return Ok(true);

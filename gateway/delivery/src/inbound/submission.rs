@@ -108,7 +108,8 @@ impl Submission {
     /// recipient is refused, nothing is sent. Returns the queue id.
     pub async fn send(
         self: &Arc<Self>,
-        (host, peer): (&str, &Peer),
+        host: &str,
+        peer: &Peer,
         account: Arc<Account>,
         outgoing: OutgoingMessage,
     ) -> Result<QueueId, SendError> {

@@ -77,7 +77,8 @@ async fn request(tls: &ClientConfig, host: &str, address: SocketAddr) -> io::Res
     String::from_utf8(body).map_err(io::Error::other)
 }
 
-/// Resolves every name to one address that has passed the filter, so that the system's resolver is never asked.
+/// Resolves every name to one address that has passed the filter, so that the system's resolver is never
+/// asked.
 struct CheckedAddress(SocketAddr);
 
 impl Resolve for CheckedAddress {
@@ -87,7 +88,8 @@ impl Resolve for CheckedAddress {
     }
 }
 
-/// Returns the cause of an error, such as an expired certificate. The error itself says only that a request failed.
+/// Returns the cause of an error, such as an expired certificate. The error itself says only that a request
+/// failed.
 fn failed(error: reqwest::Error) -> io::Error {
     let mut cause: &dyn Error = &error;
     while let Some(source) = cause.source() {

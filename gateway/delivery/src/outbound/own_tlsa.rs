@@ -26,7 +26,8 @@ pub struct TlsaComparison {
 /// records need not be signed. Returns `None` if the host has no usable records, or if the chain is empty.
 pub async fn compare_tlsa(
     resolver: &Resolver,
-    (host, port): (&str, u16),
+    host: &str,
+    port: u16,
     chain: &[CertificateDer<'static>],
 ) -> Result<Option<TlsaComparison>, LookupError> {
     let mut records = resolver.tlsa(&format!("_{port}._tcp.{host}")).await?;

@@ -25,8 +25,8 @@ use super::remote::DueRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
-use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
 use crate::deliver::metrics;
+use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -79,8 +79,8 @@ impl Worker {
             }
         }
         let servers = self.mailbox_servers(id, &envelope).await;
-        // Set `holds_on_failure` for mail from an external sender to a relay domain. If the delivery to the domain's
-        // mailbox server then fails, the mail is put on hold and the sender gets no DSN.
+        // Set `holds_on_failure` for mail from an external sender to a relay domain. If the delivery to the
+        // domain's mailbox server then fails, the mail is put on hold and the sender gets no DSN.
         envelope.holds_on_failure |= servers.has_any() && envelope.origin.account.is_none();
         let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
         let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;

@@ -27,8 +27,8 @@ use crate::trace::steps;
 const FORWARD_FAILED: &str = "the address forwards its mail, and forwarding failed";
 
 /// Returns the positions of the recipients that need a DSN, each with the action to report. `age` is the age
-/// of the message. The result is empty for the null sender. No failure is reported if [`Envelope::holds_on_failure`]
-/// is set, for example because a backup region has held the message.
+/// of the message. The result is empty for the null sender. No failure is reported if
+/// [`Envelope::holds_on_failure`] is set, for example because a backup region has held the message.
 pub(super) fn due_reports(
     envelope: &Envelope,
     schedule: &RetrySchedule,
@@ -173,8 +173,8 @@ impl Worker {
     }
 }
 
-/// Returns the routes of a DSN to `sender`. A restricted group gets the DSN only if it is in the sender's domain
-/// and the sender is genuine: an account's address that was checked at submission, or a list's owners.
+/// Returns the routes of a DSN to `sender`. A restricted group gets the DSN only if it is in the sender's
+/// domain and the sender is genuine: an account's address that was checked at submission, or a list's owners.
 fn report_routes(about: &Envelope, sender: &expand::ResolvedRecipient) -> Box<Routes> {
     let mut routes = Routes::new(Route::new(DeliveryPath::Dsn));
     let is_of_list = about.list_copy(0).is_some();

@@ -1,5 +1,5 @@
-//! Counts recipients at other systems against the daily limits of their routes, before their first delivery. A
-//! recipient over a limit is deferred like any other temporary failure.
+//! Counts recipients at other systems against the daily limits of their routes, before their first delivery.
+//! A recipient over a limit is deferred like any other temporary failure.
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,8 +15,8 @@ use crate::deliver::sending_limits::{self, LIMIT_REACHED};
 use crate::deliver::{RecipientFailure, metrics};
 
 impl Worker {
-    /// Returns the recipients in `due` that the limits allow, or `None` if the claim is lost. Commits only if a
-    /// limit applies to a recipient that is not counted yet.
+    /// Returns the recipients in `due` that the limits allow, or `None` if the claim is lost. Commits only if
+    /// a limit applies to a recipient that is not counted yet.
     pub(super) async fn apply_daily_limits(
         &self,
         claim: &Claim,

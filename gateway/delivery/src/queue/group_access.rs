@@ -30,7 +30,8 @@ impl Worker {
         let Some(routes) = &envelope.routes else { return Ok(None) };
         let route = routes.of(at);
         let directory = &self.inner.parts.directory;
-        // A list sends its copies with a return path, so a bounce that it distributed could cause the next one.
+        // A list sends its copies with a return path, so a bounce that it distributed could cause the next
+        // one.
         if group.is_list && envelope.sender.is_none() && route.path != DeliveryPath::Notify {
             return refused("5.7.1", "mailing lists accept no automatic replies");
         }
@@ -55,8 +56,8 @@ impl Worker {
     }
 
     /// Returns the routes for the members of the group at this position. The account that writes to the group
-    /// pays for them only if it owns the group or is in its domain: otherwise the owner of a large group could
-    /// use up the limit of anybody who answers to it.
+    /// pays for them only if it owns the group or is in its domain: otherwise the owner of a large group
+    /// could use up the limit of anybody who answers to it.
     pub(super) async fn member_routes(
         &self,
         envelope: &Envelope,

@@ -15,7 +15,7 @@ use sterna_storage_stores::auxiliary::trace::Term;
 use sterna_storage_stores::bodies::{Owner, StagedBody};
 use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_stores::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
-use sterna_storage_types::{Address, BodyId, Error, OperationId, QueueId, Result, Secret, Timestamp};
+use sterna_storage_types::{Address, Error, OperationId, QueueId, Result, Secret, Timestamp};
 
 use super::mailbox_servers::MailboxServers;
 use super::members::{ALL_MEMBERS, Distribution, GROUP_PAGE, MemberPage};
@@ -127,8 +127,8 @@ impl Worker {
         Some(others)
     }
 
-    /// Queues the message for all members that do not have it yet. Returns the number of new recipients, or the
-    /// group's refusal.
+    /// Queues the message for all members that do not have it yet. Returns the number of new recipients, or
+    /// the group's refusal.
     async fn send_to_members(
         &self,
         claim: &Claim,
@@ -248,8 +248,8 @@ impl Worker {
         Ok(Mailing { group, message, staged, list, routes, _memory: memory })
     }
 
-    /// Creates a queue entry for some members. Runs their scripts if `runs_scripts` is set, and otherwise leaves
-    /// them to the new entry. Returns `None` if all of these members reject the message.
+    /// Creates a queue entry for some members. Runs their scripts if `runs_scripts` is set, and otherwise
+    /// leaves them to the new entry. Returns `None` if all of these members reject the message.
     async fn member_entry(
         &self,
         claim: &Claim,
@@ -337,8 +337,8 @@ fn addressed(envelope: &Envelope, group: &AddressGroup, original: QueueId) -> Ha
     if group.is_list {
         return HashSet::new();
     }
-    // The envelope may already contain a member because another address forwards to it. That delivery may be on
-    // hold because the message is junk. The member still gets the message through this group, unless the
+    // The envelope may already contain a member because another address forwards to it. That delivery may be
+    // on hold because the message is junk. The member still gets the message through this group, unless the
     // message is junk for the group too.
     let is_junk = envelope.is_junk(group.domain);
     let own = envelope.recipients.iter().filter(|one| is_junk || !forwarding::is_held(one));
@@ -394,8 +394,8 @@ fn member_envelope(
     }
 }
 
-/// Returns the local members that forward their mail, so that a report to the list's owners names such a member
-/// and not its target. `members` has the member that resolved to each recipient.
+/// Returns the local members that forward their mail, so that a report to the list's owners names such a
+/// member and not its target. `members` has the member that resolved to each recipient.
 fn member_forwards(recipients: &[Recipient], members: &[Address]) -> Vec<Forward> {
     let forward = |((recipient, member), position): ((&Recipient, &Address), u32)| {
         let address = SmtpAddress::from(member);

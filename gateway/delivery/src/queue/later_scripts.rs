@@ -1,5 +1,6 @@
-//! Runs the scripts whose results did not fit into the queue entry when it was made. Each round delivers to the
-//! recipients whose scripts have run, which frees the space of their results, and then runs further scripts.
+//! Runs the scripts whose results did not fit into the queue entry when it was made. Each round delivers to
+//! the recipients whose scripts have run, which frees the space of their results, and then runs further
+//! scripts.
 
 use std::collections::HashSet;
 

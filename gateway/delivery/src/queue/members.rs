@@ -67,7 +67,8 @@ impl Worker {
             let Some(resolved) = self.resolve_member(group, &member).await? else { continue };
             for inner in &resolved.groups {
                 page.groups.insert(SmtpAddress::from(&inner.address));
-                // A member in another domain may be an alias of somebody else that leads back into this domain.
+                // A member in another domain may be an alias of somebody else that leads back into this
+                // domain.
                 let is_at_home = inner.domain == group.domain
                     && parts
                         .directory

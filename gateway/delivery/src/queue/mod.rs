@@ -1,12 +1,13 @@
 //! Processes the queue: delivers due entries, retries failures with backoff, and sends DSNs.
-//! `sterna_storage_stores::queue` stores the entries; [`crate::outbound`] and [`crate::deliver`] do the deliveries.
+//! `sterna_storage_stores::queue` stores the entries; [`crate::outbound`] and [`crate::deliver`] do the
+//! deliveries.
 //!
 //! Reading order: [`schedule`] (retry times, pure), `slots` (how many entries run at once), `attempt` (one
-//! delivery attempt for one entry), `later_scripts` (scripts that have not run yet), `groups` (recipients that
-//! are groups or mailing lists) with `group_access` (rights), `members` and `served` (one copy for each
+//! delivery attempt for one entry), `later_scripts` (scripts that have not run yet), `groups` (recipients
+//! that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one copy for each
 //! member), `daily_limits`, `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
-//! their mail), `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash), [`Worker`]
-//! (all entries, until shutdown).
+//! their mail), `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
+//! [`Worker`] (all entries, until shutdown).
 
 mod attempt;
 mod bounce;

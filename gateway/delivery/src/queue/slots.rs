@@ -39,8 +39,8 @@ impl Slots {
         }
     }
 
-    /// Turns a permit of `all` into a slot in the payer's share, waiting if necessary. `payload_octets` is the
-    /// stored size of the entry.
+    /// Turns a permit of `all` into a slot in the payer's share, waiting if necessary. `payload_octets` is
+    /// the stored size of the entry.
     pub(super) async fn take(
         &self,
         of_node: OwnedSemaphorePermit,

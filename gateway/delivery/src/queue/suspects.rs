@@ -30,14 +30,14 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::{EndBackoff, RecipientFailure};
 use crate::trace::steps;
 
-/// Time after the start of the worker before it runs suspects. If something else ends the node again and again,
-/// no entry is blamed for it.
+/// Time after the start of the worker before it runs suspects. If something else ends the node again and
+/// again, no entry is blamed for it.
 const SUSPECTS_DELAY: Duration = Duration::from_secs(5);
 /// Time after which a running suspect gets more blame for a crash. A crash in a shorter run is more likely a
 /// coincidence.
 const LONG_RUN: Duration = Duration::from_secs(1);
-/// Time for which a suspect keeps its turn while it delivers to other servers and the next suspect waits. It is
-/// four times as long for a suspect that was running in a crash.
+/// Time for which a suspect keeps its turn while it delivers to other servers and the next suspect waits. It
+/// is four times as long for a suspect that was running in a crash.
 const SUSPECT_REMOTE_TIME: Duration = Duration::from_millis(50);
 /// The blame at which an entry is put on hold.
 const FULL_BLAME: u8 = 3;

@@ -109,8 +109,9 @@ impl<'s> ScriptChain<'s> {
         Self { active, scripts: Vec::new(), costs: Vec::new(), answers: Answers::default() }
     }
 
-    /// Runs each script beside the async workers, in a turn of its owner. If the run is repeated for a question
-    /// of `asker`, and that is the account's script, the account also pays for the domain's script before it.
+    /// Runs each script beside the async workers, in a turn of its owner. If the run is repeated for a
+    /// question of `asker`, and that is the account's script, the account also pays for the domain's script
+    /// before it.
     async fn run(
         &self,
         facts: &Facts<'_>,

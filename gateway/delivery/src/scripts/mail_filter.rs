@@ -49,9 +49,9 @@ impl MailFilter {
         Self { directory, mail, deliverer, host, cache: ScriptCache::default() }
     }
 
-    /// Runs the scripts of all local recipients, including the recipients that a script forwards to. Recipients
-    /// for whose results the envelope has no space are left to the queue worker ([`Envelope::unfiltered`]).
-    /// Returns what is left to do once the message is accepted.
+    /// Runs the scripts of all local recipients, including the recipients that a script forwards to.
+    /// Recipients for whose results the envelope has no space are left to the queue worker
+    /// ([`Envelope::unfiltered`]). Returns what is left to do once the message is accepted.
     ///
     /// # Errors
     ///
@@ -67,8 +67,8 @@ impl MailFilter {
         self.end_round(&mut message.envelope, round).await.map_err(failed)
     }
 
-    /// Works like [`Self::apply`], for a queued message and those of its unfiltered recipients that are at these
-    /// positions.
+    /// Works like [`Self::apply`], for a queued message and those of its unfiltered recipients that are at
+    /// these positions.
     pub async fn apply_later(
         &self,
         message: &mut PreparedMessage,

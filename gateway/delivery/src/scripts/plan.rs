@@ -13,11 +13,11 @@ use super::results::recipient_octets;
 use crate::deliver::envelope::Recipient;
 use crate::deliver::filing::{FiledCopy, Filing, HeaderChange};
 use crate::deliver::group_senders::{self, Poster};
+use crate::deliver::metrics;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
 use crate::deliver::sending_limits::LIMIT_REACHED;
 use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding};
-use crate::deliver::metrics;
 use crate::trace::steps::StepBuilder;
 
 /// The copy that a recipient gets without a script.
@@ -127,8 +127,8 @@ impl Plan<'_> {
     }
 
     /// Adds the recipients of a redirect. If the target is an address of the account itself, or the account
-    /// has redirected this message before, the message is kept instead. So it is if a right or a limit forbids
-    /// the redirect.
+    /// has redirected this message before, the message is kept instead. So it is if a right or a limit
+    /// forbids the redirect.
     async fn redirect(
         &self,
         address: &str,

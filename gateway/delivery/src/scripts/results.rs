@@ -61,10 +61,10 @@ impl Space {
         REDIRECTED_OCTETS.saturating_sub(self.recipient_octets)
     }
 
-    /// Adds the recipients in `new` to the envelope, and skips those that the envelope already lists. `from` is
-    /// the position of the recipient that forwards the message to them. There is one exception to skipping: if
-    /// the listed recipient is on hold because the message is junk (`forwarding::is_held`), the recipient from
-    /// `new` replaces it.
+    /// Adds the recipients in `new` to the envelope, and skips those that the envelope already lists. `from`
+    /// is the position of the recipient that forwards the message to them. There is one exception to
+    /// skipping: if the listed recipient is on hold because the message is junk (`forwarding::is_held`), the
+    /// recipient from `new` replaces it.
     pub(super) fn add_recipients(
         &mut self,
         envelope: &mut Envelope,
@@ -107,7 +107,8 @@ impl Space {
     /// Adds the result of one recipient's scripts, unless it is the same as delivery without a script.
     pub(super) fn add_filing(&mut self, envelope: &mut Envelope, mut filing: Filing) {
         self.runs += 1;
-        // The copy for the Sent mailbox of a shared mailbox is there already if the scripts run in a later round.
+        // The copy for the Sent mailbox of a shared mailbox is there already if the scripts run in a later
+        // round.
         if let Some((_, sent)) = envelope.sent_copy.filter(|(account, _)| *account == filing.account)
             && let Some(at) = envelope.filings.iter().position(|known| known.account == filing.account)
         {

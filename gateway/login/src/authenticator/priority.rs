@@ -1,4 +1,5 @@
-//! Decides which password checks run first when more arrive than the node can hash (`docs/develop/decisions/0023`).
+//! Decides which password checks run first when more arrive than the node can hash
+//! (`docs/develop/decisions/0023`).
 
 use std::time::Instant;
 

@@ -29,8 +29,8 @@ mod filter {
         SeccompRule,
     };
 
-    /// Calls that concern only the process itself, whatever their arguments are. A thread of the allocator may
-    /// still be starting, and the C library aborts if that thread's `rseq` fails.
+    /// Calls that concern only the process itself, whatever their arguments are. A thread of the allocator
+    /// may still be starting, and the C library aborts if that thread's `rseq` fails.
     const HARMLESS_CALLS: [i64; 22] = [
         libc::SYS_brk,
         libc::SYS_clock_gettime,

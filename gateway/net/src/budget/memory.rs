@@ -1,8 +1,8 @@
 //! Reservations of memory.
 //!
 //! A reservation is charged to the payer of the task in which it first grows. The node's memory is granted in
-//! FIFO order, so that small reservations cannot starve a large one. If a reservation is not granted before its
-//! timeout, the caller gets an error, and the session's client gets a temporary failure.
+//! FIFO order, so that small reservations cannot starve a large one. If a reservation is not granted before
+//! its timeout, the caller gets an error, and the session's client gets a temporary failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -145,11 +145,12 @@ impl Reservation {
     }
 
     /// Grows the reservation. It waits for the payer's share first, where it delays no other payer. Then it
-    /// acquires its part above 1 MiB, so large reservations wait for each other at the semaphore `large`, where
-    /// they do not block small reservations.
+    /// acquires its part above 1 MiB, so large reservations wait for each other at the semaphore `large`,
+    /// where they do not block small reservations.
     async fn take(&mut self, units: usize) -> Result<(), Exhausted> {
         let [small, large] = parts(units);
-        // The large part comes first: a task that waits for it leaves the small share to the payer's other tasks.
+        // The large part comes first: a task that waits for it leaves the small share to the payer's other
+        // tasks.
         if let Some([small_charge, large_charge]) = &mut self.charges {
             large_charge.grow_to(large).await;
             small_charge.grow_to(small).await;

@@ -18,8 +18,8 @@ const WORKER_TIME_BURST: Duration = Duration::from_millis(50);
 const LONGEST_DEBT: Duration = Duration::from_secs(30);
 /// Turns of a node for each processor. Above one turn for each processor, only payers without a turn get one.
 const TURNS_PER_PROCESSOR: usize = 8;
-/// Interval at which a waiter tries again without a notification. The notification can go to a future that its
-/// task does not poll for a long time, for example because the task waits for a slow client.
+/// Interval at which a waiter tries again without a notification. The notification can go to a future that
+/// its task does not poll for a long time, for example because the task waits for a slow client.
 const TURN_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Turns in use, by a payer or on the whole node.

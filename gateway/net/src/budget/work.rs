@@ -58,19 +58,20 @@ pub fn on_behalf_of<F: Future>(payer: Payer, future: F) -> Metered<F> {
     Metered { other_payer: Some(payer), ..Metered::new(future) }
 }
 
-/// Polls a future that computes between its awaits beside the async workers, each time in a turn of the running
-/// task's payer.
+/// Polls a future that computes between its awaits beside the async workers, each time in a turn of the
+/// running task's payer.
 pub fn long_work<F: Future>(future: F) -> Metered<F> {
     Metered { is_long: true, ..Metered::new(future) }
 }
 
-/// Calls `work` beside the async workers, in a turn of the running task's payer. The other futures of the task
-/// wait meanwhile.
+/// Calls `work` beside the async workers, in a turn of the running task's payer. The other futures of the
+/// task wait meanwhile.
 pub async fn compute<T>(work: impl FnOnce() -> T) -> T {
     long_work(async { work() }).await
 }
 
-/// Like [`compute`], but the other futures of the task go on. Fails if `work` panics or the runtime shuts down.
+/// Like [`compute`], but the other futures of the task go on. Fails if `work` panics or the runtime shuts
+/// down.
 pub async fn spawn_compute<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {
@@ -153,13 +154,13 @@ impl Drop for ReleaseTurn {
     }
 }
 
-/// Calls `poll` after another thread has taken over this worker's other tasks. A runtime with one thread cannot
-/// do that.
+/// Calls `poll` after another thread has taken over this worker's other tasks. A runtime with one thread
+/// cannot do that.
 fn beside_workers<T>(poll: impl FnOnce() -> T) -> T {
     let runtime = Handle::try_current().ok();
     match runtime.filter(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
-        // `block_in_place` switches cooperative yielding off, and `block_on` switches it on again. Without it,
-        // a future that always finds its socket ready would keep the turn, and miss its timeouts.
+        // `block_in_place` switches cooperative yielding off, and `block_on` switches it on again. Without
+        // it, a future that always finds its socket ready would keep the turn, and miss its timeouts.
         Some(runtime) => tokio::task::block_in_place(|| runtime.block_on(async { poll() })),
         None => poll(),
     }

@@ -90,7 +90,8 @@ impl Resolver {
         self.records(name, kind, RData::ip_addr).await
     }
 
-    /// Returns the IPv4 addresses of a name that contains a key. The name is neither logged nor part of the error.
+    /// Returns the IPv4 addresses of a name that contains a key. The name is neither logged nor part of the
+    /// error.
     pub async fn addresses_of_secret_name(&self, name: &str) -> Records<IpAddr> {
         Ok(self.look_up(name, None, RecordType::A, RData::ip_addr).await?.unwrap_or_default())
     }

@@ -1,5 +1,5 @@
-//! State machine of the SMTP and LMTP client (RFC 5321 §4.1.4, RFC 2033 §4, RFC 2920 §3.1, RFC 3207 §4, RFC 4954
-//! §4).
+//! State machine of the SMTP and LMTP client (RFC 5321 §4.1.4, RFC 2033 §4, RFC 2920 §3.1, RFC 3207 §4, RFC
+//! 4954 §4).
 
 use std::collections::VecDeque;
 use std::time::Duration;

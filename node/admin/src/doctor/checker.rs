@@ -87,8 +87,8 @@ impl Checker {
         Ok(Self { resolver: Resolver::new(&settings.dns)?, settings: settings.clone() })
     }
 
-    /// Checks the server's machine: its certificates, disk, clock and sandbox, whether it can send mail, and the
-    /// addresses from which it sends mail.
+    /// Checks the server's machine: its certificates, disk, clock and sandbox, whether it can send mail, and
+    /// the addresses from which it sends mail.
     pub async fn machine(&self) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let (issuers, clock, outbound, listings) = tokio::join!(

@@ -72,7 +72,8 @@ fn judge_disk(free_octets: u64, size_octets: u64) -> Finding {
     }
 }
 
-/// Checks that the process that reads attached documents is confined. Without a converter there is no finding.
+/// Checks that the process that reads attached documents is confined. Without a converter there is no
+/// finding.
 pub(super) async fn check_sandbox(converter: Option<&DocumentConverter>) -> Option<Finding> {
     let finding = |state, text: String| Finding::new(SERVER, "sandbox", state, text);
     Some(match converter?.test_sandbox().await {

@@ -72,7 +72,7 @@ pub fn check_versions(nodes: &[Node]) -> Finding {
     let text =
         format!("nodes with an older release: {}; features that need new data are off", older.join(", "));
     Finding::new(SERVER, "versions", State::Problem, text)
-        .with_cure("finish the upgrade: see docs/operate/cluster.md")
+        .with_cure("finish the upgrade: see docs/operate/upgrade.md")
 }
 
 #[cfg(test)]

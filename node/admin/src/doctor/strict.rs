@@ -42,7 +42,7 @@ pub(super) async fn check_tlsa(
     let key = presented_for(loaded, Some(host))?;
     let check = format!("TLSA of {host}");
     let TlsaComparison { published, is_match, proposed } =
-        match compare_tlsa(resolver, (host, 25), &key.cert).await {
+        match compare_tlsa(resolver, host, 25, &key.cert).await {
             Ok(comparison) => comparison?,
             Err(error) => return Some(unknown(SERVER, &check, &error)),
         };

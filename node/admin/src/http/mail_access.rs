@@ -97,8 +97,8 @@ fn other_change(body: &Value, free: &[&str], present: Option<&Map<String, Value>
     changed.map(|(name, _)| Need::Field(name.clone()))
 }
 
-/// Returns whether a new account at this address would get mail that is meant for others. The answer is `false`
-/// for an address that the handler refuses.
+/// Returns whether a new account at this address would get mail that is meant for others. The answer is
+/// `false` for an address that the handler refuses.
 async fn is_in_use(state: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
     let (Ok(address), directory) = (TypedAddress::deserialize(address), &state.directory) else {
         return Ok(false);

@@ -1,5 +1,5 @@
-//! Charges each request to its caller's share of the budget. The router puts this layer around every route: it
-//! reads the body, reserves memory for the handler and its response, and runs the handler as long work.
+//! Charges each request to its caller's share of the budget. The router puts this layer around every route:
+//! it reads the body, reserves memory for the handler and its response, and runs the handler as long work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +24,8 @@ pub const ADMIN_REQUEST_OCTETS: usize = 256 * 1024;
 /// Memory that a request may use without a reservation, in octets. The limit of connections bounds its sum,
 /// and an operator can still act when the budget is exhausted.
 const UNRESERVED_OCTETS: usize = 32 * 1024;
-/// Memory for reading one page of a list and building the response, in octets. It is reserved for each request
-/// of an account that may read one, so an account has only a few such requests at work.
+/// Memory for reading one page of a list and building the response, in octets. It is reserved for each
+/// request of an account that may read one, so an account has only a few such requests at work.
 const PAGE_MEMORY_OCTETS: usize = 16 << 20;
 /// How long a request waits for memory.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(20);

@@ -57,8 +57,8 @@ impl Progress {
     }
 }
 
-/// Responds with NDJSON: lines of progress, then the result or the error. The work runs in a task of its own, at
-/// the cost of the caller.
+/// Responds with NDJSON: lines of progress, then the result or the error. The work runs in a task of its own,
+/// at the cost of the caller.
 pub(super) fn progress_response<T, F>(work: impl FnOnce(std::sync::Arc<Progress>) -> F) -> Lines<T>
 where
     T: Serialize + Send + Sync + 'static,

@@ -78,8 +78,8 @@ impl RecordedRoute {
     }
 }
 
-/// Records a request that has succeeded. Its objects are the one in its path, for which the caller's rights were
-/// checked, and those that the handler names.
+/// Records a request that has succeeded. Its objects are the one in its path, for which the caller's rights
+/// were checked, and those that the handler names.
 pub(super) async fn record(
     State(route): State<RecordedRoute>,
     caller: Caller,

@@ -52,8 +52,12 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
     Candidate::prepare(data)?;
     let secret = config.cluster.secret_file.as_deref().context("cluster.secret_file is not set")?;
     let own = config.cluster.address.as_ref().context("cluster.address is not set")?;
-    let starting =
-        Formation { config, own, secret: SecretFile::load(secret)?, waiting: Waiting { readiness, last: None } };
+    let starting = Formation {
+        config,
+        own,
+        secret: SecretFile::load(secret)?,
+        waiting: Waiting { readiness, last: None },
+    };
     let drain = Drain::new();
     listen(config, FormationServer::new(starting.secret.clone(), None)?, &drain)?;
     let formed = starting.run().await;

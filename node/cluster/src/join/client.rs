@@ -1,7 +1,6 @@
 //! Joins an existing cluster and creates the files of the new node.
 
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Context, bail};
 use hyper::StatusCode;

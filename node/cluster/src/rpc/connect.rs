@@ -28,9 +28,9 @@ use crate::pki::identity::Incarnation;
 use crate::pki::tls;
 
 /// HTTP/2 stream window in octets: enough for a fast link across a continent.
-pub(super) const CALL_WINDOW_OCTETS: u32 = 4 << 20;
+pub(crate) const CALL_WINDOW_OCTETS: u32 = 4 << 20;
 /// HTTP/2 connection window in octets.
-pub(super) const CONNECTION_WINDOW_OCTETS: u32 = 16 << 20;
+pub(crate) const CONNECTION_WINDOW_OCTETS: u32 = 16 << 20;
 /// Interval of HTTP/2 pings between nodes.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for the response to a ping. It is longer than a full socket buffer takes to drain on a slow link.

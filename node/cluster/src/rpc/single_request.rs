@@ -5,7 +5,6 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -23,7 +22,7 @@ use super::handshake::error_chain;
 /// Timeout for a join request.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum size of a call's header section, in octets. The section contains only a path and a length.
-pub(super) const CALL_HEADER_OCTETS: u32 = 4 * 1024;
+pub(crate) const CALL_HEADER_OCTETS: u32 = 4 * 1024;
 /// How long a client may keep its connection after the response to its join request.
 const JOIN_LEAVE: Duration = Duration::from_secs(1);
 

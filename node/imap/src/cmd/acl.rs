@@ -69,7 +69,11 @@ async fn change_entry(
             false => Err(StatusResponse::no("CANNOT", "The owner always has all rights").into()),
         };
     }
-    context.imap.store.change_acl(account, &found.path.name, AclChange { grantee, is_negative, rights: change }).await?;
+    context
+        .imap
+        .store
+        .change_acl(account, &found.path.name, AclChange { grantee, is_negative, rights: change })
+        .await?;
     // The change may affect the user's own rights on the open mailbox.
     context.update_rights().await
 }

@@ -15,15 +15,15 @@ use super::list_pattern::Pattern;
 use crate::response::{CommandResult, StatusResponse};
 use crate::session::mailbox_path::{self, OTHER_USERS, SHARED};
 
-/// Maximum comparisons of an octet of a name with an octet of a pattern in one LIST: about a second. `*` takes
-/// one comparison for each octet of each name.
+/// Maximum comparisons of an octet of a name with an octet of a pattern in one LIST: about a second. `*`
+/// takes one comparison for each octet of each name.
 const IMAP_LIST_STEPS: usize = 1 << 30;
 /// More comparisons than this are long work.
 const SHORT_LIST_STEPS: usize = 1 << 22;
 /// Memory for one name in the tree, in octets, besides two copies of the name.
 const NODE_OCTETS: usize = 200;
-/// The memory that is reserved for each attempt to read the names of an account. The last is enough for as many
-/// mailboxes and subscriptions as an account can have.
+/// The memory that is reserved for each attempt to read the names of an account. The last is enough for as
+/// many mailboxes and subscriptions as an account can have.
 const NAMES_OCTETS: [usize; 4] = [UNRESERVED_OCTETS, 1 << 20, 8 << 20, 40 << 20];
 
 /// A name that exists or is subscribed, or a superior of such a name.
@@ -69,8 +69,8 @@ impl MailboxTree {
         Self::read_names(context, patterns.iter().any(below_root).then_some(listed)).await
     }
 
-    /// Reads the user's mailboxes and subscriptions. With `listed`, also reads the mailboxes of other accounts on
-    /// which the user has these rights.
+    /// Reads the user's mailboxes and subscriptions. With `listed`, also reads the mailboxes of other
+    /// accounts on which the user has these rights.
     pub(super) async fn read_names(
         context: &CommandContext<'_>,
         listed: Option<Rights>,
@@ -125,8 +125,8 @@ impl MailboxTree {
         Ok(())
     }
 
-    /// Adds mailboxes of another account. Their special uses are omitted, because a client could mistake another
-    /// user's Sent for its own.
+    /// Adds mailboxes of another account. Their special uses are omitted, because a client could mistake
+    /// another user's Sent for its own.
     async fn add_shared(&mut self, owner: &Account, mailboxes: Vec<SharedMailbox>) -> CommandResult<()> {
         let prefix = mailbox_path::prefix(owner);
         let lists_octets = self.held.octets().saturating_sub(self.octets);

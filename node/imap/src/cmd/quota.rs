@@ -26,8 +26,8 @@ pub(super) async fn get(context: &mut CommandContext<'_>, listed: Rights, root: 
     Ok(StatusResponse::ok("GETQUOTA completed"))
 }
 
-/// Returns the account that the quota root `root` belongs to. The user must have the rights `listed` on at least
-/// one mailbox of that account.
+/// Returns the account that the quota root `root` belongs to. The user must have the rights `listed` on at
+/// least one mailbox of that account.
 async fn owner(context: &CommandContext<'_>, listed: Rights, root: &[u8]) -> CommandResult<Arc<Account>> {
     let unknown = || StatusResponse::no("NONEXISTENT", "No such quota root");
     let inbox = [root, b"INBOX"].concat();

@@ -60,7 +60,8 @@ pub fn string(out: &mut Vec<u8>, octets: &[u8]) {
     }
 }
 
-/// Appends a `string` whose quoted form may contain UTF-8, for sessions with IMAP4rev2 or UTF8=ACCEPT enabled.
+/// Appends a `string` whose quoted form may contain UTF-8, for sessions with IMAP4rev2 or UTF8=ACCEPT
+/// enabled.
 pub fn utf8_string(out: &mut Vec<u8>, value: &str) {
     let quotable = |character: char| !matches!(character, '\0' | '\r' | '\n');
     if value.len() <= IMAP_QUOTED_OCTETS && value.chars().all(quotable) {

@@ -47,8 +47,8 @@ const IMAP_ERRORS_BEFORE_LOGIN: u32 = 10;
 /// Timeout for sending BYE to a client whose connection is being closed.
 const IMAP_BYE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Memory for each octet of a command while it runs. A field name of one letter is parsed to a string of its own,
-/// which FETCH copies.
+/// Memory for each octet of a command while it runs. A field name of one letter is parsed to a string of its
+/// own, which FETCH copies.
 const PARSED_OCTETS_PER_OCTET: usize = 64;
 
 /// Why a connection is closed.

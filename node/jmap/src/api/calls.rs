@@ -153,8 +153,8 @@ pub(crate) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(V
     Ok((serde_json::from_slice(text).map_err(not_json)?, held))
 }
 
-/// Runs the calls one after the other. Adds their responses to the object `response`, and returns its text, which
-/// stays charged until it is dropped.
+/// Runs the calls one after the other. Adds their responses to the object `response`, and returns its text,
+/// which stays charged until it is dropped.
 pub(crate) async fn answer(
     context: &JmapContext,
     budget: &RequestBudget,
@@ -203,7 +203,8 @@ struct ResponseList {
     values: Output,
     /// At least the length of the text of `list`.
     text_octets: usize,
-    /// Memory for the text. It is charged after each call, so that the responses of finished calls can be sent.
+    /// Memory for the text. It is charged after each call, so that the responses of finished calls can be
+    /// sent.
     text: Held,
 }
 

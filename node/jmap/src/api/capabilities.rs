@@ -1,4 +1,5 @@
-//! Capabilities of the server and of an account, as the session object lists them (RFC 8620 §2, RFC 8621 §1.3).
+//! Capabilities of the server and of an account, as the session object lists them (RFC 8620 §2, RFC 8621
+//! §1.3).
 
 use serde_json::{Value, json};
 use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;

@@ -1,8 +1,8 @@
 //! Decides which requests may come from web pages of other sites.
 //!
-//! Pages of any origin may send requests (CORS). JMAP does not authenticate by cookie, but a browser may add a
-//! stored Basic login to a request. A request that needs a CORS preflight is safe: if the fetch would use a stored
-//! login, the preflight fails, because the server does not allow credentials.
+//! Pages of any origin may send requests (CORS). JMAP does not authenticate by cookie, but a browser may add
+//! a stored Basic login to a request. A request that needs a CORS preflight is safe: if the fetch would use a
+//! stored login, the preflight fails, because the server does not allow credentials.
 
 use axum::http::HeaderMap;
 

@@ -70,8 +70,8 @@ const METHODS: &[Method] = methods! {
 };
 
 impl Method {
-    /// Returns the method with this name, if the server announces its capability. The capability need not be in
-    /// the request's `using`, because clients leave some out.
+    /// Returns the method with this name, if the server announces its capability. The capability need not be
+    /// in the request's `using`, because clients leave some out.
     pub(crate) fn named(name: &str) -> MethodResult<&'static Self> {
         let is_wanted =
             |method: &&Self| method.name == name && capabilities::ALL.contains(&method.capability);

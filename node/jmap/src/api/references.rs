@@ -25,8 +25,8 @@ struct ResultReference {
     path: String,
 }
 
-/// Resolves result references: an argument named `#name` becomes `name`, with a copy of the value that it refers
-/// to. Each copy is charged to `copies` before it is made.
+/// Resolves result references: an argument named `#name` becomes `name`, with a copy of the value that it
+/// refers to. Each copy is charged to `copies` before it is made.
 pub(crate) async fn resolve(
     mut arguments: Map<String, Value>,
     responses: &[Response],

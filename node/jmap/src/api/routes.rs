@@ -324,8 +324,8 @@ async fn read(budget: &RequestBudget, pieces: &mut BodyDataStream) -> Result<Byt
     Ok(held.attach(octets))
 }
 
-/// Returns `refusal` after up to `max_octets` of the body have been read. Most clients see no response until they
-/// have sent the whole request.
+/// Returns `refusal` after up to `max_octets` of the body have been read. Most clients see no response until
+/// they have sent the whole request.
 async fn discard(pieces: &mut BodyDataStream, mut max_octets: u64, refusal: Response) -> Response {
     while let Ok(Some(piece)) = next(pieces).await {
         let Some(left) = max_octets.checked_sub(piece.len() as u64) else { break };

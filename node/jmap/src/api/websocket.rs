@@ -36,7 +36,8 @@ use crate::push::events::{self, JMAP_PUSH_CHECK_INTERVAL, PushEvent, PushOptions
 /// the buffer that receives the message is not counted in the node's budget.
 const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
 
-/// Longest frame that the server sends, in octets. The socket copies each frame into a buffer that never shrinks.
+/// Longest frame that the server sends, in octets. The socket copies each frame into a buffer that never
+/// shrinks.
 const FRAME_OCTETS: usize = 64 << 10;
 
 /// Returns the value of `Sec-WebSocket-Accept` if the request is a WebSocket handshake with the subprotocol
@@ -222,8 +223,8 @@ impl Session {
     }
 
     /// Polls the event stream in a separate task, so that the stream makes progress while a request runs.
-    /// Otherwise the stream could be suspended while it holds the lock on a mailbox's view, and a request that
-    /// needs the same lock would deadlock.
+    /// Otherwise the stream could be suspended while it holds the lock on a mailbox's view, and a request
+    /// that needs the same lock would deadlock.
     fn in_own_task(&self, events: impl Stream<Item = PushEvent> + Send + 'static) -> Events {
         let (sender, receiver) = futures::channel::mpsc::channel(0);
         let forward = self

@@ -55,8 +55,8 @@ pub(crate) struct EmailBuilder<'c> {
     max_octets: u64,
     /// Memory for the contents of the parts.
     held: Vec<Held>,
-    /// Octets of the contents, parts, and fields from `header:` properties so far. A part can name a text or a
-    /// file that other parts name too, so the request's size does not limit the message's size.
+    /// Octets of the contents, parts, and fields from `header:` properties so far. A part can name a text or
+    /// a file that other parts name too, so the request's size does not limit the message's size.
     octets: u64,
     parts: usize,
     fields: usize,
@@ -68,7 +68,8 @@ impl<'c> EmailBuilder<'c> {
         Self { blobs, max_octets, held: Vec::new(), octets: 0, parts: 0, fields: 0, values: Map::new() }
     }
 
-    /// Builds the message, which stays charged until it is dropped. `host` is the domain for the Message-ID, if one has to be generated.
+    /// Builds the message, which stays charged until it is dropped. `host` is the domain for the Message-ID,
+    /// if one has to be generated.
     pub(crate) async fn build(
         mut self,
         mut email: Map<String, Value>,
@@ -283,7 +284,8 @@ impl<'c> EmailBuilder<'c> {
         };
         let id = self.blobs.id(blob).ok_or_else(missing)?;
         let file = self.blobs.open(&id).await?.ok_or_else(missing)?;
-        // No sensible encoding takes more than four octets for one, so the size limit also limits what is read.
+        // No sensible encoding takes more than four octets for one, so the size limit also limits what is
+        // read.
         let least_octets = file.octets().unwrap_or(file.stored_octets() / 4);
         if self.octets + least_octets > self.max_octets {
             return Err(too_large(self.max_octets));

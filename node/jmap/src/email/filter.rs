@@ -210,7 +210,8 @@ impl Filter {
 
     /// Returns the positions of the matching rows, in order.
     pub(crate) async fn matching(&self, request: &Request<'_>, rows: &EmailRows) -> MethodResult<Vec<usize>> {
-        // Each row may be in the lists of found and undecided rows, in its Thread, and in the set of each term.
+        // Each row may be in the lists of found and undecided rows, in its Thread, and in the set of each
+        // term.
         let sets = 2 + 4 * usize::from(self.needs_threads()) + self.texts.len();
         let _held = request.budget.hold(rows.list.len() * sets * 2 * size_of::<usize>()).await?;
         let mut data = KnownData { rows, threads: self.threads(rows), texts: None };

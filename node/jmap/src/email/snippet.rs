@@ -177,8 +177,8 @@ fn folded(text: &str) -> String {
     text.chars().map(fold).collect()
 }
 
-/// Returns the matches of the words, in order and without overlaps. Of two matches that begin together, the longer
-/// one counts. Takes linear time for each word.
+/// Returns the matches of the words, in order and without overlaps. Of two matches that begin together, the
+/// longer one counts. Takes linear time for each word.
 fn matches<'t>(text: &'t str, words: &'t [String]) -> impl Iterator<Item = Range<usize>> {
     let words = words.iter().filter(|word| !word.is_empty());
     let mut searches: Vec<_> = words.map(|word| text.match_indices(word.as_str()).peekable()).collect();

@@ -1,6 +1,6 @@
-//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). The octets that these methods read from stored files
-//! (blobs) are limited for each request. This keeps a short request from causing much work. Data that the request
-//! itself contains is not counted, because the request size limit already applies to it.
+//! `Blob/upload`, `Blob/get` and `Blob/lookup` (RFC 9404). The octets that these methods read from stored
+//! files (blobs) are limited for each request. This keeps a short request from causing much work. Data that
+//! the request itself contains is not counted, because the request size limit already applies to it.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::Ordering;

@@ -144,7 +144,8 @@ async fn send(request: &Request<'_>, submission: Value) -> Result<(Value, EmailI
     }
     let outgoing = OutgoingMessage { sender, parameters, recipients, message, memory };
     let sent = context.services.submission.send(
-        (&context.config.host_name, request.peer),
+        &context.config.host_name,
+        request.peer,
         request.account.clone(),
         outgoing,
     );

@@ -13,9 +13,11 @@ use crate::protocol::request_budget::Output;
 /// Longest name of a header field in a property, in octets. The name is repeated for each value.
 const FIELD_NAME_OCTETS: usize = 255;
 
-/// Returns the most memory that it takes to parse header text of this length into texts, or into lists of texts.
+/// Returns the most memory that it takes to parse header text of this length into texts, or into lists of
+/// texts.
 pub(crate) fn max_parsed_octets(length: usize) -> usize {
-    // Two octets can be an item of a list, with its place in the list, which may have twice the places it needs.
+    // Two octets can be an item of a list, with its place in the list, which may have twice the places it
+    // needs.
     SMALL_OBJECT_OCTETS + 48 * length
 }
 

@@ -23,8 +23,8 @@ impl Collation {
         }
     }
 
-    /// Returns the collation with this name, or the default if no name is given. Returns `None` for an unknown
-    /// name.
+    /// Returns the collation with this name, or the default if no name is given. Returns `None` for an
+    /// unknown name.
     pub(crate) fn named(name: Option<&str>) -> Option<Self> {
         let Some(name) = name else { return Some(Self::default()) };
         Self::ALL.into_iter().find(|collation| collation.name() == name)

@@ -1,5 +1,5 @@
-//! Measures JSON before it is parsed, copied or written. A parsed value can take a hundred times the memory of
-//! its text: `{"":0}` takes 640 octets.
+//! Measures JSON before it is parsed, copied or written. A parsed value can take a hundred times the memory
+//! of its text: `{"":0}` takes 640 octets.
 
 use std::cell::Cell;
 use std::fmt;

@@ -49,8 +49,8 @@ struct Counters {
 }
 
 impl RequestBudget {
-    /// Runs the work of a request beside the async workers, in the turns of the task's payer. This is the only
-    /// source of a `RequestBudget`, without which no request is parsed and no method runs.
+    /// Runs the work of a request beside the async workers, in the turns of the task's payer. This is the
+    /// only source of a `RequestBudget`, without which no request is parsed and no method runs.
     pub(crate) async fn run<F: Future>(node: &Budget, work: impl FnOnce(Self) -> F) -> F::Output {
         let counters = Counters {
             reservation: tokio::sync::Mutex::new(node.empty_reservation()),
@@ -174,8 +174,8 @@ impl Drop for Held {
     }
 }
 
-/// Splits charged octets into pieces for an HTTP response. The connection copies what it is given into a buffer
-/// and drops it, which would end the charge of a whole response before the client has read it.
+/// Splits charged octets into pieces for an HTTP response. The connection copies what it is given into a
+/// buffer and drops it, which would end the charge of a whole response before the client has read it.
 pub(crate) fn in_pieces(octets: Bytes) -> impl Iterator<Item = Bytes> {
     const PIECE_OCTETS: usize = 64 << 10;
     let length = octets.len();
@@ -221,8 +221,8 @@ impl Output {
         Ok(())
     }
 
-    /// Builds a value whose size is not known yet, and charges that size. `max_octets` is the most memory that
-    /// `build` can use.
+    /// Builds a value whose size is not known yet, and charges that size. `max_octets` is the most memory
+    /// that `build` can use.
     pub(crate) async fn build(&self, max_octets: usize, build: impl FnOnce() -> Value) -> MethodResult {
         let held = self.budget.hold(max_octets).await?;
         let value = build();

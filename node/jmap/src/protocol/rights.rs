@@ -1,5 +1,5 @@
-//! The rights that methods and endpoints need. Each states its right in a table: the methods in `dispatch`, and
-//! the endpoints in `routes`. What is in neither table is denied.
+//! The rights that methods and endpoints need. Each states its right in a table: the methods in `dispatch`,
+//! and the endpoints in `routes`. What is in neither table is denied.
 
 use sterna_storage_types::AccountId;
 
@@ -7,8 +7,8 @@ use super::error::{MethodError, MethodResult};
 use super::error_type::ErrorType;
 use super::ids;
 
-/// What a caller must be allowed to do. A caller has the rights on accounts only for its own account: mailboxes
-/// that others share with it are not served by JMAP.
+/// What a caller must be allowed to do. A caller has the rights on accounts only for its own account:
+/// mailboxes that others share with it are not served by JMAP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Right {
     /// Read what belongs to the caller's login. No account is named.

@@ -7,8 +7,8 @@
 //! | upload | `U`, then the mailbox id and the UID under which the store retains the upload |
 //! | part of a message | the message's identifier, then `_` and a part number for each level of nesting |
 //!
-//! An identifier is looked up only in the caller's account. It reaches the messages that `Email/get` shows, and
-//! uploads. It does not reach deleted mail that the store retains.
+//! An identifier is looked up only in the caller's account. It reaches the messages that `Email/get` shows,
+//! and uploads. It does not reach deleted mail that the store retains.
 
 use std::collections::HashMap;
 use std::fmt;

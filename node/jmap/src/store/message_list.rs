@@ -61,8 +61,8 @@ impl MessageList {
 /// This node's cache of message lists.
 pub(crate) struct MessageLists {
     lists: Cache<MailboxKey, Arc<MessageList>>,
-    /// A request holds the permit of a mailbox while it extends the list, so that two requests do not both load
-    /// the same messages from the store.
+    /// A request holds the permit of a mailbox while it extends the list, so that two requests do not both
+    /// load the same messages from the store.
     loading: Permits<MailboxKey>,
 }
 

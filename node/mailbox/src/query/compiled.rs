@@ -17,7 +17,8 @@ use super::expression::Expression;
 use crate::columns::{ColumnKind, EnvelopeField, number_of, texts_of};
 use crate::object_id;
 
-/// Maximum octets that the envelope keys of a search compare in one step, which cannot yield: some milliseconds.
+/// Maximum octets that the envelope keys of a search compare in one step, which cannot yield: some
+/// milliseconds.
 const STEP_OCTETS: usize = 1 << 20;
 
 /// A compiled [`Criterion`].
@@ -183,8 +184,8 @@ impl CompiledQuery {
         }
     }
 
-    /// Adds a summary, whose stored form has `octets`, to what is known of a message. If the summary is too long,
-    /// the keys in `envelopes` stay undecided.
+    /// Adds a summary, whose stored form has `octets`, to what is known of a message. If the summary is too
+    /// long, the keys in `envelopes` stay undecided.
     pub(super) fn add_summary<'e>(&self, known: &mut KnownData<'e>, summary: &'e Summary<'e>, octets: usize) {
         known.sent = self.has_sent.then(|| sent_day(summary));
         known.summary = (octets <= known.longest_value_octets).then_some(summary);

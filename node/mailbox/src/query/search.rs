@@ -153,8 +153,8 @@ impl<'f> Candidate<'f> {
         KnownData { record: Some(self.record), texts: self.texts.as_deref(), ..query.evidence(self.message) }
     }
 
-    /// Returns whether the message matches, if its record and its stored summary decide that. The decoded summary
-    /// is not kept, because it is many times as large as the stored one.
+    /// Returns whether the message matches, if its record and its stored summary decide that. The decoded
+    /// summary is not kept, because it is many times as large as the stored one.
     fn decide(&self, query: &CompiledQuery) -> MailboxResult<Option<bool>> {
         let stored = self.records.summary.as_deref().filter(|stored| query.summaries && !stored.is_empty());
         let summary = stored.map(Summary::decode).transpose()?;

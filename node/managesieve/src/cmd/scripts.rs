@@ -25,8 +25,8 @@ pub(super) fn have_space(name: String, octets: u64, output: &mut BytesMut) -> Op
     Some(ScriptRequest::CheckSpace(name))
 }
 
-/// Returns the text of a script for PUTSCRIPT or CHECKSCRIPT. If it is too long or not UTF-8, writes the error
-/// and returns `None`.
+/// Returns the text of a script for PUTSCRIPT or CHECKSCRIPT. If it is too long or not UTF-8, writes the
+/// error and returns `None`.
 pub(super) fn text(script: Option<Vec<u8>>, output: &mut BytesMut) -> Option<String> {
     let Some(script) = script else {
         too_long(output);

@@ -1,5 +1,5 @@
-//! State of a ManageSieve session, and the rules that all commands share. Each file of `cmd` adds the methods of its
-//! command.
+//! State of a ManageSieve session, and the rules that all commands share. Each file of `cmd` adds the methods
+//! of its command.
 
 use bytes::BytesMut;
 use sterna_gateway_login::sasl::{Exchange, Mechanisms};

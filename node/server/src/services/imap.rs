@@ -32,10 +32,11 @@ pub(super) fn bind(
     };
     let stores = &context.stores;
     let tls = context.tls.for_protocols(&["imap"]);
-    let trainer = FilterTrainer::new(&config.filters.learning, stores.mail.clone()).map(|(trainer, lessons)| {
-        context.drain.spawn_until_shutdown(lessons.run());
-        trainer
-    });
+    let trainer =
+        FilterTrainer::new(&config.filters.learning, stores.mail.clone()).map(|(trainer, lessons)| {
+            context.drain.spawn_until_shutdown(lessons.run());
+            trainer
+        });
     let imap_context = Arc::new(ImapContext {
         store: stores.mail.clone(),
         bodies: stores.bodies.clone(),

@@ -1,5 +1,5 @@
-//! Entries of an LDIF file (RFC 2849), as `ldapsearch` and `slapcat` write them. An entry is an account if it has an
-//! address.
+//! Entries of an LDIF file (RFC 2849), as `ldapsearch` and `slapcat` write them. An entry is an account if it
+//! has an address.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Read as _};

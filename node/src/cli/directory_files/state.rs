@@ -1,5 +1,5 @@
-//! Fields that say whether a user may log in: columns of tables, attributes of LDIF and fields of JSON. A value
-//! that is not understood is an error, because a guess could let a former employee in.
+//! Fields that say whether a user may log in: columns of tables, attributes of LDIF and fields of JSON. A
+//! value that is not understood is an error, because a guess could let a former employee in.
 
 use sterna_storage_types::Timestamp;
 

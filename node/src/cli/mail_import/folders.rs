@@ -1,7 +1,7 @@
 //! Chooses the folders of the source that are imported, and their order.
 //!
-//! A virtual folder, such as Gmail's All Mail, shows messages of the other folders, but may also have messages
-//! that are nowhere else. It comes last, and only those messages are copied, into the archive.
+//! A virtual folder, such as Gmail's All Mail, shows messages of the other folders, but may also have
+//! messages that are nowhere else. It comes last, and only those messages are copied, into the archive.
 
 use anyhow::bail;
 use sterna_node_api::MailboxView;
@@ -58,7 +58,8 @@ pub(super) struct Choice {
     pub(super) warnings: Vec<String>,
 }
 
-/// Chooses the folders. Fails if a name in `exclude` matches no folder. `into` is the mailbox for all folders.
+/// Chooses the folders. Fails if a name in `exclude` matches no folder. `into` is the mailbox for all
+/// folders.
 pub(super) fn choose(
     found: Vec<SourceFolder>,
     mailboxes: &[MailboxView],

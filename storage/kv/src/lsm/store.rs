@@ -72,10 +72,8 @@ pub struct LsmStore {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct AppliedPosition {
     /// Index of the last entry applied.
-    /// Position of the entry in the log.
     pub index: u64,
     /// Term of the last entry applied.
-    /// Term of the entry.
     pub term: u64,
     /// Version of the last transaction applied.
     pub version: u64,

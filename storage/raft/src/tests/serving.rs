@@ -139,8 +139,8 @@ async fn lagging_voter_reads_from_others() {
     assert_eq!(counted(&cluster.database(behind)).await, 2);
 }
 
-/// Begins to close the group, and cancels that. The commit thread ends only afterwards: on a busy machine, the
-/// other threads could otherwise complete the close within its first poll.
+/// Begins to close the group, and cancels that. The commit thread ends only afterwards: on a busy machine,
+/// the other threads could otherwise complete the close within its first poll.
 fn cancel_close(group: &Group) {
     let (cancelled, is_cancelled) = std::sync::mpsc::channel::<()>();
     let pipeline = group.pipeline.lock().take().expect("the group is open");

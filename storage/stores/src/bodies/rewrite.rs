@@ -27,9 +27,9 @@ impl BodyStore {
         }
     }
 
-    /// Replaces the stored octets of a body by `text`, which must be the body's plaintext. The body gets a new
-    /// key and a segment of its own, because neither keys nor names of objects may be used twice. Fails with
-    /// `NotFound` if the body was deleted, and with `Invalid` if `text` has another length.
+    /// Replaces the stored octets of a body by `text`, which must be the body's plaintext. The body gets a
+    /// new key and a segment of its own, because neither keys nor names of objects may be used twice. Fails
+    /// with `NotFound` if the body was deleted, and with `Invalid` if `text` has another length.
     pub async fn rewrite(&self, id: BodyId, text: &[u8]) -> Result<()> {
         let Header { domain, size, .. } = self.record(&mut self.inner.db.begin(), id).await?.header;
         if size != text.len() as u64 {

@@ -48,8 +48,8 @@ pub struct AddressGroup {
     pub created: Timestamp,
     /// Number of members, including suspended ones.
     pub members: u32,
-    /// The accounts among the owners and named senders. Their rights follow the id, so they move with a rename
-    /// and end with a deletion. `None` if an earlier release has stored the group.
+    /// The accounts among the owners and named senders. Their rights follow the id, so they move with a
+    /// rename and end with a deletion. `None` if an earlier release has stored the group.
     pub(super) accounts: Option<HashMap<Address, AccountId>>,
 }
 
@@ -194,8 +194,8 @@ impl AddressGroup {
         self.owners.iter().chain(&self.named_senders)
     }
 
-    /// Replaces an owner or named sender, or removes it if `new` is `None`. The postmaster of the domain takes
-    /// the place of the last owner, so that reports about the group's mail still reach somebody.
+    /// Replaces an owner or named sender, or removes it if `new` is `None`. The postmaster of the domain
+    /// takes the place of the last owner, so that reports about the group's mail still reach somebody.
     pub(super) fn replace_named(&mut self, old: &Address, new: Option<&Address>) {
         for list in [&mut self.owners, &mut self.named_senders] {
             if contains(list, old) {
@@ -216,7 +216,8 @@ impl AddressGroup {
         }
     }
 
-    /// Returns the accounts among the owners and named senders, with the addresses that the group has for them.
+    /// Returns the accounts among the owners and named senders, with the addresses that the group has for
+    /// them.
     fn named_accounts(&self) -> Vec<(Address, AccountId)> {
         let with_id = |address: &Address| Some((address.clone(), *self.accounts.as_ref()?.get(address)?));
         self.named().filter_map(with_id).collect()

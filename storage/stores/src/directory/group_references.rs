@@ -1,6 +1,6 @@
 //! Finds an account's address among the owners, named senders and members of all groups, and replaces or
-//! removes it there. Groups know their accounts by id, so this only updates what is stored. But a group that an
-//! earlier release has stored has no ids, and depends on it.
+//! removes it there. Groups know their accounts by id, so this only updates what is stored. But a group that
+//! an earlier release has stored has no ids, and depends on it.
 
 use std::collections::HashSet;
 
@@ -96,8 +96,8 @@ impl Directory {
         }
     }
 
-    /// Replaces an address of `domain` in the groups of all domains, or removes it if `new` is `None`. Returns
-    /// where it was.
+    /// Replaces an address of `domain` in the groups of all domains, or removes it if `new` is `None`.
+    /// Returns where it was.
     pub(super) async fn replace_in_groups(
         &self,
         domain: DomainId,

@@ -208,8 +208,8 @@ pub struct Account {
     pub recipients_per_day: Option<u32>,
     /// Incremented to end all open sessions without changing the password.
     pub session_epoch: u32,
-    /// Counts the changes that end all sessions. Unlike `session_epoch`, it ignores the end of one app password.
-    /// Push subscriptions depend on it, because their clients do not notice when they end.
+    /// Counts the changes that end all sessions. Unlike `session_epoch`, it ignores the end of one app
+    /// password. Push subscriptions depend on it, because their clients do not notice when they end.
     pub revocations: u32,
     /// Whether the account is a shared mailbox. A shared mailbox belongs to a team, grants rights to the
     /// team's members, and has no password.

@@ -64,8 +64,8 @@ impl Directory {
         self.with_other_references(in_groups, domain, address).await
     }
 
-    /// Removes an account that has just been deleted from all groups, and deletes its personal aliases. Returns
-    /// its former places in groups, and what still sends mail to its address.
+    /// Removes an account that has just been deleted from all groups, and deletes its personal aliases.
+    /// Returns its former places in groups, and what still sends mail to its address.
     pub async fn end_references(&self, deleted: &Account) -> Result<Vec<Reference>> {
         let in_groups = self.replace_in_groups(deleted.domain, &deleted.address, None).await?;
         self.delete_all_indexed(keys::owned_aliases(deleted.id)).await?;

@@ -102,8 +102,8 @@ impl Directory {
         lookup.judge(found)
     }
 
-    /// Like [`Self::resolve`], but does not look into local domains other than `domains`. Also returns whether
-    /// mail goes to such a domain.
+    /// Like [`Self::resolve`], but does not look into local domains other than `domains`. Also returns
+    /// whether mail goes to such a domain.
     pub async fn resolve_within(
         &self,
         address: &Address,
@@ -452,8 +452,8 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// Returns whether an address, or the postmaster of the server that stands in for it, is outside the domains
-    /// to expand.
+    /// Returns whether an address, or the postmaster of the server that stands in for it, is outside the
+    /// domains to expand.
     async fn is_outside(&self, place: &ExpansionNode, step: &ExpansionStep) -> Result<bool> {
         let (Some(within), ExpansionNode::Here(id, _)) = (self.within, place) else { return Ok(false) };
         Ok(match step {

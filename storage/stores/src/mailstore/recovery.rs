@@ -1,6 +1,6 @@
 //! Recovery after data loss: UIDs, MODSEQs, UIDVALIDITY and mailbox ids continue above all values that
-//! clients may have seen (`docs/develop/decisions/0015`). The store does not trust MODSEQs that clients remember from
-//! before the loss.
+//! clients may have seen (`docs/develop/decisions/0015`). The store does not trust MODSEQs that clients
+//! remember from before the loss.
 
 use bytes::Bytes;
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};

@@ -14,8 +14,8 @@ use sterna_storage_types::{Error, QueueId, Result};
 use super::entry::{self, Entry};
 use super::store::{QUEUE_LISTED_BATCH, QUEUE_LISTED_OCTETS, Queue};
 
-/// Second octet of these keys. In the same subspace, [`sterna_storage_kv::data_loss`] uses the second octet to
-/// identify an id allocator. This value must differ from all of those octets.
+/// Second octet of these keys. In the same subspace, [`sterna_storage_kv::data_loss`] uses the second octet
+/// to identify an id allocator. This value must differ from all of those octets.
 const QUEUE_IDS: u8 = b'q';
 
 fn key(id: QueueId) -> Bytes {

@@ -3,10 +3,10 @@
 //! contains.
 //!
 //! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
-//! them), heartbeats and the takeover of claims (when a node has stopped), entries that cause crashes, entries
-//! that cannot be read, entries that may be committed late, the index of due times, and the wait for the next
-//! due entry. The module also stores the counts of external recipients, and the ids of the entries that were
-//! in the queue after a data loss.
+//! them), heartbeats and the takeover of claims (when a node has stopped), entries that cause crashes,
+//! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
+//! the next due entry. The module also stores the counts of external recipients, and the ids of the entries
+//! that were in the queue after a data loss.
 
 mod claim;
 mod crashes;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock};
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock_sync};
 use sterna_storage_types::{Error, Result};
 
 use super::checksum::Checksums;
@@ -281,13 +281,13 @@ impl MetadataMigration {
     pub async fn carry_clocks(&self) -> Result<()> {
         let source = self.source()?;
         for (from, to) in [(&source.config, &self.target.config), (&source.mail, &self.target.mail)] {
-            let read = async || from.run(async |tx| clock::read(tx).await).await;
+            let read = async || from.run(async |tx| clock_sync::read(tx).await).await;
             // If the source has no store clock, the ages of its data were measured by the wall clock. The
             // target's store clock starts from the wall clock too, so nothing needs to be copied.
             let Some(shown) = Side::Source.retry(read).await? else { continue };
             let set = async || {
                 let run = to.run_idempotent(async |tx| {
-                    clock::write(tx, shown);
+                    clock_sync::write(tx, shown);
                     Ok(())
                 });
                 run.await

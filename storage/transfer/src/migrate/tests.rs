@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
-use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine, MemoryEngine, RangeOptions, clock};
+use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine, MemoryEngine, RangeOptions, clock_sync};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::key_ranges::{DatabaseRole, copied_ranges};
@@ -124,7 +124,7 @@ async fn migration_keeps_store_clock() {
     for is_split in [false, true] {
         let source = used().await;
         let found = source.mail.run(async |tx| {
-            clock::write(tx, long_ago);
+            clock_sync::write(tx, long_ago);
             Ok(())
         });
         found.await.expect("commits");
@@ -135,7 +135,7 @@ async fn migration_keeps_store_clock() {
         let target = if is_split { InstallationDatabases { mail, config } } else { one(mail) };
         moved(&source, &target).await.expect("moves");
         for db in [&target.mail, &target.config] {
-            let shown = db.run(async |tx| clock::read(tx).await).await.expect("reads");
+            let shown = db.run(async |tx| clock_sync::read(tx).await).await.expect("reads");
             assert_eq!(shown, Some(long_ago));
         }
     }

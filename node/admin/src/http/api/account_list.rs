@@ -54,8 +54,8 @@ pub(in crate::http) async fn search(
     Ok(Json(Page { items: with_usage(&state, found).await?, next }))
 }
 
-/// Reads accounts in the order of their ids until the page is full or the scan limit is reached. With `domains`,
-/// reads no account of another domain.
+/// Reads accounts in the order of their ids until the page is full or the scan limit is reached. With
+/// `domains`, reads no account of another domain.
 async fn scan(
     state: &ApiState,
     domains: Option<&[DomainId]>,

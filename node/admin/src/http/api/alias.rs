@@ -26,24 +26,23 @@ pub(in crate::http) async fn list(
     let search = SearchText::new(search.as_deref());
     let is_found =
         |alias: &Alias| search.is_in(&alias.address) || alias.targets.iter().any(|to| search.is_in(to));
-    let page = selected(&state, &name.0, (after, limit), is_found).await?;
+    let page = selected(&state, &name.0, after, limit, is_found).await?;
     let domain = super::domain::load_or_404(&state, &name.0).await?;
     let personal = state.directory.as_personal(domain.id, &page.items).await?;
     Ok(Json(Page { items: page.items.into_iter().zip(personal).map(Into::into).collect(), next: page.next }))
 }
 
-/// Returns a page of the domain's aliases that `is_selected` accepts. `page` contains the parameters `after`
-/// and `limit`.
+/// Returns a page of the domain's aliases that `is_selected` accepts.
 async fn selected(
     state: &ApiState,
     domain: &DomainName,
-    page: (Option<String>, Option<usize>),
+    after: Option<String>, limit: Option<usize>,
     is_selected: impl Fn(&Alias) -> bool,
 ) -> ApiResult<directory::Page<Alias>> {
     let read = |after: Option<String>, limit| async move {
         state.directory.aliases(domain, after.as_deref(), limit).await
     };
-    Ok(select(page, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected).await?)
+    Ok(select(after, limit, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected).await?)
 }
 
 pub(in crate::http) async fn create(
@@ -104,7 +103,7 @@ pub(in crate::http) async fn of_account(
 ) -> ApiResult<Json<Page<AliasView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let leads_here = |alias: &Alias| alias.targets.contains(&account.address);
-    let page = selected(&state, account.address.domain(), (query.0.after, query.0.limit), leads_here).await?;
+    let page = selected(&state, account.address.domain(), query.0.after, query.0.limit, leads_here).await?;
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 

@@ -56,7 +56,7 @@ pub(in crate::http) async fn list(
         directory.domains(after.as_ref(), limit).await
     };
     let name = |domain: &Arc<Domain>| domain.name.to_string();
-    let page = select((after, limit), read, name, |domain| search.is_in(&domain.name)).await?;
+    let page = select(after, limit, read, name, |domain| search.is_in(&domain.name)).await?;
     Ok(Json(Page { items: page.items.iter().map(Into::into).collect(), next: page.next }))
 }
 

@@ -35,7 +35,7 @@ pub(in crate::http) async fn list(
         |after: Option<String>, limit| async move { directory.groups(name, after.as_deref(), limit).await };
     let cursor = |group: &AddressGroup| group.address.local_part().to_lowercase();
     let is_found = |group: &AddressGroup| search.is_in(&group.address) || search.is_in(&group.name);
-    let page = select((after, limit), read, cursor, is_found).await?;
+    let page = select(after, limit, read, cursor, is_found).await?;
     Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
 }
 
@@ -70,8 +70,8 @@ pub(in crate::http) async fn create(
     Ok(Naming::one(&group.address.clone(), Created(state.changed(AddressGroupView::from(group)).await)))
 }
 
-/// Checks addresses that are to get the mail of a group, like the targets of an alias. The group's own domain is
-/// always allowed.
+/// Checks addresses that are to get the mail of a group, like the targets of an alias. The group's own domain
+/// is always allowed.
 async fn check_targets(
     state: &ApiState,
     caller: &Caller,

@@ -30,7 +30,8 @@ impl SearchText {
 /// `read` takes a cursor and a limit, and returns the unfiltered items that follow the cursor. `cursor`
 /// returns the cursor for an item, so that the next read continues after that item.
 pub(super) async fn select<T, F>(
-    (mut after, limit): (Option<String>, Option<usize>),
+    mut after: Option<String>,
+    limit: Option<usize>,
     read: impl Fn(Option<String>, usize) -> F,
     cursor: impl Fn(&T) -> String,
     is_selected: impl Fn(&T) -> bool,
@@ -71,7 +72,7 @@ mod tests {
             let next = items.last().filter(|last| **last < 29_999).map(ToString::to_string);
             Ok(Page { items, next })
         };
-        select((after, Some(limit)), read, ToString::to_string, is_selected).await.expect("read")
+        select(after, Some(limit), read, ToString::to_string, is_selected).await.expect("read")
     }
 
     #[tokio::test]

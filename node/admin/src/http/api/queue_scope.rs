@@ -1,5 +1,6 @@
-//! Hides the parts of the queue that an administrator of domains may not see. It sees the mail that the accounts
-//! and mailing lists of its domains have sent, up to the point at which another local domain has accepted it.
+//! Hides the parts of the queue that an administrator of domains may not see. It sees the mail that the
+//! accounts and mailing lists of its domains have sent, up to the point at which another local domain has
+//! accepted it.
 
 use std::collections::HashSet;
 

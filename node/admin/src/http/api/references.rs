@@ -9,8 +9,8 @@ use crate::http::caller::Caller;
 /// Most references in a reply.
 const LISTED_REFERENCES: usize = 1000;
 
-/// Adds the references in the caller's domains to a reply. The account has already been created or deleted, so
-/// an error of the search is only logged.
+/// Adds the references in the caller's domains to a reply. The account has already been created or deleted,
+/// so an error of the search is only logged.
 pub(super) fn with<T>(what: T, caller: &Caller, found: Result<Vec<Reference>>) -> WithReferences<T> {
     let found =
         found.inspect_err(|error| tracing::warn!(%error, "cannot go through the references to an account"));

@@ -5,7 +5,9 @@ use std::collections::HashSet;
 use axum::Json;
 use sterna_node_api::{Page, ShareChange, ShareView, SharesRepaired};
 use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{AclChange, AclEntry, Grantee, MailStore, MailboxAcl, Rights, RightsChange};
+use sterna_storage_stores::mailstore::{
+    AclChange, AclEntry, Grantee, MailStore, MailboxAcl, Rights, RightsChange,
+};
 use sterna_storage_types::{AccountId, Address};
 
 use super::account::load_or_404;
@@ -73,8 +75,8 @@ pub(in crate::http) async fn update(
     shares_of(&state, &account).await
 }
 
-/// Returns the account at `address`, or `None` if the owner cannot share with that address. The result does not
-/// show whether another domain has such an account, unless one of the owner's lists names it already.
+/// Returns the account at `address`, or `None` if the owner cannot share with that address. The result does
+/// not show whether another domain has such an account, unless one of the owner's lists names it already.
 async fn grantee_account(
     state: &ApiState,
     owner: &Account,

@@ -1,5 +1,5 @@
-//! Hides the parts of a message's trace that the caller may not see. A step that names an address is visible if
-//! that address is in the caller's scope. A sender also sees the delivery to the other servers that it has
+//! Hides the parts of a message's trace that the caller may not see. A step that names an address is visible
+//! if that address is in the caller's scope. A sender also sees the delivery to the other servers that it has
 //! addressed. What another account or domain of this server does with the message stays hidden.
 
 use sterna_gateway_delivery::trace::steps::ACCOUNT_ID;
@@ -24,7 +24,8 @@ pub(super) async fn start(scope: &mut CallerScope<'_>, terms: &[Term]) -> Result
     let with_recipient = |term: fn(String) -> Term| -> Vec<Term> {
         names.iter().flat_map(|name| [Term::Recipient(name.clone()), term(name.clone())]).collect()
     };
-    // Earlier releases did not index mail by the account that sent or received it, which may have used any alias.
+    // Earlier releases did not index mail by the account that sent or received it, which may have used any
+    // alias.
     let earlier_terms = terms.first().map_or_else(|| with_recipient(Term::Sender), |term| vec![term.clone()]);
     Ok(Scope { terms: with_recipient(Term::Party), earlier_terms })
 }

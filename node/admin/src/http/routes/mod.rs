@@ -1,4 +1,5 @@
-//! The routes of the admin API, each with the rights that it requires of its callers. The router enforces them.
+//! The routes of the admin API, each with the rights that it requires of its callers. The router enforces
+//! them.
 //!
 //! Reading order: `route` (one row), the rows by subject, `table` (all rows).
 

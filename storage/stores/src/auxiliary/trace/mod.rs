@@ -2,7 +2,8 @@
 //! caller defines the content of a step.
 //!
 //! Reading order: [`Step`] and [`TracedSteps`] (what is stored), the keys, [`TraceStore`] (adds and reads),
-//! searching, searching within a scope, and the deletion of old steps. The audit log is stored in the same format, under separate keys.
+//! searching, searching within a scope, and the deletion of old steps. The audit log is stored in the same
+//! format, under separate keys.
 //!
 //! Steps are grouped into periods of four hours, according to the time in the message's queue id. All steps
 //! of a message are in one period, and a period is deleted as a whole.

@@ -1,5 +1,5 @@
-//! Lists the entries within a caller's scope, the newest first. Such a search reads the index of the scope, and
-//! not that of the terms that the caller asks for, so its work does not depend on the entries of others.
+//! Lists the entries within a caller's scope, the newest first. Such a search reads the index of the scope,
+//! and not that of the terms that the caller asks for, so its work does not depend on the entries of others.
 
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_types::{QueueId, Result};

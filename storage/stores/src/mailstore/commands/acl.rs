@@ -73,8 +73,8 @@ impl MailStore {
     }
 
     /// Changes one entry of a mailbox's access control list. A mailbox without a list of its own first gets a
-    /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the change
-    /// would grant rights to an account of another domain.
+    /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the
+    /// change would grant rights to an account of another domain.
     pub async fn change_acl(&self, account: AccountId, name: &MailboxName, change: AclChange) -> Result<()> {
         let change = async |tx: &mut Transaction| {
             let domain = read_account(tx, account).await?.domain;

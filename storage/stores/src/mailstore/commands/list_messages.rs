@@ -1,8 +1,8 @@
 //! Lists metadata and summaries of messages.
 //!
 //! Expunged messages are retained for a while, and may never have been shared with the present users of their
-//! mailbox. Only the functions named `…_with_expunged` return them. These must not be given a UID that a client
-//! has chosen, only one that a snapshot or the change log has shown to that client.
+//! mailbox. Only the functions named `…_with_expunged` return them. These must not be given a UID that a
+//! client has chosen, only one that a snapshot or the change log has shown to that client.
 
 use std::ops::RangeInclusive;
 
@@ -137,8 +137,8 @@ impl MailStore {
         paged_stream(uids, step)
     }
 
-    /// Returns the summary of a message that is in the mailbox. Returns `None` if there is no such message, or
-    /// if the summary must be derived from the body.
+    /// Returns the summary of a message that is in the mailbox. Returns `None` if there is no such message,
+    /// or if the summary must be derived from the body.
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();

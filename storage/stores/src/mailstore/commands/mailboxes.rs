@@ -316,8 +316,8 @@ impl MailStore {
         deleted.map(|_| is_deleted)
     }
 
-    /// Waits for this node's other renames and deletions in the account. Each holds all the account's names in
-    /// memory, and only one of them could commit. Must be called before a mailbox is locked.
+    /// Waits for this node's other renames and deletions in the account. Each holds all the account's names
+    /// in memory, and only one of them could commit. Must be called before a mailbox is locked.
     async fn lock_hierarchy(&self, account: AccountId) -> MailboxLockGuard {
         self.inner.locks.lock(MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT }).await
     }

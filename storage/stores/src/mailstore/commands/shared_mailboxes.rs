@@ -39,8 +39,8 @@ impl MailStore {
     }
 
     /// Returns the mailboxes of another account on which the user has any right, sorted by name. Returns an
-    /// empty list if the account was deleted, and `None` if the names of all its mailboxes would take more than
-    /// `octets` of memory.
+    /// empty list if the account was deleted, and `None` if the names of all its mailboxes would take more
+    /// than `octets` of memory.
     pub async fn mailboxes_shared_with(
         &self,
         user: AccountId,

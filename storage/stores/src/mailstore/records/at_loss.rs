@@ -1,6 +1,6 @@
 //! Records UIDNEXT of each mailbox during recovery from a data loss. A lost node may have stored messages
-//! with UIDs at or above that value. Such messages exist only on that node. `sterna_storage_transfer::standby::AccountMerge`
-//! can later merge them into this store.
+//! with UIDs at or above that value. Such messages exist only on that node.
+//! `sterna_storage_transfer::standby::AccountMerge` can later merge them into this store.
 //!
 //! | key | value |
 //! | --- | --- |
@@ -18,8 +18,9 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
 use sterna_storage_types::{MailboxKey, Result, Uid};
 
-/// Second octet of these keys. It must differ from the second octet of the keys in [`sterna_storage_kv::data_loss`],
-/// which use the same subspace. In those keys, the second octet identifies an id allocator.
+/// Second octet of these keys. It must differ from the second octet of the keys in
+/// [`sterna_storage_kv::data_loss`], which use the same subspace. In those keys, the second octet identifies
+/// an id allocator.
 const UIDS: u8 = b'u';
 
 fn of_loss(loss: u64) -> KeyWriter {

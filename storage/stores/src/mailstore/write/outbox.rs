@@ -1,5 +1,5 @@
-//! The outbox is an optional log with one key per mailbox commit, for readers that follow all mailboxes. It is
-//! written only after a reader has registered, which so far only a test does: the standby, push and the
+//! The outbox is an optional log with one key per mailbox commit, for readers that follow all mailboxes. It
+//! is written only after a reader has registered, which so far only a test does: the standby, push and the
 //! search index learn of commits in other ways.
 
 use std::sync::atomic::Ordering;
