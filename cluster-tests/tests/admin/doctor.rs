@@ -6,6 +6,8 @@ use std::net::Ipv4Addr;
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use serde_json::Value;
 use sterna_cluster_tests::cluster::{TestCluster, refused};
 use sterna_cluster_tests::dns::NameServer;
@@ -15,6 +17,8 @@ use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, HOST_NAME, Options, Service, TestServer};
 use sterna_cluster_tests::{needs, require};
+
+use crate::support::mail;
 
 /// Runs a command with `--json`, and returns its output whatever its exit status is.
 fn json(server: &TestServer, arguments: &[&str]) -> Value {
@@ -315,4 +319,31 @@ fn caa_of_parent_and_closed_port_are_problems() {
         assert!(found["state"] == state && found["text"].to_string().contains(text), "{found:#}");
         assert_eq!(finding(&findings, "outgoing mail")["state"], "problem", "{findings:#}");
     }
+}
+
+#[test]
+fn doctor_reads_bodies_and_finds_damage() {
+    let names = NameServer::start();
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
+    // A message of this length gets an object of its own at once.
+    let mut random = StdRng::seed_from_u64(1);
+    let text: String = (0..30_000).map(|_| format!("{:x}\r\n", random.random::<u128>())).collect();
+    mail::command(
+        &mut mail::log_in(&server, "ann"),
+        &format!("APPEND INBOX {{{}+}}\r\n\r\n{text}", text.len() + 2),
+    );
+    let check = || finding(&json(&server, &["doctor", "--store"])["findings"], "bodies");
+    assert_eq!(check()["state"], "ok");
+
+    let folders = fs::read_dir(bodies.path()).expect("a folder").flatten();
+    let objects = folders.filter_map(|folder| fs::read_dir(folder.path()).ok()).flatten().flatten();
+    let object =
+        objects.max_by_key(|object| object.metadata().expect("a file").len()).expect("an object").path();
+    let damaged: Vec<u8> = fs::read(&object).expect("a file").iter().map(|octet| !octet).collect();
+    fs::write(object, damaged).expect("a writable folder");
+    let found = check();
+    assert!(found["state"] == "problem" && found.to_string().contains("cannot be read"), "{found}");
 }

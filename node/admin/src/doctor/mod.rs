@@ -4,12 +4,13 @@
 //! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `relay` checks a domain
 //! that relays its mail, and `web` checks the pages that a domain serves by HTTPS. `host` checks a mail host,
 //! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
-//! checks the state that the server reports, `machine` checks certificates, disk and clock, and `caa` checks
-//! whether certificates can be issued. [`Checker`] combines these checks. [`Doctor`] runs all checks and
-//! stores the result, `history` compares that result with the result of the previous run, and `schedule`
-//! starts a run each day.
+//! checks the state that the server reports, `bodies` reads a few bodies, `machine` checks certificates, disk
+//! and clock, and `caa` checks whether certificates can be issued. [`Checker`] combines these checks.
+//! [`Doctor`] runs all checks and stores the result, `history` compares that result with the result of the
+//! previous run, and `schedule` starts a run each day.
 
 mod blocklists;
+mod bodies;
 mod caa;
 mod checker;
 mod domain;
@@ -28,6 +29,7 @@ mod tests;
 mod tls_ports;
 mod web;
 
+pub use bodies::check_bodies;
 pub use caa::DOCTOR_PARALLEL;
 pub use checker::{CheckSettings, Checker};
 pub use history::Tally;

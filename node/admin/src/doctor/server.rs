@@ -1,16 +1,15 @@
-//! Checks the state that the server reports: old messages in the queue, and nodes or storage that are
-//! unavailable.
+//! Checks the state that the server reports: old messages in the queue, and nodes that are unavailable.
 
 use sterna_node_api::finding::{Finding, SERVER, State};
-use sterna_node_api::{BodiesView, ClusterView, CountsView};
+use sterna_node_api::{ClusterView, CountsView};
 use sterna_storage_raft::cluster::Node;
 use sterna_storage_types::Timestamp;
 
 /// A message that has been in the queue for longer than this is reported.
 const OLD_MESSAGE_HOURS: i64 = 4;
 
-/// Judges the state of the queue, the body storage and the cluster. `cluster` is `None` on a single server.
-pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&ClusterView>) -> Vec<Finding> {
+/// Judges the state of the queue and the cluster. `cluster` is `None` on a single server.
+pub fn check_server(counts: &CountsView, cluster: Option<&ClusterView>) -> Vec<Finding> {
     let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
     let waiting = |oldest: Timestamp| (Timestamp::now().as_millis() - oldest.as_millis()) / 3_600_000;
     let hours = counts.oldest.map_or(0, waiting);
@@ -23,16 +22,7 @@ pub fn check_server(counts: &CountsView, bodies: &BodiesView, cluster: Option<&C
         }
         false => finding("queue", State::Ok, format!("{} messages", counts.entries)),
     };
-    let store = &bodies.store;
-    let storage = match bodies.away {
-        true => {
-            let text =
-                format!("{store} is unavailable: messages wait on the nodes, and old ones cannot be read");
-            finding("bodies", State::Problem, text).with_cure("see docs/operate/bucket.md")
-        }
-        false => finding("bodies", State::Ok, store.clone()),
-    };
-    [queue, storage].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
+    [queue].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
 }
 
 fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {

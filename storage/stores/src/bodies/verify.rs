@@ -2,7 +2,7 @@
 //! every object must have a record or be pending. Other work continues meanwhile, so a body that seems
 //! damaged is checked again before it is reported.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -24,6 +24,9 @@ use super::store::BodyStore;
 const VERIFIED_CONCURRENCY: usize = 16;
 /// Maximum problems that a verification lists. Further problems are only counted.
 const VERIFY_PROBLEMS_LISTED: usize = 1000;
+
+/// Bodies that a sample takes from each end of the store.
+const SAMPLED_BODIES: usize = 2;
 
 /// What a verification checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -117,6 +120,31 @@ impl BodyStore {
         (walk.progress)(&walk.report);
         Ok(walk.report)
     }
+
+    /// Reads and decrypts the oldest and the newest bodies, and one of the last segment, because the newest
+    /// ones may not be in the object store yet. The cost does not depend on the size of the store.
+    pub async fn verify_sample(&self) -> Result<VerifyReport> {
+        let mut tx = self.inner.db.begin();
+        let mut sample = BTreeMap::new();
+        for reverse in [false, true] {
+            let options = RangeOptions { limit: Some(SAMPLED_BODIES), reverse, snapshot: true };
+            sample.extend(tx.range(keys::bodies(), options).collect().await?);
+        }
+        let last = RangeOptions { limit: Some(1), reverse: true, snapshot: true };
+        let packed = tx.range(keys::segments(), last).next().await?;
+        // The key is that of the segment itself if all its bodies have been deleted.
+        if let Some(key) = packed.and_then(|(key, _)| keys::segment_body_of(&key).ok()).map(keys::body) {
+            sample.extend(tx.get_snapshot(&key).await?.map(|value| (key, value)));
+        }
+        drop(tx);
+        let sizes = Mutex::default();
+        let check = BodyCheck { bodies: self, options: VerifyOptions { read_bodies: true }, sizes: &sizes };
+        let mut report = VerifyReport::default();
+        for (key, value) in sample {
+            report.count(check.body(key, value).await?);
+        }
+        Ok(report)
+    }
 }
 
 /// State of a running verification.
@@ -140,15 +168,7 @@ impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
             let looks = page.into_iter().map(|(key, value)| look.body(key, value));
             let mut looks = stream::iter(looks).buffered(VERIFIED_CONCURRENCY);
             while let Some(seen) = looks.try_next().await? {
-                self.report.bodies += 1;
-                match seen {
-                    BodyCheckResult::Whole { octets, is_staged } => {
-                        self.report.octets += octets;
-                        self.report.staged += u64::from(is_staged);
-                    }
-                    BodyCheckResult::Gone => {}
-                    BodyCheckResult::Wrong(problem) => self.report.add(problem),
-                }
+                self.report.count(seen);
             }
             drop(looks);
             (self.progress)(&self.report);
@@ -420,6 +440,18 @@ impl BodyCheck<'_> {
 }
 
 impl VerifyReport {
+    fn count(&mut self, result: BodyCheckResult) {
+        self.bodies += 1;
+        match result {
+            BodyCheckResult::Whole { octets, is_staged } => {
+                self.octets += octets;
+                self.staged += u64::from(is_staged);
+            }
+            BodyCheckResult::Gone => {}
+            BodyCheckResult::Wrong(problem) => self.add(problem),
+        }
+    }
+
     fn add(&mut self, problem: Problem) {
         self.problem_count += 1;
         if self.problems.len() < VERIFY_PROBLEMS_LISTED {

@@ -36,13 +36,15 @@ pub(in crate::http) async fn list(
 async fn selected(
     state: &ApiState,
     domain: &DomainName,
-    after: Option<String>, limit: Option<usize>,
+    after: Option<String>,
+    limit: Option<usize>,
     is_selected: impl Fn(&Alias) -> bool,
 ) -> ApiResult<directory::Page<Alias>> {
     let read = |after: Option<String>, limit| async move {
         state.directory.aliases(domain, after.as_deref(), limit).await
     };
-    Ok(select(after, limit, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected).await?)
+    Ok(select(after, limit, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected)
+        .await?)
 }
 
 pub(in crate::http) async fn create(

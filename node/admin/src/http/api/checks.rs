@@ -11,8 +11,10 @@ use sterna_storage_types::{DomainName, Error};
 
 use super::account::ADMIN_PAGE_ITEMS;
 use super::domain::load_or_404;
-use super::{bodies, cluster, dns_records, queue};
-use crate::doctor::{Checker, Finding, Installation, RECORDS, State, check_server, check_versions};
+use super::{cluster, dns_records, queue};
+use crate::doctor::{
+    Checker, Finding, Installation, RECORDS, State, check_bodies, check_server, check_versions,
+};
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::{ApiState, Context};
@@ -50,12 +52,12 @@ async fn server_findings(
     with_hosts: bool,
 ) -> ApiResult<Vec<Finding>> {
     let counts = queue::counts_of(&state.queue).await?;
-    let Json(bodies) = bodies::status(Shared(state.clone())).await?;
     let cluster = match state.cluster {
         Some(_) => Some(cluster::status(Shared(state.clone())).await?.0),
         None => None,
     };
-    let mut findings = check_server(&counts, &bodies, cluster.as_ref());
+    let mut findings = check_server(&counts, cluster.as_ref());
+    findings.insert(1, Box::pin(check_bodies(&state.bodies)).await);
     if let Some(cluster) = &state.cluster
         && let Ok(Ok(nodes)) =
             tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
