@@ -85,3 +85,17 @@ fn export_goes_on_after_failed_folder() {
     fs::remove_file(root.path().join(".A")).expect("removed");
     assert!(export().succeeded().stdout.contains("exported: 1; exported before: 1;"));
 }
+
+#[test]
+fn export_keeps_octets_of_binary_parts() {
+    let server = TestServer::start(&["ann"]);
+    let message = "Content-Type: image/x-raw\r\nContent-Transfer-Encoding: binary\r\n\r\na\r\nb\r\n";
+    mail::command(
+        &mut mail::log_in(&server, "ann"),
+        &format!("APPEND INBOX {{{}+}}\r\n{message}", message.len()),
+    );
+    let root = tempfile::tempdir().expect("a folder");
+    run(server.command(&["export", &address("ann")]).arg(root.path())).succeeded();
+    let file = fs::read_dir(root.path().join("cur")).expect("INBOX").flatten().next().expect("a message");
+    assert_eq!(fs::read_to_string(file.path()).expect("a file"), message);
+}

@@ -10,6 +10,14 @@ pub fn has_any(message: &[u8]) -> bool {
     structure.parts().iter().any(|part| is_raw_file(part, message))
 }
 
+/// Returns whether the CRLFs of a stored message are all line ends, so that a file may have LF in their place.
+pub fn has_only_lines(message: &[u8]) -> bool {
+    let (structure, _) = parse::parse(message);
+    let is_octets = |part: &Part<'_>| part.encoding == Encoding::Binary || is_raw_file(part, message);
+    // A reader would take a CR that is left before an LF for a part of the line end.
+    !structure.parts().iter().any(is_octets) && memchr::memmem::find(message, b"\r\r\n").is_none()
+}
+
 /// Returns the message with its raw files encoded. The decoded content of every part stays the same. Parts of
 /// `multipart/signed` are not changed, since that would break their signature (RFC 1847 §2.1).
 pub fn encode(message: &[u8]) -> Vec<u8> {

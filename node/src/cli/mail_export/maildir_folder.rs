@@ -2,12 +2,13 @@
 
 use std::collections::HashSet;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter, Seek as _, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
+use sterna_gateway_message::raw_files;
 use sterna_node_api::ExportedMessageView;
 use sterna_storage_types::Timestamp;
 
@@ -204,8 +205,6 @@ pub(super) struct NewFile {
     target: PathBuf,
     file: BufWriter<File>,
     modified: Duration,
-    /// Whether the last part ended in CR.
-    has_return: bool,
 }
 
 impl NewFile {
@@ -217,7 +216,6 @@ impl NewFile {
             target: folder.join("cur").join(format!("{unique}:2,{letters}")),
             file: BufWriter::new(file),
             modified: Duration::from_secs(date.as_secs().max(0) as u64),
-            has_return: false,
         })
     }
 
@@ -236,33 +234,33 @@ impl NewFile {
         Self::begin(folder, unique, letters, date).map(Some)
     }
 
-    /// Writes a part of the text, and converts CRLF to LF.
+    /// Writes a part of the text.
     pub(super) fn write(&mut self, part: &[u8]) -> io::Result<()> {
-        if std::mem::take(&mut self.has_return) && !part.starts_with(b"\n") {
-            self.file.write_all(b"\r")?;
+        self.file.write_all(part)
+    }
+
+    /// Converts CRLF to LF, unless that would change an attached file.
+    fn convert_line_ends(&mut self) -> io::Result<()> {
+        let text = fs::read(&self.path)?;
+        if !raw_files::has_only_lines(&text) {
+            return Ok(());
         }
-        for line in part.split_inclusive(|octet| *octet == b'\n') {
-            match line {
-                [text @ .., b'\r', b'\n'] => {
-                    self.file.write_all(text)?;
-                    self.file.write_all(b"\n")?;
-                }
-                [text @ .., b'\r'] => {
-                    self.file.write_all(text)?;
-                    self.has_return = true;
-                }
-                text => self.file.write_all(text)?,
+        self.file.rewind()?;
+        for line in text.split_inclusive(|octet| *octet == b'\n') {
+            match line.strip_suffix(b"\r\n") {
+                Some(text) => self.file.write_all(text).and_then(|()| self.file.write_all(b"\n"))?,
+                None => self.file.write_all(line)?,
             }
         }
-        Ok(())
+        self.file.flush()?;
+        let length = self.file.stream_position()?;
+        self.file.get_ref().set_len(length)
     }
 
     pub(super) fn finish(mut self) -> anyhow::Result<()> {
         let mut finish = || {
-            if self.has_return {
-                self.file.write_all(b"\r")?;
-            }
             self.file.flush()?;
+            self.convert_line_ends()?;
             self.file.get_ref().set_modified(UNIX_EPOCH + self.modified)?;
             fs::rename(&self.path, &self.target)
         };
