@@ -22,15 +22,12 @@ use object_store::{
 use sterna_storage_kv::durable_fs;
 
 use super::capabilities::ABANDONED_OBJECT_CLEANUP;
-use super::page_cache;
 use crate::bodies::records::object_name::ObjectName;
 
 #[derive(Debug)]
 struct LocalFolder {
     inner: LocalFileSystem,
     path: PathBuf,
-    /// Whether ranges are first looked for in the page cache.
-    tries_page_cache: bool,
 }
 
 /// Opens a folder, and creates it if necessary.
@@ -45,11 +42,7 @@ pub async fn open(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn Objec
             remove_partial_files(&path.join(name))?;
         }
         let inner = LocalFileSystem::new_with_prefix(&path).map_err(std::io::Error::other)?.with_fsync(true);
-        Ok::<_, std::io::Error>(LocalFolder {
-            inner,
-            tries_page_cache: page_cache::is_supported(&path),
-            path,
-        })
+        Ok::<_, std::io::Error>(LocalFolder { inner, path })
     });
     let made =
         made.await.map_err(|error| sterna_storage_types::Error::Unavailable(error.to_string().into()))?;
@@ -128,11 +121,6 @@ impl ObjectStore for LocalFolder {
     }
 
     async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
-        if self.tries_page_cache
-            && let Some(read) = page_cache::read(&file_of(self.path.clone(), location), ranges)
-        {
-            return Ok(read);
-        }
         self.inner.get_ranges(location, ranges).await
     }
 

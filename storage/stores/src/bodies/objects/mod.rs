@@ -23,7 +23,6 @@ mod metrics;
 mod multipart;
 mod named_object;
 mod ownership;
-mod page_cache;
 mod reservation;
 mod service_url;
 #[cfg(test)]

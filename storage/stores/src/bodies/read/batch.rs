@@ -4,10 +4,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::task::Poll;
 
 use bytes::Bytes;
-use futures::FutureExt as _;
 use futures::stream::{self, Stream, StreamExt};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{BodyId, Error, Result};
@@ -15,7 +13,6 @@ use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
-use super::helped_map::HelpedMap;
 use super::reader::{BODY_READ_AHEAD_OCTETS, BodyDecoder, BodyReader};
 use crate::bodies::config::BODIES_BATCH;
 use crate::bodies::encryption::frame::FRAME_OCTETS;
@@ -98,13 +95,8 @@ impl Sealed {
     }
 }
 
-/// Progress of the packed bodies of a batch.
-enum Loading {
-    /// The sealed octets were available without waiting.
-    Decoding(HelpedMap<Sealed, Indexed>),
-    /// A task waits for the disk or the bucket, and then decodes the bodies.
-    Reading(AbortOnDropHandle<Vec<Indexed>>),
-}
+/// A task that waits for the disk or the bucket, and then decodes the packed bodies of a batch.
+type Loading = AbortOnDropHandle<Vec<Indexed>>;
 
 /// Bodies that are opened together.
 struct Batch {
@@ -118,8 +110,7 @@ impl Batch {
     async fn finish(mut self, bodies: &BodyStore, admission: Admission) -> Vec<Result<BodyReader>> {
         let loaded = match self.loading {
             None => Vec::new(),
-            Some(Loading::Decoding(decoding)) => decoding.finish(),
-            Some(Loading::Reading(task)) => match task.await.map_err(JoinError::try_into_panic) {
+            Some(task) => match task.await.map_err(JoinError::try_into_panic) {
                 Ok(loaded) => loaded,
                 Err(Ok(panic)) => std::panic::resume_unwind(panic),
                 // The runtime is shutting down. The placeholders are errors.
@@ -237,22 +228,13 @@ impl BodyStore {
     async fn start_loading(&self, packed: BTreeMap<SegmentId, Vec<Opened>>) -> Loading {
         let reads: Vec<_> =
             packed.into_iter().map(|(segment, bodies)| self.clone().read_packed(segment, bodies)).collect();
-        let mut read = stream::iter(reads).buffer_unordered(SEGMENTS_CONCURRENCY).concat().boxed();
-        if let Poll::Ready(sealed) = futures::poll!(tokio::task::unconstrained(&mut read)) {
-            let octets: u64 = sealed.iter().map(|sealed| sealed.body.stored.header.size).sum();
-            let needs_help = sealed.len() >= BODIES_SCAN || octets > BODY_LOADED_OCTETS;
-            let decoding = HelpedMap::new(sealed, Sealed::decode);
-            if needs_help {
-                decoding.start_helper();
-            }
-            return Loading::Decoding(decoding);
-        }
+        let read = stream::iter(reads).buffer_unordered(SEGMENTS_CONCURRENCY).concat();
         let load = async move { read.await.iter().map(Sealed::decode).collect() };
         let task = AbortOnDropHandle::new(tokio::spawn(load.in_current_span()));
         // Tokio runs a new task on the same thread, and only when the current task yields. Once the new task
         // waits for its read, any idle thread can continue it.
         tokio::task::yield_now().await;
-        Loading::Reading(task)
+        task
     }
 
     async fn find(&self, tx: &mut Transaction, id: BodyId) -> OpenState {

@@ -278,18 +278,12 @@ async fn many_bodies_of_one_segment_keep_their_order() {
     let packed = fixture.bodies.pack_once().await.expect("packs");
     assert_eq!((packed.bodies, packed.segments), (200, 1));
     bodies.reverse();
-    for is_in_page_cache in [true, false] {
-        if !is_in_page_cache {
-            let segment = std::fs::File::open(&fixture.files()[0]).expect("opens");
-            rustix::fs::fadvise(segment, 0, None, rustix::fs::Advice::DontNeed).expect("evicts");
-        }
-        let ids = bodies.iter().map(|(id, _)| *id).collect();
-        let many: Vec<BodyReader> =
-            fixture.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
-        assert_eq!(many.len(), bodies.len());
-        for (reader, (_, octets)) in many.iter().zip(&bodies) {
-            assert_eq!(reader.in_memory().map(|loaded| &loaded[..]), Some(&octets[..]));
-        }
+    let ids = bodies.iter().map(|(id, _)| *id).collect();
+    let many: Vec<BodyReader> =
+        fixture.reopened().await.read_many(ids, 1 << 20).try_collect().await.expect("opens");
+    assert_eq!(many.len(), bodies.len());
+    for (reader, (_, octets)) in many.iter().zip(&bodies) {
+        assert_eq!(reader.in_memory().map(|loaded| &loaded[..]), Some(&octets[..]));
     }
 }
 
