@@ -91,8 +91,8 @@ impl Standby {
             match own_bucket_owner(config, identity).zip(own.clone()).filter(|_| !config.standby.is_promoted)
             {
                 Some((owner, own)) => {
-                    let buckets = (shared.clone(), own);
-                    Some(RunningCopy::start(config, owner, buckets, (mail.clone(), database.clone())).await?)
+                    let buckets = CopyBuckets { source: shared.clone(), target: own, owner };
+                    Some(RunningCopy::start(config, buckets, mail.clone(), database.clone()).await?)
                 }
                 None => None,
             };
@@ -188,19 +188,28 @@ impl Standby {
     }
 }
 
+/// The buckets between which a standby copies bodies.
+struct CopyBuckets {
+    source: Bucket,
+    target: Bucket,
+    /// The id in the ownership marker of `target`.
+    owner: [u8; 16],
+}
+
 impl RunningCopy {
-    /// Starts to copy bodies from `source` to `target`. `metadata` is the group `mail` and its database.
+    /// Starts to copy bodies. `database` is that of the group `mail`.
     async fn start(
         config: &Config,
-        owner: [u8; 16],
-        (source, target): (Bucket, Bucket),
-        metadata: (Arc<Group>, Database),
+        buckets: CopyBuckets,
+        mail: Arc<Group>,
+        database: Database,
     ) -> anyhow::Result<Self> {
+        let CopyBuckets { source, target, owner } = buckets;
         let records =
             open_records(&config.server.data).await.context("opening the records of copied bodies")?;
         let octets_per_second = Some(config.standby.octets_per_second).filter(|octets| *octets > 0);
         let settings = BodyCopyConfig { source, target, owner, records: records.clone(), octets_per_second };
-        let copy = Arc::new(BodyCopy::open(metadata.0, metadata.1, settings).await?);
+        let copy = Arc::new(BodyCopy::open(mail, database, settings).await?);
         let running = copy.clone();
         let task = tokio::spawn(async move { running.run().await });
         Ok(Self { copy, records, task: Mutex::new(Some(task)) })

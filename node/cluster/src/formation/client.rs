@@ -10,11 +10,11 @@ use super::protocol::{self, Answer, Question};
 use super::secret::{ClusterSecret, ConnectionId, Side};
 use crate::join::admission::{JoinResponse, NewMember};
 use crate::join::client::JOIN_OCTETS;
-use crate::rpc::single_request::JOIN_TIMEOUT;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
 use crate::rpc::connect::{connect_tls, read_response, send_request, start_http};
 use crate::rpc::handshake::{self, Hello, error_chain};
+use crate::rpc::single_request::JOIN_TIMEOUT;
 
 /// Timeout for asking another node which cluster it belongs to.
 const FORMATION_TIMEOUT: Duration = Duration::from_secs(3);

@@ -12,7 +12,9 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
-use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine, MemoryEngine, RangeOptions, clock_sync};
+use sterna_storage_kv::{
+    Database, KeyRange, LocalConfig, LocalEngine, MemoryEngine, RangeOptions, clock_sync,
+};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::key_ranges::{DatabaseRole, copied_ranges};

@@ -36,7 +36,7 @@ impl MailStore {
         if reliable_since(since, newest) != since {
             return Ok(None);
         }
-        let changes = read_changes(&mut tx, mailbox, (since, newest), CHANGE_LOG_COMMITS).await?;
+        let changes = read_changes(&mut tx, mailbox, since, newest, CHANGE_LOG_COMMITS).await?;
         let changed = |(modseq, change): (u64, _)| {
             let crate::mailstore::records::change_log::RangeChange { first, last, flags } = change;
             ChangedRange { modseq: ModSeq(modseq), first, last, is_expunged: flags.is_none() }

@@ -57,7 +57,7 @@ pub(in crate::mailstore) async fn from_checkpoint(
     let Some(head) = tx.get_snapshot(&keys::outline_head(mailbox)).await? else { return Ok(None) };
     let CheckpointHeader { modseq } = CheckpointHeader::decode(&head)?;
     let until = counters.highest_modseq;
-    let Some(changes) = read_changes(tx, mailbox, (modseq, until), VIEW_CATCH_UP_COMMITS).await? else {
+    let Some(changes) = read_changes(tx, mailbox, modseq, until, VIEW_CATCH_UP_COMMITS).await? else {
         return Ok(None);
     };
     let keywords = read_keywords(tx, mailbox).await?;
@@ -114,8 +114,8 @@ async fn from_records(
             if until == counters.highest_modseq {
                 return Ok(base);
             }
-            let span = (counters.highest_modseq, until);
-            let changes = read_changes(&mut tx, mailbox, span, CHANGE_LOG_COMMITS).await?;
+            let changes =
+                read_changes(&mut tx, mailbox, counters.highest_modseq, until, CHANGE_LOG_COMMITS).await?;
             let changes = changes
                 .ok_or_else(|| Error::Overloaded("a mailbox changes faster than it can be read".into()))?;
             return Ok(replay(&base, &changes, keywords, now.uid_next, until));
@@ -175,7 +175,8 @@ impl SnapshotLoader {
 pub(in crate::mailstore) async fn read_changes(
     tx: &mut Transaction,
     mailbox: MailboxKey,
-    (known, until): (ModSeq, ModSeq),
+    known: ModSeq,
+    until: ModSeq,
     most: usize,
 ) -> Result<Option<Changes>> {
     if known == until {

@@ -196,7 +196,7 @@ impl View {
             if known >= newest {
                 return Ok(());
             }
-            let changes = read_changes(&mut tx, mailbox, (known, newest), VIEW_CATCH_UP_COMMITS).await?;
+            let changes = read_changes(&mut tx, mailbox, known, newest, VIEW_CATCH_UP_COMMITS).await?;
             if let Some(changes) = changes {
                 let keywords = Arc::new(read_keywords(&mut tx, self.mailbox).await?);
                 let uid_next = counters.uid_next;
