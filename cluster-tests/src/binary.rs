@@ -44,11 +44,12 @@ fn build() -> PathBuf {
     let profile_folder = test.parent().and_then(Path::parent).expect("tests are in target/<profile>/deps");
     let target_folder = profile_folder.parent().expect("a profile's folder is in the target folder");
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["test", "--workspace", "--no-run", "--quiet"]);
-    cargo.arg("--target-dir").arg(target_folder).current_dir(env!("CARGO_MANIFEST_DIR"));
-    if profile_folder.file_name().is_some_and(|name| name == "release") {
-        cargo.arg("--release");
-    }
+    match profile_folder.file_name().is_some_and(|name| name == "release") {
+        // Benchmarks need no optimized build of the tests.
+        true => cargo.args(["build", "--workspace", "--bin", "sterna", "--release"]),
+        false => cargo.args(["test", "--workspace", "--no-run"]),
+    };
+    cargo.args(["--quiet", "--target-dir"]).arg(target_folder).current_dir(env!("CARGO_MANIFEST_DIR"));
     let status = cargo.status().expect("cargo runs");
     assert!(status.success(), "building the binary failed");
     profile_folder.join("sterna")
