@@ -25,7 +25,8 @@ pub async fn check_bodies(bodies: &BodyStore) -> Finding {
             return finding(State::Unknown, format!("{store}: {error}")).with_values(["unread"]);
         }
         None => {
-            return finding(State::Unknown, format!("{store} did not answer in time")).with_values(["unread"]);
+            return finding(State::Unknown, format!("{store} did not answer in time"))
+                .with_values(["unread"]);
         }
     };
     let damaged = report.problems.iter().filter(|problem| matches!(problem, Problem::Damaged { .. })).count();
