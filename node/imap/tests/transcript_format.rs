@@ -56,7 +56,10 @@ pub(super) enum Step {
 
 /// Returns the name and text of each transcript, sorted by name.
 pub(super) fn files() -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/transcripts");
+    // The two packages that include this file lie at different depths.
+    let parents = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let mut folders = parents.map(|parent| parent.join("node/imap/tests/transcripts"));
+    let folder = folders.find(|folder| folder.is_dir()).expect("the package is in the workspace");
     let read = |entry: std::io::Result<fs::DirEntry>| {
         let entry = entry.expect("readable");
         (entry.file_name().to_string_lossy().into_owned(), fs::read_to_string(entry.path()).expect("UTF-8"))

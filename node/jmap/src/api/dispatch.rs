@@ -95,13 +95,13 @@ async fn copy(_: &Request<'_>, _: Value) -> MethodResult {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::collections::BTreeSet;
     use std::path::{Path, PathBuf};
 
     use super::*;
 
-    fn files_below(folder: &Path) -> Vec<PathBuf> {
+    pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
         let paths =
             std::fs::read_dir(folder).expect("the folder").map(|entry| entry.expect("an entry").path());
         paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()

@@ -546,12 +546,13 @@ async fn open_socket(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::dispatch::tests::files_below;
 
     #[test]
     fn every_endpoint_is_in_table() {
         let mut routed = 0;
-        for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src")).expect("the folder") {
-            let text = std::fs::read_to_string(file.expect("an entry").path()).expect("a source file");
+        for file in files_below(concat!(env!("CARGO_MANIFEST_DIR"), "/src").as_ref()) {
+            let text = std::fs::read_to_string(file).expect("a source file");
             let code = text.split("#[cfg(test)]").next().unwrap_or_default();
             routed += [".route(", ".route_service(", ".nest(", ".merge(", ".fallback("]
                 .map(|call| code.matches(call).count())
