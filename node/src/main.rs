@@ -52,7 +52,10 @@ async fn run(options: GlobalOptions, command: Command) -> anyhow::Result<()> {
         Command::Serve => serve(&options).await,
         Command::Demo(arguments) => demo::run(arguments).await,
         Command::Probe(arguments) => demo::probe(arguments).await,
-        command => Box::pin(cli::run(&options, command)).await,
+        command => {
+            Box::pin(cli::run(&options, command)).await?;
+            Ok(cli::complete_json()?)
+        }
     }
 }
 

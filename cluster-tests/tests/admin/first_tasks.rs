@@ -49,6 +49,24 @@ fn errors_are_json_where_json_is_asked_for() {
 }
 
 #[test]
+fn commands_print_exactly_one_json_document() {
+    let server = TestServer::start(&["ann"]);
+    let ann = address("ann");
+    let file = server.configuration().with_file_name("keep.sieve");
+    fs::write(&file, "keep;").expect("written");
+    let file = file.to_str().expect("a path");
+    for command in [
+        &["sieve", "put", &ann, "keep", file, "--activate"][..],
+        &["sieve", "check", file],
+        &["search", "rebuild", &ann],
+        &["check"],
+    ] {
+        let output = server.cli(&[command, &["--json"]].concat()).stdout;
+        assert!(serde_json::from_str::<Value>(&output).is_ok(), "{command:?}: {output:?}");
+    }
+}
+
+#[test]
 fn doctor_names_missing_records_until_they_are_published() {
     let zone = NameServer::start();
     let options = Options { name_server: Some(zone.address()), ..Options::default() };

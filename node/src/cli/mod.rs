@@ -32,4 +32,4 @@ pub use args::{Cli, Command, GlobalOptions};
 pub use data_owner::assume_owner;
 pub use dispatch::run;
 pub use hints::parse;
-pub use output::{is_closed_pipe, print_error};
+pub use output::{complete_json, is_closed_pipe, print_error};

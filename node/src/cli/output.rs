@@ -15,6 +15,16 @@ use super::byte_size::Octets;
 
 /// Whether a JSON document was printed. A command prints at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
+/// Whether a sentence was left out because JSON is asked for.
+static HAS_OMITTED: AtomicBool = AtomicBool::new(false);
+
+/// Prints an empty JSON object after a command whose only result was a sentence that `--json` has left out.
+pub fn complete_json() -> io::Result<()> {
+    match HAS_OMITTED.load(Ordering::Relaxed) && !HAS_PRINTED.load(Ordering::Relaxed) {
+        true => write_json(&mut io::stdout(), &serde_json::json!({})),
+        false => Ok(()),
+    }
+}
 
 /// Prints an error with its causes to standard error. With `json`, also prints it to standard output in the
 /// API's error format, unless the command has already printed its result.
@@ -73,6 +83,7 @@ pub(super) type ApiColumn<T> = Column<Reply<T>>;
 impl Output {
     /// Prints a line of text. Prints nothing with `--json`.
     pub(super) fn say(&self, text: impl AsRef<str>) -> io::Result<()> {
+        HAS_OMITTED.fetch_or(self.json, Ordering::Relaxed);
         if self.json { Ok(()) } else { write_line(&mut io::stdout(), text.as_ref()) }
     }
 

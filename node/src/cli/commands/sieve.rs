@@ -59,11 +59,12 @@ impl ApiCommands {
                     ScriptOwner::Domain(domain) => requests::store_domain_script(domain, &name, &script),
                 };
                 let stored = self.client.send(&request).await?;
-                self.changed(&format!("Script {name} is stored."), &stored)?;
+                let text = format!("Script {name} is stored.");
                 if activate || activate_after {
+                    self.output.say(text)?;
                     self.activate(&owner, Some(name), activate_after).await
                 } else {
-                    Ok(())
+                    self.changed(&text, &stored)
                 }
             }
             SieveCommand::Activate { owner, name, after } => self.activate(&owner, name, after).await,
