@@ -10,9 +10,9 @@ use libfuzzer_sys::fuzz_target;
 use sterna_fuzz::{memory, wire};
 use sterna_gateway_delivery::deliver::envelope::Envelope;
 use sterna_gateway_message::Summary;
-use sterna_storage_kv::fuzzing::Check;
+use sterna_storage_kv::fuzzing::{self, Check};
 use sterna_storage_kv::record::Record;
-use sterna_storage_transfer::fuzzing;
+use sterna_storage_transfer::fuzzing::all_checks;
 use sterna_storage_types::Result;
 
 /// Checks for the decoders outside the storage layer. The storage layer's checks are appended to this list,
@@ -22,7 +22,7 @@ const ABOVE: [Check; 2] = [envelope, summary];
 fuzz_target!(|input: &[u8]| {
     let Some(([which], octets)) = wire::settings::<1>(input) else { return };
     let octets = Bytes::copy_from_slice(octets);
-    let checks = [&ABOVE[..], &fuzzing::all_checks()].concat();
+    let checks = [&ABOVE[..], &all_checks()].concat();
     let check = checks[usize::from(which) % checks.len()];
     // The largest decoded values take a few hundred octets of memory per stored octet. The fixed 512 KiB
     // cover one frame of an encrypted body. For a frame, the decoder allocates the length that the frame
