@@ -5,11 +5,11 @@
 //! Tests load the double by its path, in place of the real library. A cluster file names its database as
 //! `description:id`, and each such name is a separate database. All connections of the process share that
 //! database, and it is lost when the process ends. A comment in the cluster file configures faults
-//! ([`control`]); real clients ignore that comment. A test may change the file at any time.
+//! (`control`); real clients ignore that comment. A test may change the file at any time.
 //!
-//! Reading order: [`history`] (versions, conflicts) with [`atomic`], [`overlay`] and [`view`] (what a
-//! transaction reads), [`cluster`] (commits, watches), [`transaction`], [`network`] and [`future`]
-//! (scheduling), [`c`] (the C functions). The double shares no code with the engine that it tests.
+//! Reading order: `history` (versions, conflicts) with `atomic`, `overlay` and `view` (what a
+//! transaction reads), `cluster` (commits, watches), `transaction`, `network` and `future`
+//! (scheduling), `c` (the C functions). The double shares no code with the engine that it tests.
 
 mod atomic;
 mod c;

@@ -7,7 +7,7 @@ use super::part_encoding;
 /// longer lines is encoded.
 const LINE_OCTETS: usize = 998;
 
-/// Returns whether a line is longer than [`LINE_OCTETS`].
+/// Returns whether a line is longer than `LINE_OCTETS`.
 pub fn has_long_line(octets: &[u8]) -> bool {
     let mut start = 0;
     let ends = memchr::memchr_iter(b'\n', octets).chain([octets.len()]);

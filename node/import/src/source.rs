@@ -46,7 +46,7 @@ pub struct SourceMessage {
     pub flags: Vec<String>,
     /// When the message arrived at the source.
     pub internal_date: Timestamp,
-    /// The text in the form of [`text::storable`](super::text::storable).
+    /// The text in the form of `text::storable`.
     pub text: Vec<u8>,
 }
 

@@ -9,7 +9,7 @@ pub fn line(text: &str) -> Cow<'_, str> {
     escape(text, is_unsafe)
 }
 
-/// Like [`line`], but keeps line feeds and tabs. The escapes are those of JSON, so JSON keeps its meaning.
+/// Like [`line()`], but keeps line feeds and tabs. The escapes are those of JSON, so JSON keeps its meaning.
 pub fn lines(text: &str) -> Cow<'_, str> {
     escape(text, |character| is_unsafe(character) && !matches!(character, '\n' | '\t'))
 }

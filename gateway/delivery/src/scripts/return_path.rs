@@ -5,7 +5,7 @@
 //! an SRS address of another forwarder, the new path is an `SRS1` address. That address contains the first
 //! forwarder's domain. It also contains the local part that the first forwarder created, without the `SRS0`
 //! prefix. Only addresses with a valid hash are accepted. An `SRS0` address expires after
-//! [`RETURN_PATH_DAYS`] days; an `SRS1` address does not expire.
+//! `RETURN_PATH_DAYS` days; an `SRS1` address does not expire.
 //!
 //! Many servers refuse local parts over 64 octets. If an SRS local part would be longer, `SRS2=TOKEN` is used
 //! in its place, and the original sender's address is stored under that token.
@@ -43,13 +43,13 @@ pub enum ReturnPath {
     /// An address that contains the sender.
     Complete(SmtpAddress),
     /// An address with a token. The caller must store the sender under the `OperationId`, and keep that
-    /// record for [`RETURN_PATH_DAYS`] days.
+    /// record for `RETURN_PATH_DAYS` days.
     Stored(SmtpAddress, OperationId),
 }
 
 /// Gives a message an SRS return path in this installation's domain, if the message comes from another system
 /// and is being forwarded. Does nothing if `envelope.return_path` is already set. The path is valid for
-/// [`RETURN_PATH_DAYS`] from `now`.
+/// `RETURN_PATH_DAYS` from `now`.
 pub async fn rewrite(
     directory: &Directory,
     database: &Database,

@@ -7,7 +7,7 @@ use crate::codec::{ResponseCode, literal, no, ok, quoted};
 use crate::session::{ScriptRequest, ScriptResult, Session, State};
 
 impl Session {
-    /// Reports the result of [`Step::Scripts`], and writes the reply.
+    /// Reports the result of `Step::Scripts`, and writes the reply.
     pub fn answer(&mut self, result: ScriptResult, output: &mut BytesMut) {
         if let State::Working(request) = std::mem::replace(&mut self.state, State::Authenticated) {
             answer(&request, result, output);

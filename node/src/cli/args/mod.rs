@@ -1,6 +1,8 @@
 //! Command-line arguments and subcommands. The doc comments of arguments and subcommands are the text of
 //! `--help`.
 
+#![allow(rustdoc::broken_intra_doc_links, rustdoc::invalid_html_tags, reason = "help texts are not Markdown")]
+
 mod account;
 mod alias;
 mod apply;

@@ -47,7 +47,7 @@ impl LastReading {
 
 impl Clock {
     /// Returns the current time from memory. As long as the clock is synced regularly, the result is at most
-    /// a few seconds behind. The time stops advancing [`CLOCK_MAX_EXTRAPOLATION`] after the last sync.
+    /// a few seconds behind. The time stops advancing `CLOCK_MAX_EXTRAPOLATION` after the last sync.
     pub fn now(&self) -> Timestamp {
         self.inner.known.lock().time_at(Instant::now())
     }

@@ -2,7 +2,7 @@
 //! applied to an LSM tree that uses this log as its write-ahead log. The parts shared with Raft groups are in
 //! `kv/lsm`.
 //!
-//! Reading order: [`pipeline`] (the commit thread), [`engine`] (opens the folder, implements
+//! Reading order: `pipeline` (the commit thread), `engine` (opens the folder, implements
 //! [`crate::Engine`]).
 
 mod engine;

@@ -1,10 +1,10 @@
 //! LSM tree over the write-ahead log, shared by the local engine and Raft groups: log entries are write
 //! batches, which are applied to the tree.
 //!
-//! Reading order: [`write_batch`] (encoding of a log entry), [`values`] (encoding of values in the tree),
-//! [`store`] (applies entries), [`read`] with [`value_cache`] (reads at versions), [`commit_queue`] and
-//! [`resolver`] (turn queued transactions into a log entry), [`conflict_window`] with [`written_keys`] (finds
-//! conflicts), [`flush`] with [`value_gc`] and [`compaction`] (maintenance), [`workers`] (the maintenance
+//! Reading order: [`write_batch`] (encoding of a log entry), `values` (encoding of values in the tree),
+//! [`store`] (applies entries), [`read`] with `value_cache` (reads at versions), [`commit_queue`] and
+//! [`resolver`] (turn queued transactions into a log entry), `conflict_window` with `written_keys` (finds
+//! conflicts), `flush` with `value_gc` and `compaction` (maintenance), [`workers`] (the maintenance
 //! threads), [`bulk_load`] (fills a tree from another store).
 
 pub mod bulk_load;

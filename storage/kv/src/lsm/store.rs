@@ -6,7 +6,7 @@
 //! before the flush or compaction or the files from after it, never a mixture.
 //!
 //! Memtables are rotated only between entries, so the tree's files always hold an exact prefix of the log.
-//! The position at which that prefix ends is stored in the tree, under the key [`values::APPLIED`].
+//! The position at which that prefix ends is stored in the tree, under the key `values::APPLIED`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -120,7 +120,7 @@ pub(super) fn snapshot_seqno(version: u64) -> u64 {
 }
 
 impl LsmStore {
-    /// Opens the tree; call [`LsmStore::replay`] next. Opening deletes tables that the manifest does not
+    /// Opens the tree; call `LsmStore::replay` next. Opening deletes tables that the manifest does not
     /// list. The folder is synced first, so that a crash cannot bring back an older manifest that lists the
     /// deleted tables. If this process had the tree open before, readers of that earlier instance may still
     /// exist, and may delete unlisted tables concurrently. Opening is therefore retried if a file is missing.

@@ -84,7 +84,7 @@ impl ObservationStore {
         self.database.run(take).await
     }
 
-    /// Deletes observations that are still unreported after [`OBSERVATION_DAYS`] days.
+    /// Deletes observations that are still unreported after `OBSERVATION_DAYS` days.
     pub async fn delete_expired(&self) -> Result<()> {
         let oldest = self.database.now().await?.day().saturating_sub(OBSERVATION_DAYS);
         for kind in [Observed::Messages, Observed::Connections] {

@@ -87,7 +87,7 @@ impl ReportStore {
         Ok((pairs.into_iter().map(read).collect::<Result<_, Error>>()?, last))
     }
 
-    /// Deletes reports that are older than [`REPORTS_RETENTION`].
+    /// Deletes reports that are older than `REPORTS_RETENTION`.
     pub async fn delete_expired(&self) -> Result<()> {
         let oldest = self.database.now().await?.day().saturating_sub(days(REPORTS_RETENTION));
         for kind in [ReportKind::Dmarc, ReportKind::Tls] {

@@ -51,7 +51,7 @@ pub struct VerifyReport {
     pub objects: u64,
     /// Total number of problems.
     pub problem_count: u64,
-    /// The first [`VERIFY_PROBLEMS_LISTED`] problems.
+    /// The first `VERIFY_PROBLEMS_LISTED` problems.
     pub problems: Vec<Problem>,
 }
 

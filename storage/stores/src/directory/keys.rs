@@ -437,7 +437,7 @@ pub(super) fn trimmed_through() -> Bytes {
     writer(LOG_START).finish()
 }
 
-/// The entries of the change log, and the keys [`trimmed_through`] and [`latest`]. A migration to another
+/// The entries of the change log, and the keys `trimmed_through` and `latest`. A migration to another
 /// database skips all these keys for two reasons: versionstamps are valid only within one database, and only
 /// running processes need the log.
 pub fn all_of_log() -> impl Iterator<Item = KeyRange> {

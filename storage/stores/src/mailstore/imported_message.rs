@@ -10,10 +10,10 @@ use super::NewMessage;
 pub struct ImportedMessage {
     /// Identifies this copy of the message. If the account has imported the copy before, nothing is stored.
     pub copy: ImportId,
-    /// Identifies the message at its source, so that [`MailStore::imported`] can find the message without
+    /// Identifies the message at its source, so that `MailStore::imported` can find the message without
     /// being given its text.
     pub source: ImportId,
-    /// Hash of the text, which [`MailStore::imported`] returns.
+    /// Hash of the text, which `MailStore::imported` returns.
     pub content: ImportId,
     /// The message. `None` if the caller knows that `copy` was imported before, and only wants to record the
     /// new `source`.

@@ -79,7 +79,7 @@ pub struct NewMessage {
     /// The body, which all recipients share.
     pub body: BodySource,
     /// Local header: header fields for this recipient only, in front of the body. Counted in the message's
-    /// size. At most [`PREFIX_OCTETS`].
+    /// size. At most `PREFIX_OCTETS`.
     pub local_header: Bytes,
     /// The structure of the message, stored so that it can be returned without reading the body. This package
     /// does not parse it. The caller must leave it empty if the structure would exceed [`SUMMARY_OCTETS`].

@@ -35,7 +35,7 @@ impl Queue {
         }
     }
 
-    /// Records ids in one transaction. Pass at most [`QUEUE_LISTED_BATCH`] ids per call.
+    /// Records ids in one transaction. Pass at most `QUEUE_LISTED_BATCH` ids per call.
     pub async fn add_known_ids(&self, ids: &[QueueId]) -> Result<()> {
         let record = async |tx: &mut Transaction| {
             ids.iter().for_each(|id| tx.set(key(*id), Bytes::new()));

@@ -15,7 +15,7 @@ const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
 
 impl Queue {
     /// Waits until an entry that was not due at `now` may have become due. That happens when the next due
-    /// time is reached, or when an entry is added, rescheduled or released. Returns after [`QUEUE_WAIT_MAX`]
+    /// time is reached, or when an entry is added, rescheduled or released. Returns after `QUEUE_WAIT_MAX`
     /// at the latest, since watches are only hints.
     pub async fn wait_for_due(&self, now: Timestamp) -> Result<()> {
         let mut tx = self.inner.db.begin();

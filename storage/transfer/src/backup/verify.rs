@@ -37,7 +37,7 @@ pub struct BackupVerification {
     pub octets: u64,
     /// Total number of problems.
     pub problem_count: u64,
-    /// The first [`BACKUP_PROBLEMS_LISTED`] problems.
+    /// The first `BACKUP_PROBLEMS_LISTED` problems.
     pub problems: Vec<BackupProblem>,
 }
 

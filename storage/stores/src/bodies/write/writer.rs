@@ -108,7 +108,7 @@ impl BodyWriter {
         self.size
     }
 
-    /// Writes the next octets. Fails with `TooLarge` if the body exceeds [`BODY_OCTETS`]. Fails with
+    /// Writes the next octets. Fails with `TooLarge` if the body exceeds `BODY_OCTETS`. Fails with
     /// `Unavailable` or `DiskFull` if a long body cannot be stored anywhere at the moment. After an error the
     /// writer can only be dropped.
     pub async fn write(&mut self, mut octets: &[u8]) -> Result<()> {

@@ -9,7 +9,7 @@ use crate::mailstore::MailStore;
 const COPIES_LISTED: usize = 1_000;
 
 impl MailStore {
-    /// Returns the mailbox and UID of up to [`COPIES_LISTED`] messages that have this body. Some of these
+    /// Returns the mailbox and UID of up to `COPIES_LISTED` messages that have this body. Some of these
     /// messages may be in a deleted mailbox or not visible yet, so the caller must look each one up in its
     /// mailbox's snapshot.
     pub async fn copies(&self, account: AccountId, body: BodyId) -> Result<Vec<(MailboxId, Uid)>> {

@@ -53,7 +53,7 @@ impl Record for LoginHistory {
 
 impl RecentLogin {
     /// Returns the latest login for each combination of protocol, address and credential, newest first. The
-    /// list has at most [`RECENT_LOGINS`] entries, and none is older than [`RECENT_LOGIN_RETENTION`].
+    /// list has at most [`RECENT_LOGINS`] entries, and none is older than `RECENT_LOGIN_RETENTION`.
     pub fn newest(mut all: Vec<Self>, now: Timestamp) -> Vec<Self> {
         all.sort_by_key(|login| Reverse(login.at));
         let mut kept: Vec<Self> = Vec::new();

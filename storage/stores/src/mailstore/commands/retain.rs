@@ -21,9 +21,9 @@ const UPLOAD_RETENTION: Duration = Duration::from_secs(2 * 60 * 60);
 
 impl MailStore {
     /// Stores a message that no mailbox shows. [`Self::record_with_expunged`] finds it. It is
-    /// kept for [`UPLOAD_RETENTION`], plus up to two days, because purges work on whole days. It does not
+    /// kept for `UPLOAD_RETENTION`, plus up to two days, because purges work on whole days. It does not
     /// count towards the quota; the call fails with `OverQuota` only if the account exceeds
-    /// [`UPLOAD_OCTETS_PER_DAY`].
+    /// `UPLOAD_OCTETS_PER_DAY`.
     pub async fn retain(&self, account: AccountId, mailbox: MailboxId, message: NewMessage) -> Result<Uid> {
         let mailbox = MailboxKey { account, mailbox };
         message.check()?;

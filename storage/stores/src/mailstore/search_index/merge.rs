@@ -30,7 +30,7 @@ impl MailStore {
         writer.commit(uids, parts).await
     }
 
-    /// Returns whether the part is at least [`INDEX_EXPUNGED_DAYS`] old and still contains the text of
+    /// Returns whether the part is at least `INDEX_EXPUNGED_DAYS` old and still contains the text of
     /// expunged messages. Such a part must be rewritten.
     pub async fn has_expired_text(&self, part: &IndexPart) -> Result<bool> {
         // Compare whole days, because a mailbox becomes due for indexing at midnight. If exact times were
