@@ -17,7 +17,7 @@ use super::engine::{Committed, Engine, LocalReplica, PairScan};
 use super::idempotency;
 use super::key::{KeyWriter, subspace};
 use super::range::{KeyRange, RangeOptions, key_after};
-use super::retry::RetryPolicy;
+use super::retry::{COMMIT_UNKNOWN_TIMEOUT, RetryPolicy};
 use super::transaction::Transaction;
 use crate::engine::RANGE_CHUNK_PAIRS;
 
@@ -32,6 +32,7 @@ pub struct Database {
     clock: LazyClock,
     commits: Arc<CommitActivity>,
     formats: CommonFormat,
+    commit_unknown_timeout: Duration,
 }
 
 /// Transaction closure for [`Database::run`]: `async |tx: &mut Transaction| …`. It may borrow from its
@@ -68,7 +69,13 @@ impl Database {
     pub fn shared(engine: Arc<dyn Engine>, formats: CommonFormat) -> Self {
         let clock = LazyClock::new(engine.clone());
         let commits = Arc::new(CommitActivity::new());
-        Self { engine, clock, commits, formats }
+        Self { engine, clock, commits, formats, commit_unknown_timeout: COMMIT_UNKNOWN_TIMEOUT }
+    }
+
+    /// Sets how long a commit with an unknown result is retried, for tests that wait for this timeout.
+    #[cfg(feature = "testing")]
+    pub fn with_commit_unknown_timeout(self, commit_unknown_timeout: Duration) -> Self {
+        Self { commit_unknown_timeout, ..self }
     }
 
     /// Returns the highest data format that all nodes can read.
@@ -136,7 +143,7 @@ impl Database {
         T: Send + 'a,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
     {
-        let run = self.run_with_retry(RetryPolicy::idempotent(), body);
+        let run = self.run_with_retry(RetryPolicy::idempotent(self.commit_unknown_timeout), body);
         Box::pin(async move { Ok(run.await?.0) })
     }
 

@@ -73,6 +73,5 @@ pub use memory::MemoryEngine;
 pub use range::{KeyRange, RangeOptions};
 pub use range_reader::RangeReader;
 pub use replica_database::read_replica;
-pub use retry::COMMIT_UNKNOWN_TIMEOUT;
 pub use transaction::Transaction;
 pub use validation::{TRANSACTION_OCTETS, VALUE_OCTETS};

@@ -13,8 +13,8 @@ pub(super) const TRANSACTION_ATTEMPTS: u32 = 64;
 const CONFLICT_BACKOFF_MAX: Duration = Duration::from_millis(50);
 /// How long a commit with an unknown result is retried in order to learn the result. Elections and recoveries
 /// take less time than this, and SMTP clients wait several minutes for a reply (RFC 5321 §4.5.3.2.6). Shorter
-/// in unit tests, which wait for this timeout.
-pub const COMMIT_UNKNOWN_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
+/// in this crate's unit tests, which wait for this timeout.
+pub(crate) const COMMIT_UNKNOWN_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
 /// Maximum backoff after a commit with an unknown result. The backoff is exponential, with jitter.
 const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
@@ -22,8 +22,8 @@ const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct RetryPolicy {
     runs: u32,
-    // Whether to retry after `CommitUnknown`.
-    repeatable: bool,
+    // How long to retry after `CommitUnknown`; zero if the closure is not idempotent.
+    unknown_timeout: Duration,
     // Time of the first `CommitUnknown`.
     unknown_since: Option<Instant>,
 }
@@ -31,15 +31,15 @@ pub(super) struct RetryPolicy {
 impl RetryPolicy {
     /// Creates the policy for idempotent closures. Running such a closure again after a commit has no further
     /// effect.
-    pub(super) fn idempotent() -> Self {
-        Self { repeatable: true, ..Self::default() }
+    pub(super) fn idempotent(unknown_timeout: Duration) -> Self {
+        Self { unknown_timeout, ..Self::default() }
     }
 
     /// Returns `Ok` after a backoff if the closure should run again. Otherwise returns the error for the
     /// caller.
     pub(super) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
         self.runs += 1;
-        if self.repeatable && matches!(error, Error::CommitUnknown) {
+        if !self.unknown_timeout.is_zero() && matches!(error, Error::CommitUnknown) {
             self.unknown_since.get_or_insert_with(Instant::now);
         }
         let is_conflict = matches!(error, Error::Conflict | Error::TooOld);
@@ -55,7 +55,7 @@ impl RetryPolicy {
             Some(_) if !error.is_temporary() => return Err(error),
             // Returning the temporary error would imply that nothing was changed, but an earlier run may have
             // been committed.
-            Some(since) if matches!(error, Error::Closed) || since.elapsed() >= COMMIT_UNKNOWN_TIMEOUT => {
+            Some(since) if matches!(error, Error::Closed) || since.elapsed() >= self.unknown_timeout => {
                 return Err(Error::CommitUnknown);
             }
             _ => {}

@@ -145,7 +145,7 @@ impl Cluster {
     }
 
     fn database(&self, node: NodeId) -> Database {
-        Database::new(self.groups[&node].clone())
+        Database::new(self.groups[&node].clone()).with_commit_unknown_timeout(Duration::from_secs(3))
     }
 
     /// Returns the engine of a node without a replica.

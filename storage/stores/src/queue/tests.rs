@@ -343,7 +343,8 @@ async fn nodes_never_claim_same_entry() {
 #[tokio::test]
 async fn claims_with_unknown_commit_are_recovered() {
     let engine = FaultyEngine::new(1);
-    let fixture = Fixture::over(Database::new(engine.clone())).await;
+    let database = Database::new(engine.clone()).with_commit_unknown_timeout(Duration::from_secs(3));
+    let fixture = Fixture::over(database).await;
     let queue = fixture.queue(false).await;
     let mut entries = Vec::new();
     for number in 0..60 {

@@ -1,7 +1,6 @@
 //! Commits of unknown outcome: each operation takes effect exactly once.
 
 use proptest::prelude::*;
-use sterna_storage_kv::COMMIT_UNKNOWN_TIMEOUT;
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_types::Error;
 
@@ -149,7 +148,9 @@ async fn delivery_succeeds_after_repeated_unknown_commits() {
 #[tokio::test]
 async fn unresolved_commit_returns_commit_unknown() {
     let engine = FaultyEngine::new(1);
-    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let timeout = std::time::Duration::from_secs(3);
+    let database = Database::new(engine.clone()).with_commit_unknown_timeout(timeout);
+    let fixture = Fixture::over(database, config()).await;
     let message = fixture.message("perhaps", seen()).await;
     engine.set_unknown_rate(100, 100);
     let begun = std::time::Instant::now();
@@ -157,7 +158,7 @@ async fn unresolved_commit_returns_commit_unknown() {
     let (filed, delivered) = tokio::join!(append, fixture.store.deliver(delivery(message)));
     assert!(matches!(filed, Err(Error::CommitUnknown)), "{filed:?}");
     assert!(matches!(delivered, Err(Error::CommitUnknown)), "{delivered:?}");
-    assert!(begun.elapsed() >= COMMIT_UNKNOWN_TIMEOUT);
+    assert!(begun.elapsed() >= timeout);
 }
 
 #[tokio::test]
