@@ -1,5 +1,6 @@
 //! Worst cases of submission and groups.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -11,6 +12,8 @@ use crate::server::{DOMAIN, PASSWORD, Service, TestServer, address};
 
 /// The name of the case that takes longest to prepare.
 pub const LARGEST_LIST: &str = "SMTP: list with 50,000 members";
+/// The name of the case in which each recipient needs a large copy of its own.
+pub const EDITED_COPIES: &str = "SMTP: 8 MB for 16 accounts whose scripts add a field";
 
 /// The cases.
 pub const CASES: &[WorstCase] = &[
@@ -32,8 +35,16 @@ pub const CASES: &[WorstCase] = &[
     },
     WorstCase {
         name: "SMTP: group of 50 accounts whose scripts add 64 fields",
-        prepare: filtered_group,
+        prepare: |server| filtered_group(server, 50, 64),
         send: to_all,
+    },
+    WorstCase {
+        name: EDITED_COPIES,
+        prepare: |server| filtered_group(server, 16, 1),
+        send: |server| {
+            static TEXT: LazyLock<String> = LazyLock::new(|| format!("{:998}\r\n", "x").repeat(8000));
+            submit_text(server, &[address("all")], &TEXT)
+        },
     },
     WorstCase {
         name: "SMTP: script with 10 redirects to 500 targets each",
@@ -80,12 +91,12 @@ fn lists_in_lists(server: &TestServer) {
     }
 }
 
-fn filtered_group(server: &TestServer) {
-    let members: Vec<String> = (0..50).map(|number| address(&format!("member{number}"))).collect();
+fn filtered_group(server: &TestServer, members: usize, fields: usize) {
+    let members: Vec<String> = (0..members).map(|number| address(&format!("member{number}"))).collect();
     let lines: String = members.iter().map(|member| format!("{{\"address\": \"{member}\"}}\n")).collect();
     run_with(&mut server.command(&["account", "import", "-"]), lines.as_bytes()).succeeded();
     add_group(server, "all", &members, &[]);
-    put_script(server, DOMAIN, &adding_fields(64));
+    put_script(server, DOMAIN, &adding_fields(fields));
 }
 
 fn redirects_to_aliases(server: &TestServer) {
@@ -137,14 +148,18 @@ fn to_all(server: &TestServer) -> String {
     submit(server, &[address("all")])
 }
 
-/// Submits a message, and returns the code of the first refusal, or `250`.
 fn submit(server: &TestServer, recipients: &[String]) -> String {
+    submit_text(server, recipients, "Hello.")
+}
+
+/// Submits a message, and returns the code of the first refusal, or `250`.
+fn submit_text(server: &TestServer, recipients: &[String], text: &str) -> String {
     let sender = address(SENDER);
     let mut steps = vec![(format!("MAIL FROM:<{sender}>"), "250")];
     steps.extend(recipients.iter().map(|recipient| (format!("RCPT TO:<{recipient}>"), "250")));
     steps.extend([
         ("DATA".to_owned(), "354"),
-        (format!("From: {sender}\r\nSubject: x\r\n\r\nHello.\r\n."), "250"),
+        (format!("From: {sender}\r\nSubject: x\r\n\r\n{text}\r\n."), "250"),
     ]);
     let sent = log_in(server, &sender).and_then(|mut wire| {
         steps.iter().try_for_each(|(line, code)| {

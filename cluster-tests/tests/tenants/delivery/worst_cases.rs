@@ -4,7 +4,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::process::Process;
 use sterna_cluster_tests::server::TestServer;
 use sterna_cluster_tests::worst_cases::case::{SENDER, WorstCase};
-use sterna_cluster_tests::worst_cases::delivery::{CASES, LARGEST_LIST};
+use sterna_cluster_tests::worst_cases::delivery::{CASES, EDITED_COPIES, LARGEST_LIST};
 
 use crate::support::mail;
 
@@ -20,6 +20,10 @@ fn assert_is_accepted_in_little_memory(case: &WorstCase) {
     assert_eq!((case.send)(&server), "250", "{name}");
     if name.contains("group") || name.contains("list") {
         wait_for("the distribution", || server.log().contains("distributed to group members").then_some(()));
+    }
+    if name == EDITED_COPIES {
+        let is_copy = |line: &&str| line.contains("delivered") && line.contains("member");
+        wait_for("the copies", || (server.log().lines().filter(is_copy).count() >= 16).then_some(()));
     }
     mail::deliver(&server, SENDER, "afterwards");
     let extra = process.peak_octets() - before;

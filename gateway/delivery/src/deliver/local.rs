@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use sterna_gateway_message::offload;
-use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_stores::bodies::{BodyStore, StagedBody};
 use sterna_storage_stores::mailstore::{
@@ -45,6 +45,7 @@ pub struct LocalMessage {
 }
 
 /// How one copy is stored: its operation id, its mailbox and its flags.
+#[derive(Clone)]
 struct Place {
     operation: OperationId,
     target: MailboxTarget,
@@ -183,12 +184,6 @@ impl LocalDelivery {
                 0 => operation,
                 _ => OperationId::derived(&[&operation.0, &(number as u64).to_be_bytes()]),
             };
-            let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect::<Vec<_>>();
-            let edited = match edits.is_empty() {
-                true => None,
-                false => Some(edited(&envelope.added_header_in(copy.domain), message, edits).await?),
-            };
-            let message = edited.as_ref().unwrap_or(message);
             let (target, reason) = match filed.mailbox {
                 Some(mailbox) if envelope.sent_copy == Some((copy.account, mailbox)) => {
                     (MailboxTarget::Mailbox(mailbox), "copy of sent mail")
@@ -196,15 +191,35 @@ impl LocalDelivery {
                 Some(mailbox) => (MailboxTarget::Mailbox(mailbox), MAIL_FILTER),
                 None => usual_mailbox(envelope, copy.domain),
             };
-            let place = |target| Place { operation, target, flags: filed.stored_flags(), reason };
-            let mut stored = self.store(envelope, message, &copy, place(target)).await;
-            if matches!(stored, Err(Error::NotFound(_))) && target != MailboxTarget::Inbox {
-                // The mailbox was deleted after the script ran, so fall back to INBOX.
-                stored = self.store(envelope, message, &copy, place(MailboxTarget::Inbox)).await;
+            let place = Place { operation, target, flags: filed.stored_flags(), reason };
+            if filed.edits == 0 {
+                self.store_or_keep(envelope, message, &copy, place).await?;
+                continue;
             }
-            stored?;
+            let store_edited = async {
+                let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect();
+                let edited = edited(&envelope.added_header_in(copy.domain), message, edits).await?;
+                self.store_or_keep(envelope, &edited, &copy, place).await
+            };
+            copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;
         }
         Ok(())
+    }
+
+    /// Stores one copy. Falls back to INBOX if the mailbox was deleted after the script ran.
+    async fn store_or_keep(
+        &self,
+        envelope: &Envelope,
+        message: &LocalMessage,
+        copy: &LocalCopy,
+        place: Place,
+    ) -> Result<()> {
+        match self.store(envelope, message, copy, place.clone()).await {
+            Err(Error::NotFound(_)) if place.target != MailboxTarget::Inbox => {
+                self.store(envelope, message, copy, Place { target: MailboxTarget::Inbox, ..place }).await
+            }
+            stored => stored,
+        }
     }
 
     /// Stores one copy. No quota is enforced here, so an accepted message may put the account over quota.
@@ -215,15 +230,15 @@ impl LocalDelivery {
         copy: &LocalCopy,
         place: Place,
     ) -> Result<()> {
+        let write = || self.bodies.write(copy.domain, &message.octets);
         let body = match message.queued_body {
             Some(body) if copy.domain == envelope.body_domain => BodySource::Shared(body),
-            _ if message.is_edited => {
-                BodySource::Staged(self.bodies.write(copy.domain, &message.octets).await?)
-            }
-            _ => {
-                let write = || self.bodies.write(copy.domain, &message.octets);
+            Some(_) => {
+                let write = || copying(message.octets.len(), Box::pin(write()));
                 BodySource::Staged(copy.domain_body.get_or_init(write).await.clone()?)
             }
+            None if message.is_edited => BodySource::Staged(write().await?),
+            None => BodySource::Staged(copy.domain_body.get_or_init(write).await.clone()?),
         };
         let message = NewMessage {
             body,
@@ -239,7 +254,7 @@ impl LocalDelivery {
             message,
             limits: Quota::default(),
         };
-        let delivered = self.mail.deliver(delivery).await?;
+        let delivered = committing(Box::pin(self.mail.deliver(delivery))).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();
         let step = steps::step("filed").with("recipient", recipient).with("reason", place.reason);
         // The trace stores the mailbox's id, because the mailbox may be renamed later. The name is looked up

@@ -4,11 +4,12 @@
 //! Reading order:
 //!
 //! - `payer`: the account, client or domain that work is charged to.
-//! - `memory_share`, `processor`: what one payer may use.
+//! - `memory_share`, `processor`, `write_share`: what one payer may use.
 //! - `pool`: the [`Budget`] of a node, with the shares of all payers.
 //! - `task`: the payer of the running task.
 //! - `memory`: a [`Reservation`] of memory, taken before the memory is allocated.
 //! - `work`: metered tasks, and long work that leaves the async workers.
+//! - `writes`: commits and copies that wait for their payer's share.
 
 mod memory;
 mod memory_share;
@@ -19,9 +20,12 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod work;
+mod write_share;
+mod writes;
 
 pub use memory::{Exhausted, Reservation};
 pub use payer::Payer;
 pub use pool::Budget;
 pub use task::{charge_to, charge_to_client};
 pub use work::{Metered, compute, long_work, on_behalf_of, spawn_compute};
+pub use writes::{committing, copying};

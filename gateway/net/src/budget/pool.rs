@@ -17,6 +17,7 @@ use tokio::sync::Semaphore;
 use super::memory_share::MemoryShare;
 use super::payer::Payer;
 use super::processor::{ProcessorShare, Processors};
+use super::write_share::WriteShare;
 use crate::ip_network::{Network, source_networks};
 
 /// Memory that one message may reserve before the memory budget treats the reservation as large, in octets.
@@ -54,6 +55,7 @@ pub(super) struct Share {
     /// The shares for small and for large parts of reservations; `None` for [`Payer::Node`].
     pub(super) memory: Option<[Arc<MemoryShare>; 2]>,
     pub(super) processor: Arc<ProcessorShare>,
+    pub(super) writes: Arc<WriteShare>,
 }
 
 impl Budget {
@@ -113,6 +115,7 @@ impl Budget {
         let new = || Share {
             memory: is_limited.then(|| [total_units / 8, large_units / 4].map(MemoryShare::new)),
             processor: processors.share(is_limited),
+            writes: WriteShare::new(is_limited),
         };
         shares.entry(payer).or_insert_with(new).clone()
     }

@@ -1,12 +1,13 @@
-//! Tests of the budget's memory and processor time.
+//! Tests of the budget's memory, processor time and writes.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use sterna_storage_types::AccountId;
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, unconstrained};
 
 use super::*;
 
@@ -293,4 +294,22 @@ async fn panic_releases_turn() {
         assert!(outcome.is_err());
     }
     assert_eq!(budget.metered(ANN, compute(|| 7)).await, 7);
+}
+
+#[tokio::test]
+async fn writes_wait_only_for_own_payer() {
+    let budget = Budget::new(16 * MIB);
+    let started = AtomicUsize::new(0);
+    let endless = async || {
+        started.fetch_add(1, Ordering::Relaxed);
+        std::future::pending::<()>().await;
+    };
+    for (octets, at_once) in [(0, 128), (MIB / 2, 4), (50 * MIB, 1)] {
+        let write = |_| budget.metered(ANN, unconstrained(copying(octets, committing(endless()))));
+        let mut writes: Vec<_> = (0..200).map(write).collect();
+        assert!(writes.iter_mut().all(|write| write.now_or_never().is_none()));
+        assert_eq!(started.swap(0, Ordering::Relaxed), at_once);
+        let neighbour = budget.metered(BOB, copying(octets, committing(async {})));
+        assert!(neighbour.now_or_never().is_some());
+    }
 }
