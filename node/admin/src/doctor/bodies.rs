@@ -30,11 +30,16 @@ pub async fn check_bodies(bodies: &BodyStore) -> Finding {
         }
     };
     let damaged = report.problems.iter().filter(|problem| matches!(problem, Problem::Damaged { .. })).count();
-    match (damaged, report.bodies) {
-        (0, 0) => finding(State::Ok, format!("{store}: no body is stored yet")),
+    match (damaged, report.read) {
+        (0, 0) if report.bodies == 0 => finding(State::Ok, format!("{store}: no body is stored yet")),
+        (0, 0) => {
+            finding(State::Unknown, format!("{store}: the sample has only deleted mail, so no body was read"))
+                .with_values(["unread"])
+        }
         (0, read) => finding(State::Ok, format!("{store}: a sample of {read} was read")),
-        (_, read) => {
-            finding(State::Problem, format!("{store}: {damaged} of a sample of {read} cannot be read"))
+        _ => {
+            let chosen = report.bodies;
+            finding(State::Problem, format!("{store}: {damaged} of a sample of {chosen} cannot be read"))
                 .with_values(["damaged"])
                 .with_cure("`sterna bodies verify --read` lists all damaged bodies")
         }

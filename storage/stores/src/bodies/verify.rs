@@ -41,7 +41,9 @@ pub struct VerifyOptions {
 pub struct VerifyReport {
     /// Bodies checked.
     pub bodies: u64,
-    /// Total plaintext length of these bodies, in octets.
+    /// Bodies that were read and decrypted.
+    pub read: u64,
+    /// Total plaintext length of the checked bodies, in octets.
     pub octets: u64,
     /// Bodies that are still to be packed.
     pub staged: u64,
@@ -287,6 +289,7 @@ enum BodyCheckResult {
     Whole {
         octets: u64,
         is_staged: bool,
+        is_read: bool,
     },
     /// It was deleted meanwhile.
     Gone,
@@ -326,10 +329,8 @@ impl BodyCheck<'_> {
         let octets = record.header.size;
         let is_staged = record.place.is_staged();
         self.check_location(id, &record).await?;
-        if self.options.read_bodies {
-            self.check_frames(id, record).await?;
-        }
-        Ok(BodyCheckResult::Whole { octets, is_staged })
+        let is_read = self.options.read_bodies && self.check_frames(id, record).await?;
+        Ok(BodyCheckResult::Whole { octets, is_staged, is_read })
     }
 
     /// Returns the dangling references: references that still exist although their body does not.
@@ -408,11 +409,11 @@ impl BodyCheck<'_> {
         }
     }
 
-    /// Decrypts all frames, without the cache.
-    async fn check_frames(&self, id: BodyId, record: BodyRecord) -> Result<()> {
+    /// Decrypts all frames, without the cache. Returns false if the body has no key.
+    async fn check_frames(&self, id: BodyId, record: BodyRecord) -> Result<bool> {
         let stored = match self.bodies.stored(id, record).await {
             // The domain's key was erased on purpose, so an unreadable body is not damage.
-            Err(Error::NotFound(_)) => return Ok(()),
+            Err(Error::NotFound(_)) => return Ok(false),
             stored => stored?,
         };
         let count = stored.header.frames.len() as u32;
@@ -435,7 +436,7 @@ impl BodyCheck<'_> {
             }
             first = until;
         }
-        Ok(())
+        Ok(true)
     }
 }
 
@@ -443,9 +444,10 @@ impl VerifyReport {
     fn count(&mut self, result: BodyCheckResult) {
         self.bodies += 1;
         match result {
-            BodyCheckResult::Whole { octets, is_staged } => {
+            BodyCheckResult::Whole { octets, is_staged, is_read } => {
                 self.octets += octets;
                 self.staged += u64::from(is_staged);
+                self.read += u64::from(is_read);
             }
             BodyCheckResult::Gone => {}
             BodyCheckResult::Wrong(problem) => self.add(problem),

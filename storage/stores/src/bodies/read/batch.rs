@@ -73,7 +73,6 @@ fn is_loaded(stored: &BodyDecoder) -> bool {
 
 /// A packed body that was read and is not yet decrypted.
 struct Sealed {
-    bodies: BodyStore,
     body: Opened,
     /// `None` if the segment was repacked or cannot be read.
     octets: Option<Bytes>,
@@ -83,8 +82,8 @@ struct Sealed {
 type Indexed = (usize, Result<BodyReader>);
 
 impl Sealed {
-    fn decode(&self) -> Indexed {
-        let Self { bodies, body, octets } = self;
+    fn decode(&self, bodies: &BodyStore) -> Indexed {
+        let Self { body, octets } = self;
         let reader = match octets {
             Some(octets) => bodies.decode_sealed(body, octets),
             // The reader fetches the body separately, and then either finds its new location or fails with
@@ -229,7 +228,8 @@ impl BodyStore {
         let reads: Vec<_> =
             packed.into_iter().map(|(segment, bodies)| self.clone().read_packed(segment, bodies)).collect();
         let read = stream::iter(reads).buffer_unordered(SEGMENTS_CONCURRENCY).concat();
-        let load = async move { read.await.iter().map(Sealed::decode).collect() };
+        let bodies = self.clone();
+        let load = async move { read.await.iter().map(|sealed| sealed.decode(&bodies)).collect() };
         let task = AbortOnDropHandle::new(tokio::spawn(load.in_current_span()));
         // Tokio runs a new task on the same thread, and only when the current task yields. Once the new task
         // waits for its read, any idle thread can continue it.
@@ -287,7 +287,7 @@ impl BodyStore {
                 chunk.slice_ref(sealed)
             })
         };
-        bodies.into_iter().map(|body| Sealed { bodies: self.clone(), octets: octets(&body), body }).collect()
+        bodies.into_iter().map(|body| Sealed { octets: octets(&body), body }).collect()
     }
 
     /// Decrypts and decompresses a whole body, and returns a reader that holds it in memory.

@@ -93,3 +93,13 @@ async fn bodies_of_erased_domain_pass_verification() {
     fixture.bodies.pack_once().await.expect("bodies of an erased domain are still packed");
     assert_eq!(fixture.verify().await, []);
 }
+
+#[tokio::test]
+async fn sample_counts_only_bodies_that_were_read() {
+    let fixture = Fixture::new().await;
+    fixture.put(b"octets", owner(1)).await;
+    assert_eq!(fixture.bodies.verify_sample().await.expect("reads").read, 1);
+    fixture.bodies.erase_domain_key(DOMAIN).await.expect("erased");
+    let report = fixture.bodies.verify_sample().await.expect("reads");
+    assert_eq!((report.bodies, report.read, report.problem_count), (1, 0, 0));
+}
