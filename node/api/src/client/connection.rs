@@ -129,7 +129,8 @@ impl Client {
         if !is_known {
             bail!(
                 "{} did not prove that it knows the admin token, so the token was not sent: it is another program, a server with \
-                 another token, or an older release. Check the address and the token file",
+                 another token, or an older release. Check the address, and that the token file has the server's admin token, \
+                 not the token of an account",
                 self.base
             );
         }
