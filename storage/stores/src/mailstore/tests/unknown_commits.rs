@@ -152,6 +152,8 @@ async fn unresolved_commit_returns_commit_unknown() {
     let database = Database::new(engine.clone()).with_commit_unknown_timeout(timeout);
     let fixture = Fixture::over(database, config()).await;
     let message = fixture.message("perhaps", seen()).await;
+    // The first reading of the store clock commits too, and must not be the commit that fails.
+    fixture.db.begin().now().await.expect("reads");
     engine.set_unknown_rate(100, 100);
     let begun = std::time::Instant::now();
     let append = fixture.store.append(ACCOUNT, fixture.inbox, vec![message.clone()], Quota::default());
