@@ -2,6 +2,7 @@
 //! applied only once.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use serde::de::DeserializeOwned;
 use sterna_storage_types::{OperationId, Result, Timestamp};
 
 use super::clock::reading::LazyClock;
+use super::command_version::{self, NewestVersion};
 use super::commit_activity::CommitActivity;
 use super::data_format::CommonFormat;
 use super::engine::{Committed, Engine, LocalReplica, PairScan};
@@ -32,6 +34,7 @@ pub struct Database {
     clock: LazyClock,
     commits: Arc<CommitActivity>,
     formats: CommonFormat,
+    newest: Arc<NewestVersion>,
     commit_unknown_timeout: Duration,
 }
 
@@ -69,7 +72,8 @@ impl Database {
     pub fn shared(engine: Arc<dyn Engine>, formats: CommonFormat) -> Self {
         let clock = LazyClock::new(engine.clone());
         let commits = Arc::new(CommitActivity::new());
-        Self { engine, clock, commits, formats, commit_unknown_timeout: COMMIT_UNKNOWN_TIMEOUT }
+        let newest = Arc::default();
+        Self { engine, clock, commits, formats, newest, commit_unknown_timeout: COMMIT_UNKNOWN_TIMEOUT }
     }
 
     /// Sets how long a commit with an unknown result is retried, for tests that wait for this timeout.
@@ -107,7 +111,19 @@ impl Database {
     pub fn begin(&self) -> Transaction {
         let clock = self.clock.clone();
         let commits = self.commits.clone();
-        Transaction::new(self.engine.clone(), clock, commits, self.formats.clone())
+        Transaction::new(self.engine.clone(), clock, commits, self.formats.clone(), &self.newest)
+    }
+
+    /// Runs `work` as one command of a client, whose transactions share a read version. They see the commits
+    /// that were acknowledged before this call, and all that this handle or a clone has seen or made since.
+    /// They may miss what other nodes commit meanwhile, so `work` must not wait for such commits.
+    pub fn command<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        self.newest.command(work)
+    }
+
+    /// Returns whether no watch can be lost; see [`Engine::has_change_feed`].
+    pub fn has_change_feed(&self) -> bool {
+        self.engine.has_change_feed()
     }
 
     /// Runs the closure and commits. `Conflict` and `TooOld` are retried with jittered backoff; after
@@ -167,6 +183,7 @@ impl Database {
                     Ok(done) => return Ok(done),
                     Err(error) => reruns.wait_or_fail(error).await?,
                 }
+                command_version::renew();
             }
         })
     }
@@ -204,6 +221,30 @@ impl Database {
                 let value = body.call(tx).await?;
                 idempotency::store_result(tx, operation, until, &value)?;
                 Ok(value)
+            };
+            self.run_idempotent(once).await
+        })
+    }
+
+    /// Like [`Database::run_idempotent`], but the closure need not be idempotent: a marker under a new
+    /// operation id shows whether an earlier run was committed.
+    pub fn run_marked<'a, F>(&'a self, body: F) -> BoxFuture<'a, Result<()>>
+    where
+        F: AsyncFn(&mut Transaction) -> Result<()> + for<'t> TransactionFn<'t, ()> + 'a,
+    {
+        Box::pin(async move {
+            let operation = OperationId::random();
+            let has_run = AtomicBool::new(false);
+            let once = async |tx: &mut Transaction| -> Result<()> {
+                let until = tx.now().await?.plus(idempotency::COMMIT_RETENTION);
+                if has_run.swap(true, Ordering::Relaxed) && idempotency::is_done(tx, operation).await? {
+                    return Ok(());
+                }
+                body.call(tx).await?;
+                // A run whose commit is delayed must conflict with a later run.
+                tx.read_version().await?;
+                tx.add_read_conflict(KeyRange::key(&idempotency::key(operation)));
+                idempotency::store_result(tx, operation, until, &())
             };
             self.run_idempotent(once).await
         })

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::future::try_join_all;
 use sterna_storage_types::Result;
 
 use super::range::KeyRange;
@@ -17,6 +18,12 @@ pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
 pub const RANGE_CHUNK_PAIRS: usize = 512;
 /// Size at which a step of a range read ends, in octets of keys and values.
 pub const RANGE_CHUNK_OCTETS: usize = 128 * 1024;
+/// Maximum reads in a batch. A node answers them in a few milliseconds.
+pub const READ_BATCH: usize = 512;
+/// Size of the answers at which a batch of reads ends, in octets.
+pub const READ_BATCH_OCTETS: usize = 512 * 1024;
+/// Maximum concurrent reads of one transaction, on an engine that sends each read by itself.
+pub const CONCURRENT_READS: usize = 64;
 
 /// Position in the commit history. Our own engines give each commit its own version; FoundationDB may give
 /// several commits the same version.
@@ -153,6 +160,72 @@ impl ChunkLimit {
     }
 }
 
+/// One read of a batch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Read {
+    /// Reads the value of a key.
+    Key(Bytes),
+    /// Reads one step of a range.
+    Range(KeyRange, ChunkLimit),
+}
+
+impl Read {
+    /// Returns the read of the first step of a range.
+    pub fn range(range: KeyRange) -> Self {
+        Self::first(range, RANGE_CHUNK_PAIRS)
+    }
+
+    /// Like [`Self::range`], for at most this many pairs.
+    pub fn first(range: KeyRange, pairs: usize) -> Self {
+        Self::Range(range, ChunkLimit { pairs, octets: RANGE_CHUNK_OCTETS, reverse: false }.bounded())
+    }
+}
+
+impl From<Bytes> for Read {
+    fn from(key: Bytes) -> Self {
+        Self::Key(key)
+    }
+}
+
+/// Result of a [`Read`].
+#[derive(Debug, Clone)]
+pub enum Answer {
+    /// The value of a key.
+    Value(Option<Bytes>),
+    /// One step of a range.
+    Chunk(Chunk),
+}
+
+impl Answer {
+    /// Returns the size of the keys and values.
+    pub fn octets(&self) -> usize {
+        match self {
+            Self::Value(value) => value.as_ref().map_or(0, Bytes::len),
+            Self::Chunk(chunk) => chunk.pairs.iter().map(|(key, value)| key.len() + value.len()).sum(),
+        }
+    }
+}
+
+/// Result of a batch of reads.
+#[derive(Debug, Clone)]
+pub struct Answers {
+    /// The version that was read.
+    pub at: Version,
+    /// Answers in the order of the reads. They end early once they have [`READ_BATCH_OCTETS`].
+    pub answers: Vec<Answer>,
+}
+
+/// Which calls to an engine wait for another machine, besides commits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Distance {
+    /// None.
+    Local,
+    /// Those for a read version.
+    Replica,
+    /// All.
+    Remote,
+}
+
 /// All pairs of a store at one version, in key order. The iterator blocks the thread while it reads, and has
 /// no time limit.
 pub type PairScan = Box<dyn Iterator<Item = Result<(Bytes, Bytes)>> + Send>;
@@ -185,6 +258,22 @@ pub trait Engine: Send + Sync + 'static {
     /// Returns the next pairs of the range at a version.
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk>;
 
+    /// Answers up to [`READ_BATCH`] reads at a version, or else at a new read version.
+    async fn read(&self, at: Option<Version>, reads: &[Read]) -> Result<Answers> {
+        read_each(self, at, reads).await
+    }
+
+    /// Returns which calls wait for another machine at present.
+    fn distance(&self) -> Distance {
+        Distance::Local
+    }
+
+    /// Whether watches follow a feed of changes that reports its gaps. No watch is then lost, and callers
+    /// need not poll.
+    fn has_change_feed(&self) -> bool {
+        false
+    }
+
     /// Commits durably. When the call returns, the commit is visible to reads at the returned version. If the
     /// call fails with `Conflict`, `TooOld`, `Overloaded`, `DiskFull` or `Unavailable`, nothing was changed.
     /// If it fails with `CommitUnknown`, the commit may have been applied.
@@ -213,4 +302,31 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Stops background work after finishing the commits in flight.
     async fn close(&self);
+}
+
+/// Implements [`Engine::read`] with concurrent single reads.
+pub async fn read_each<E: Engine + ?Sized>(
+    engine: &E,
+    at: Option<Version>,
+    reads: &[Read],
+) -> Result<Answers> {
+    let at = match at {
+        Some(at) => at,
+        None => engine.read_version().await?,
+    };
+    let mut answers = Vec::with_capacity(reads.len());
+    for reads in reads.chunks(CONCURRENT_READS) {
+        answers.extend(try_join_all(reads.iter().map(|read| read_one(engine, at, read))).await?);
+        if answers.iter().map(Answer::octets).sum::<usize>() >= READ_BATCH_OCTETS {
+            break;
+        }
+    }
+    Ok(Answers { at, answers })
+}
+
+async fn read_one<E: Engine + ?Sized>(engine: &E, at: Version, read: &Read) -> Result<Answer> {
+    match read {
+        Read::Key(key) => engine.get(at, key).await.map(Answer::Value),
+        Read::Range(range, limit) => engine.range(at, range.clone(), *limit).await.map(Answer::Chunk),
+    }
 }

@@ -113,7 +113,8 @@ pub(super) async fn delete_expired_batch(
     Ok((pairs.last().map(|(key, _)| key.clone()), pairs.len()))
 }
 
-fn key(operation: OperationId) -> Bytes {
+/// Returns the key of an operation's result.
+pub fn key(operation: OperationId) -> Bytes {
     KeyWriter::new(subspace::OPERATION).fixed(&operation.0).finish()
 }
 

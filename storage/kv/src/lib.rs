@@ -5,7 +5,8 @@
 //!
 //! 1. [`key`], [`record`] and [`range`] encode keys, values and key ranges.
 //! 2. [`engine`] is the interface of an engine, and `validation` checks the limits of a transaction.
-//! 3. [`transaction`], `overlay` and [`range_reader`] are what callers use.
+//! 3. [`transaction`], `overlay` and [`range_reader`] are what callers use. `read_ahead` and
+//!    `command_version` save round trips.
 //! 4. [`clock`] decides when stored data expires, and `data_loss` skips ids after a data loss.
 //! 5. [`idempotency`] stores results under operation ids.
 //! 6. [`data_format`] says which formats of stored data all nodes can read.
@@ -26,6 +27,7 @@ pub mod data_loss;
 pub mod liveness;
 pub mod lsm;
 mod overlay;
+mod read_ahead;
 pub(crate) mod replica_database;
 pub mod replica_observer;
 mod retry;
@@ -33,6 +35,7 @@ pub mod validation;
 pub mod watches;
 
 pub mod clock;
+mod command_version;
 mod commit_activity;
 #[cfg(any(test, feature = "testing"))]
 pub mod conformance;
@@ -59,7 +62,7 @@ pub use commit_activity::CommitActivity;
 pub use data_format::{CommonFormat, DataFormat};
 pub use data_loss::record_data_loss;
 pub use database::Database;
-pub use engine::{Committed, Engine, LocalReplica, PairScan, Version, Versionstamp, Watch};
+pub use engine::{Committed, Engine, LocalReplica, PairScan, Read, Version, Versionstamp, Watch};
 pub use foundationdb::FoundationDbConfig;
 #[cfg(feature = "foundationdb")]
 pub use foundationdb::FoundationDbEngine;

@@ -5,22 +5,23 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use futures::future::try_join_all;
+use futures::future::BoxFuture;
 use sterna_storage_types::spans::span;
 use sterna_storage_types::{Error, Result};
 use tracing::Instrument;
 
 use super::clock::reading::LazyClock;
+use super::command_version::{self, NewestVersion};
 use super::commit_activity::CommitActivity;
 use super::data_format::{CommonFormat, DataFormat};
-use super::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Mutation, Version, Watch};
+use super::engine::{
+    Answer, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Mutation, Read, Version, Watch,
+};
 use super::overlay::{Entry, Overlay};
 use super::range::KeyRange;
+use super::read_ahead::ReadAhead;
 use super::validation::{self, OVERHEAD_OCTETS};
 use crate::metrics;
-
-/// Maximum concurrent reads of one transaction. Each may be a round trip to another node.
-pub const CONCURRENT_READS: usize = 64;
 
 /// A transaction. Writes stay in memory until [`Transaction::commit`]; dropping it discards them.
 pub struct Transaction {
@@ -28,6 +29,10 @@ pub struct Transaction {
     pub(super) clock: LazyClock,
     commits: Arc<CommitActivity>,
     formats: CommonFormat,
+    /// `None` if a read version costs nothing.
+    newest: Option<Arc<NewestVersion>>,
+    /// `None` if reads take no round trips.
+    ahead: Option<Box<ReadAhead>>,
     pub(super) overlay: Overlay,
     commit: CommitRequest,
     started: Option<Instant>,
@@ -42,10 +47,26 @@ impl Transaction {
         clock: LazyClock,
         commits: Arc<CommitActivity>,
         formats: CommonFormat,
+        newest: &Arc<NewestVersion>,
     ) -> Self {
+        let distance = engine.distance();
+        let newest = (distance != Distance::Local).then(|| newest.clone());
+        let ahead = (distance == Distance::Remote).then(Box::default);
         let overlay = Overlay::default();
         let commit = CommitRequest::default();
-        Self { engine, clock, commits, formats, overlay, commit, started: None, octets: 0, first_error: None }
+        Self {
+            engine,
+            clock,
+            commits,
+            formats,
+            newest,
+            ahead,
+            overlay,
+            commit,
+            started: None,
+            octets: 0,
+            first_error: None,
+        }
     }
 
     /// Returns whether data may be written in `format`. That is the case if every node of the cluster can
@@ -62,14 +83,23 @@ impl Transaction {
 
     /// Returns the version at which this transaction reads. The first read determines the version.
     pub async fn read_version(&mut self) -> Result<Version> {
-        if let Some(version) = self.commit.read_version {
-            self.check_age()?;
+        if let Some(version) = self.known_version()? {
             return Ok(version);
         }
-        self.started = Some(Instant::now());
+        let requested = Instant::now();
         let version = self.engine.read_version().await?;
-        self.commit.read_version = Some(version);
+        self.start_at(version, requested);
         Ok(version)
+    }
+
+    /// Announces reads that this transaction will probably make, best in their order. Where a read is a round
+    /// trip, they travel together with the next one. Each announcement serves one read of the same key or
+    /// range. It has no effect on results or conflicts.
+    pub fn read_ahead<I: IntoIterator<Item: Into<Read>>>(&mut self, reads: impl FnOnce() -> I) {
+        if let Some(ahead) = &mut self.ahead {
+            let reads = reads().into_iter().map(Into::into);
+            reads.filter(|read| read.check().is_ok()).for_each(|read| ahead.announce(read));
+        }
     }
 
     /// Returns the key's value. The commit fails with `Conflict` if another transaction writes the key after
@@ -83,8 +113,8 @@ impl Transaction {
         self.read(key, true).await
     }
 
-    /// Returns the values of several keys in the order of `keys`. The keys are read concurrently, because
-    /// each read may be a round trip to another node. If `snapshot` is true, no read conflicts are added.
+    /// Returns the values of several keys in the order of `keys`. They are read in few round trips. If
+    /// `snapshot` is true, no read conflicts are added.
     pub async fn get_many(&mut self, keys: &[Bytes], snapshot: bool) -> Result<Vec<Option<Bytes>>> {
         for key in keys {
             validation::check_key(key)?;
@@ -92,18 +122,16 @@ impl Transaction {
                 self.add_read_conflict(KeyRange::key(key));
             }
         }
-        let at = self.read_version().await?;
+        self.read_ahead(|| keys.iter().cloned());
         self.update_overlay();
         let mut values = Vec::with_capacity(keys.len());
-        for keys in keys.chunks(CONCURRENT_READS) {
-            let stored = try_join_all(keys.iter().map(|key| self.engine.get(at, key))).await?;
-            for (key, stored) in keys.iter().zip(stored) {
-                values.push(match self.overlay.entry(key) {
-                    Some(own) => own.apply_to(stored)?,
-                    None if self.overlay.is_cleared(key) => None,
-                    None => stored,
-                });
-            }
+        for key in keys {
+            let stored = self.read_stored(key).await?;
+            values.push(match self.overlay.entry(key) {
+                Some(own) => own.apply_to(stored)?,
+                None if self.overlay.is_cleared(key) => None,
+                None => stored,
+            });
         }
         Ok(values)
     }
@@ -211,6 +239,11 @@ impl Transaction {
         validation::check_total(self.octets)?;
         let began = Instant::now();
         let outcome = self.engine.commit(self.commit).instrument(span("metadata", "commit")).await;
+        match (&outcome, &self.newest) {
+            (Ok(committed), Some(newest)) => newest.record(committed.version, began),
+            (Ok(_), None) => {}
+            (Err(_), _) => command_version::renew(),
+        }
         self.commits.record(&outcome);
         metrics::commit_ended(&outcome, began.elapsed());
         outcome
@@ -218,8 +251,63 @@ impl Transaction {
 
     pub(super) async fn read_chunk(&mut self, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
         validation::check_read(&range)?;
-        let at = self.read_version().await?;
-        self.engine.range(at, range, limit).await
+        if self.ahead.is_none() {
+            let at = self.read_version().await?;
+            return self.engine.range(at, range, limit).await;
+        }
+        match self.read_with_announced(Read::Range(range, limit)).await? {
+            Some(Answer::Chunk(chunk)) => Ok(chunk),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    /// Reads a key without regard to this transaction's writes.
+    async fn read_stored(&mut self, key: &[u8]) -> Result<Option<Bytes>> {
+        if self.ahead.is_none() {
+            let at = self.read_version().await?;
+            return self.engine.get(at, key).await;
+        }
+        match self.read_with_announced(Read::Key(Bytes::copy_from_slice(key))).await? {
+            Some(Answer::Value(value)) => Ok(value),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    // The future is boxed, so that it does not enlarge that of each read.
+    fn read_with_announced(&mut self, read: Read) -> BoxFuture<'_, Result<Option<Answer>>> {
+        Box::pin(async move {
+            let at = self.known_version()?;
+            let batch = match self.ahead.get_or_insert_default().take(read) {
+                Ok(answer) => return Ok(Some(answer)),
+                Err(batch) => batch,
+            };
+            let requested = Instant::now();
+            let found = self.engine.read(at, &batch).await?;
+            if at.is_none() {
+                self.start_at(found.at, requested);
+            }
+            Ok(self.ahead.get_or_insert_default().answered(batch, found.answers))
+        })
+    }
+
+    /// Returns the read version if the engine need not be asked for it.
+    fn known_version(&mut self) -> Result<Option<Version>> {
+        self.check_age()?;
+        if self.commit.read_version.is_none()
+            && let Some(seen) = self.newest.as_ref().and_then(NewestVersion::reusable)
+        {
+            self.started = Some(seen.requested);
+            self.commit.read_version = Some(seen.version);
+        }
+        Ok(self.commit.read_version)
+    }
+
+    fn start_at(&mut self, version: Version, requested: Instant) {
+        self.started = Some(requested);
+        self.commit.read_version = Some(version);
+        if let Some(newest) = &self.newest {
+            newest.record(version, requested);
+        }
     }
 
     async fn read(&mut self, key: &[u8], snapshot: bool) -> Result<Option<Bytes>> {
@@ -233,8 +321,7 @@ impl Transaction {
         if !snapshot {
             self.add_read_conflict(KeyRange::key(key));
         }
-        let at = self.read_version().await?;
-        let beneath = self.engine.get(at, key).await?;
+        let beneath = self.read_stored(key).await?;
         match self.overlay.entry(key) {
             Some(own) => own.apply_to(beneath),
             None => Ok(beneath),
@@ -262,4 +349,8 @@ impl Transaction {
         let old = self.started.is_some_and(|started| started.elapsed() > self.engine.transaction_lifetime());
         if old { Err(Error::TooOld) } else { Ok(()) }
     }
+}
+
+fn wrong_answer() -> Error {
+    Error::Corrupt("the answer does not match the read".into())
 }

@@ -3,7 +3,7 @@
 
 use sterna_storage_types::{Error, Result};
 
-use super::engine::{CommitRequest, Mutation};
+use super::engine::{CommitRequest, Mutation, Read};
 use super::key::subspace;
 use super::range::KeyRange;
 use crate::foundationdb::key_prefix::KEY_OCTETS;
@@ -105,6 +105,16 @@ fn check_length(what: &str, octets: usize, bound: usize) -> Result<()> {
         return Ok(());
     }
     Err(Error::TooLarge(format!("{what} of {octets} octets, at most {bound}").into()))
+}
+
+impl Read {
+    /// Fails if the key or range may not be read.
+    pub fn check(&self) -> Result<()> {
+        match self {
+            Self::Key(key) => check_key(key),
+            Self::Range(range, _) => check_read(range),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_storage_kv::engine::{
-    Chunk, ChunkLimit, CommitRequest, Committed, Engine, LocalReplica, PairScan, Version, Watch,
+    Answer, Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan,
+    READ_BATCH, READ_BATCH_OCTETS, Read, Version, Watch,
 };
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_kv::watches::watch_key;
@@ -21,6 +22,7 @@ use super::rpc::message::{Request, Response, unexpected_response};
 use super::storage::state_machine::AppliedProgress;
 use crate::config::COMMIT_TIMEOUT;
 use crate::remote::READ_TIMEOUT;
+use crate::rpc::router::WATCH_POLL_TIMEOUT;
 
 /// How long a read waits for the local voter to catch up before it goes to other voters.
 const LAG_TIMEOUT: Duration = Duration::from_secs(1);
@@ -76,6 +78,58 @@ impl Group {
         } else {
             Ok(None)
         }
+    }
+
+    /// Answers a batch of reads on this member only. Returns `None` if it lags.
+    pub(super) async fn read_local(&self, at: Option<Version>, reads: &[Read]) -> Result<Option<Answers>> {
+        let at = match at {
+            Some(at) => self.wait_for_version(at).await.then_some(at),
+            None => self.read_version_local().await?,
+        };
+        let Some(at) = at else { return Ok(None) };
+        let store = self.state.store();
+        let mut answers = Vec::new();
+        let mut octets = 0;
+        for read in reads.iter().take(READ_BATCH) {
+            read.check()?;
+            let answer = match read {
+                Read::Key(key) => Answer::Value(store.get(at, key)?),
+                Read::Range(range, limit) => Answer::Chunk(store.range(at, range, limit.bounded())?),
+            };
+            octets += answer.octets();
+            answers.push(answer);
+            if octets >= READ_BATCH_OCTETS {
+                break;
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(Some(Answers { at, answers }))
+    }
+
+    /// Waits for changes after a version, and returns the response of the change feed. Returns `None` if this
+    /// member lags, so that the reader moves to another one.
+    pub(super) async fn changes_local(&self, after: Version) -> Result<Option<Response>> {
+        if self.lags() {
+            return Ok(None);
+        }
+        let mut progress = self.state.progress.subscribe();
+        let mut has_stopped = self.state.has_stopped.subscribe();
+        let is_quiet = tokio::select! {
+            _ = progress.wait_for(|progress| progress.version > after.0) => false,
+            _ = has_stopped.wait_for(|has_stopped| *has_stopped) => return Ok(None),
+            () = tokio::time::sleep(WATCH_POLL_TIMEOUT) => true,
+        };
+        // A member that is cut off from the leader sees no changes either.
+        if is_quiet {
+            match self.read_version_local().await? {
+                None => return Ok(None),
+                // Versions go back after a data loss.
+                Some(version) if version < after => return Ok(Some(Response::Changes(None))),
+                Some(_) => {}
+            }
+        }
+        let changes = self.state.changes.lock().after(after).map(|changes| changes.cloned().collect());
+        Ok(Some(Response::Changes(changes)))
     }
 
     /// Gets the read index from the leader, waits until this member has applied the log up to that index, and
@@ -137,6 +191,24 @@ impl Engine for Group {
             return Ok(chunk);
         }
         self.remote.range(at, range, limit).await
+    }
+
+    async fn read(&self, at: Option<Version>, reads: &[Read]) -> Result<Answers> {
+        self.check_open()?;
+        if self.distance() == Distance::Replica
+            && let Some(answers) = self.read_local(at, reads).await?
+        {
+            return Ok(answers);
+        }
+        self.remote.read(at, reads).await
+    }
+
+    fn distance(&self) -> Distance {
+        if self.is_serving() && !self.lags() { Distance::Replica } else { Distance::Remote }
+    }
+
+    fn has_change_feed(&self) -> bool {
+        !self.is_serving() && self.remote.has_change_feed()
     }
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {

@@ -32,8 +32,10 @@
 //! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,
 //!   which runs on every member.
 //! - The engines of `Group` and `RemoteEngine`, membership changes, status and quorum loss.
+//! - Watches without a replica: `RecentChanges`, `ChangeFeed`.
 //! - `Group`, which combines all of these and is closed through `Gate` and `OpenFolder`.
 
+mod change_feed;
 mod codec;
 mod config;
 mod engine;
@@ -45,6 +47,7 @@ mod leader_contact;
 mod local_replica;
 pub mod membership;
 mod open;
+mod recent_changes;
 mod remote;
 mod rpc;
 mod server;

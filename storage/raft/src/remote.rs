@@ -6,15 +6,18 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version, Watch};
+use sterna_storage_kv::engine::{
+    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, Watch, read_each,
+};
 use sterna_storage_kv::foundationdb::WATCHED_KEYS;
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 
 use super::rpc::client::GroupClient;
 use super::rpc::coalescer::Coalescer;
-use super::rpc::message::{Get, GetRange, Request, Response, unexpected_response};
+use super::rpc::message::{Get, GetRange, ReadBatch, Request, Response, unexpected_response};
 use super::rpc::router::Router;
+use crate::change_feed::{ChangeFeed, FAILURE_PAUSE};
 use crate::config::COMMIT_TIMEOUT;
 use crate::rpc::router::WATCH_POLL_TIMEOUT;
 use crate::transport::{NodeId, Transport};
@@ -22,12 +25,10 @@ use crate::transport::{NodeId, Transport};
 /// How long a read waits for a leader or another voter.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// If no voter has accepted a watch, the watch waits this long and then completes spuriously.
-const PAUSE: Duration = Duration::from_secs(1);
-
 /// Engine of a node that is not a member of the group.
 pub struct RemoteEngine {
     route: Arc<Router>,
+    feed: Arc<ChangeFeed>,
     reads: Arc<Coalescer<Version>>,
     watched: Arc<AtomicUsize>,
     life: Duration,
@@ -50,8 +51,10 @@ impl RemoteEngine {
     }
 
     pub(super) fn over(exchange: Arc<GroupClient>, life: Duration) -> Self {
+        let route = Arc::new(Router::new(exchange, Vec::new()));
         Self {
-            route: Arc::new(Router::new(exchange, Vec::new())),
+            feed: ChangeFeed::new(route.clone()),
+            route,
             reads: Arc::default(),
             watched: Arc::default(),
             life,
@@ -91,7 +94,7 @@ impl Engine for RemoteEngine {
         let round = move || {
             let route = route.clone();
             async move {
-                match route.call_any(&Request::ReadVersion(()), READ_TIMEOUT).await? {
+                match route.call_leader_first(&Request::ReadVersion(()), READ_TIMEOUT).await? {
                     Response::Version(version) => Ok(version),
                     _ => Err(unexpected_response()),
                 }
@@ -118,6 +121,24 @@ impl Engine for RemoteEngine {
         }
     }
 
+    async fn read(&self, at: Option<Version>, reads: &[Read]) -> Result<Answers> {
+        self.check_open()?;
+        let call = Request::Read(ReadBatch { at, reads: reads.to_vec() });
+        match self.route.call_if_understood(&call, READ_TIMEOUT).await? {
+            Some(Response::Answers(answers)) => Ok(answers),
+            Some(_) => Err(unexpected_response()),
+            None => read_each(self, at, reads).await,
+        }
+    }
+
+    fn distance(&self) -> Distance {
+        Distance::Remote
+    }
+
+    fn has_change_feed(&self) -> bool {
+        !self.route.has_old_voter()
+    }
+
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
         self.check_open()?;
         match self.route.call_leader(&Request::Commit(commit), COMMIT_TIMEOUT).await? {
@@ -130,6 +151,7 @@ impl Engine for RemoteEngine {
         let watching = Watching(self.watched.clone());
         let count = self.watched.fetch_add(1, Ordering::AcqRel);
         let route = self.route.clone();
+        let feed = self.feed.clone();
         Box::pin(async move {
             let _watching = watching;
             if count >= WATCHED_KEYS {
@@ -137,20 +159,11 @@ impl Engine for RemoteEngine {
                     format!("limit of {} watched keys reached", WATCHED_KEYS).into(),
                 ));
             }
-            let call = Request::Watch(Get { at, key });
-            loop {
-                let timeouts = WATCH_POLL_TIMEOUT + READ_TIMEOUT;
-                match route.call_any(&call, timeouts).await {
-                    Ok(Response::Watched(false)) => {}
-                    Ok(_) => return Ok(()),
-                    Err(_) => {
-                        // The key may have changed unnoticed, so complete the watch. A false alarm costs one
-                        // read.
-                        tokio::time::sleep(PAUSE).await;
-                        return Ok(());
-                    }
-                }
+            match route.has_old_voter() {
+                true => Box::pin(watch_alone(&route, Get { at, key })).await,
+                false => feed.changed(key, at).await,
             }
+            Ok(())
         })
     }
 
@@ -160,5 +173,19 @@ impl Engine for RemoteEngine {
 
     async fn close(&self) {
         self.is_closed.store(true, Ordering::Release);
+        self.feed.end_watches();
+    }
+}
+
+/// Watches a key with calls of its own, which voters without a change feed understand.
+async fn watch_alone(route: &Router, watched: Get) {
+    let call = Request::Watch(watched);
+    loop {
+        match route.call_any(&call, WATCH_POLL_TIMEOUT + READ_TIMEOUT).await {
+            Ok(Response::Watched(false)) => {}
+            Ok(_) => return,
+            // The key may have changed unnoticed, so complete the watch. A false alarm costs one read.
+            Err(_) => return tokio::time::sleep(FAILURE_PAUSE).await,
+        }
     }
 }

@@ -10,7 +10,7 @@ use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use parking_lot::RwLock;
-use sterna_storage_kv::engine::{CommitRequest, Engine, RANGE_CHUNK_OCTETS};
+use sterna_storage_kv::engine::{CommitRequest, Engine, RANGE_CHUNK_OCTETS, READ_BATCH_OCTETS, Read};
 use sterna_storage_kv::lsm::commit_queue::{CommitError, PendingCommit};
 use sterna_storage_kv::validation::check_key;
 use sterna_storage_types::{Error, Result};
@@ -29,7 +29,7 @@ use crate::storage::snapshot::message::{PartReply, SnapshotPart};
 /// Maximum concurrent reads and commits handled for other nodes.
 const CONCURRENT_CALLS: usize = 4096;
 /// Maximum total octets held for concurrent requests from other nodes. This counts requests longer than
-/// 4 KiB, and the responses to range reads.
+/// 4 KiB, and the responses to range reads and batches.
 const CONCURRENT_CALLS_OCTETS: usize = 256 << 20;
 /// Maximum concurrent watches held for other nodes.
 const CONCURRENT_WATCHES: usize = 65_536;
@@ -78,13 +78,21 @@ impl GroupRegistry {
             ));
         };
         let permits = match &envelope.call {
-            Request::Watch(_) => &self.watches,
-            Request::ReadVersion(()) | Request::Get(_) | Request::Range(_) | Request::Commit(_) => {
-                &self.calls
-            }
+            Request::Watch(_) | Request::Changes(_) => &self.watches,
+            Request::ReadVersion(())
+            | Request::Get(_)
+            | Request::Range(_)
+            | Request::Read(_)
+            | Request::Commit(_) => &self.calls,
             _ => return group.answer_member(from, envelope).await,
         };
-        let given = if matches!(envelope.call, Request::Range(_)) { RANGE_CHUNK_OCTETS } else { 0 };
+        let given = match &envelope.call {
+            Request::Range(_) => RANGE_CHUNK_OCTETS,
+            Request::Read(batch) => {
+                batch.reads.iter().map(usual_answer_octets).sum::<usize>().min(READ_BATCH_OCTETS)
+            }
+            _ => 0,
+        };
         match (permits.try_acquire(), self.room(given)) {
             (Ok(_permit), Ok(_room)) => group.answer_local(envelope.call).await,
             _ => Response::Failed(overloaded()),
@@ -106,6 +114,13 @@ impl GroupRegistry {
             return Err(Error::Invalid(format!("request from node {from} on the wrong channel").into()));
         }
         Ok(self.answer_envelope(from, envelope).await)
+    }
+}
+
+fn usual_answer_octets(read: &Read) -> usize {
+    match read {
+        Read::Key(_) => SHORT_OCTETS,
+        Read::Range(..) => RANGE_CHUNK_OCTETS,
     }
 }
 
@@ -212,7 +227,12 @@ impl Group {
             Request::ReadIndex(()) => self.read_index_local().await,
             Request::Manage(manage) => self.run_as_leader(manage).await,
             Request::Commit(commit) => self.commit_local(commit).await,
-            Request::ReadVersion(()) | Request::Get(_) | Request::Range(_) | Request::Watch(_)
+            Request::ReadVersion(())
+            | Request::Get(_)
+            | Request::Range(_)
+            | Request::Read(_)
+            | Request::Changes(_)
+            | Request::Watch(_)
                 if !self.is_serving() || self.is_closed.load(Ordering::Acquire) =>
             {
                 Response::Failed(Error::Unavailable("this replica is not serving requests".into()))
@@ -226,6 +246,10 @@ impl Group {
                 let limit = limit.bounded();
                 answer(here(self.range_local(at, &range, limit).await), Response::Chunk)
             }
+            Request::Read(batch) => {
+                answer(here(self.read_local(batch.at, &batch.reads).await), Response::Answers)
+            }
+            Request::Changes(after) => here(self.changes_local(after).await).unwrap_or_else(Response::Failed),
             Request::Watch(Get { at, key }) => {
                 match tokio::time::timeout(WATCH_POLL_TIMEOUT, self.watch(key, at)).await {
                     Ok(outcome) => answer(outcome, |()| Response::Watched(true)),

@@ -21,7 +21,7 @@ use super::errors::{self, map_error};
 use super::key_prefix::KeyPrefix;
 use super::shared_watch::{SharedWatches, WATCHED_KEYS};
 use crate::engine::{
-    Chunk, ChunkLimit, CommitRequest, Committed, Engine, Mutation, Version, Versionstamp, Watch,
+    Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Mutation, Version, Versionstamp, Watch,
 };
 use crate::range::KeyRange;
 
@@ -204,6 +204,10 @@ impl Engine for FoundationDbEngine {
             Ok((self.prefix.strip(pair.key())?, Bytes::copy_from_slice(pair.value())))
         };
         Ok(Chunk { pairs: read.iter().map(pair).collect::<Result<_>>()?, more: read.more() })
+    }
+
+    fn distance(&self) -> Distance {
+        Distance::Remote
     }
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {

@@ -1,8 +1,10 @@
-//! Test support: an engine with a hook before each call, an engine with seeded faults, and a way to set the
-//! store clock ahead.
+//! Test support: engines with a hook before each call, with seeded faults, and with counted round trips, and a
+//! way to set the store clock ahead.
 
 #[cfg(any(test, feature = "faults"))]
 mod advance_clock;
+#[cfg(any(test, feature = "faults"))]
+pub mod distant;
 #[cfg(any(test, feature = "testing"))]
 pub mod faulty;
 #[cfg(any(test, feature = "faults"))]

@@ -3,13 +3,13 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::engine::{
-    Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Version, Versionstamp,
+    Answer, Answers, Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Read, Version, Versionstamp,
 };
 use sterna_storage_kv::foundationdb::KEY_OCTETS;
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 
-use super::wire::{Reader, Wire, Writer, corrupt, wire_fields};
+use super::wire::{Reader, Wire, Writer, corrupt, wire_fields, wire_variants};
 
 impl Wire for Version {
     fn put(&self, out: &mut Writer) {
@@ -65,6 +65,33 @@ impl Wire for ChunkLimit {
         Ok(Self { pairs: number(input)?, octets: number(input)?, reverse: bool::take(input)? })
     }
 }
+
+impl Wire for Read {
+    fn put(&self, out: &mut Writer) {
+        match self {
+            Self::Key(key) => {
+                out.octet(0);
+                key.put(out);
+            }
+            Self::Range(range, limit) => {
+                out.octet(1);
+                range.put(out);
+                limit.put(out);
+            }
+        }
+    }
+
+    fn take(input: &mut Reader) -> Result<Self> {
+        match input.octet()? {
+            0 => take_key(input).map(Self::Key),
+            1 => Ok(Self::Range(KeyRange::take(input)?, ChunkLimit::take(input)?)),
+            _ => Err(corrupt("unknown read")),
+        }
+    }
+}
+
+wire_variants!(Answer { 0 => Value, 1 => Chunk });
+wire_fields!(Answers { at, answers });
 
 impl Wire for Mutation {
     fn put(&self, out: &mut Writer) {

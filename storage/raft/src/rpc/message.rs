@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
-use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Version};
+use sterna_storage_kv::engine::{Answers, Chunk, ChunkLimit, CommitRequest, Committed, Read, Version};
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 
 use crate::codec::kv::take_key;
 use crate::codec::wire::{self, Reader, Wire, Writer, wire_fields, wire_variants};
+use crate::recent_changes::ChangedKeys;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart};
 use crate::transport::{Channel, NodeId};
 use crate::type_config::{
@@ -62,11 +63,16 @@ pub(crate) enum Request {
     /// Waits until the key may have changed, but at most for `WATCH_POLL_TIMEOUT`.
     Watch(Get),
     Manage(AdminCommand),
+    /// Unknown to releases up to eec89f5c.
+    Read(ReadBatch),
+    /// Waits for changes after this version, but at most for `WATCH_POLL_TIMEOUT`. Unknown to releases up to
+    /// eec89f5c.
+    Changes(Version),
 }
 
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
-    8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage,
+    8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
 });
 
 impl Request {
@@ -80,7 +86,7 @@ impl Request {
                 Channel::Votes
             }
             Self::Part(_) => Channel::Snapshots,
-            Self::Watch(_) => Channel::Watches,
+            Self::Watch(_) | Self::Changes(_) => Channel::Watches,
             _ => Channel::Transactions,
         }
     }
@@ -109,11 +115,15 @@ pub(crate) enum Response {
     /// The request was rejected because the sender's or the receiver's incarnation is not the expected one.
     Stranger(()),
     Failed(Error),
+    Answers(Answers),
+    /// `None` if the voter does not know all changes after the requested version.
+    Changes(Option<Vec<ChangedKeys>>),
 }
 
 wire_variants!(Response {
     0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
     8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
+    15 => Answers, 16 => Changes,
 });
 
 impl Response {
@@ -182,6 +192,15 @@ pub(crate) struct GetRange {
 }
 
 wire_fields!(GetRange { at, range, limit });
+
+/// Several reads at a version, or else at a new read version.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ReadBatch {
+    pub(crate) at: Option<Version>,
+    pub(crate) reads: Vec<Read>,
+}
+
+wire_fields!(ReadBatch { at, reads });
 
 /// Describes a node's folder of the group.
 #[derive(Debug, Clone, PartialEq)]

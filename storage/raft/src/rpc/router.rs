@@ -20,6 +20,8 @@ pub(crate) const WATCH_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// For this long after a voter has failed, the router tries that voter last.
 const FAILURE_REMEMBERED: Duration = Duration::from_secs(3);
+/// For this long after a voter has rejected a request as unknown, only those of earlier releases are sent.
+const OLD_VOTER_REMEMBERED: Duration = Duration::from_secs(30);
 
 /// This node's own replica, as the router uses it.
 #[async_trait]
@@ -47,6 +49,8 @@ struct RouterState {
     /// The voter that last responded to a request that did not need the leader.
     answered: Option<NodeId>,
     failed: HashMap<NodeId, Instant>,
+    /// When a voter last rejected a request that earlier releases do not know.
+    rejected: Option<Instant>,
 }
 
 impl RouterState {
@@ -54,9 +58,13 @@ impl RouterState {
         self.failed.get(&node).is_some_and(|at| at.elapsed() < FAILURE_REMEMBERED)
     }
 
-    fn has_answered(&mut self, node: NodeId, is_leader_meant: bool) {
+    fn has_answered(&mut self, node: NodeId, aim: Aim) {
         self.failed.remove(&node);
-        *(if is_leader_meant { &mut self.leader } else { &mut self.answered }) = Some(node);
+        match aim {
+            Aim::Leader => self.leader = Some(node),
+            Aim::AnyVoter => self.answered = Some(node),
+            Aim::LeaderFirst => {}
+        }
     }
 
     fn mark_failed(&mut self, node: NodeId) {
@@ -77,6 +85,15 @@ impl RouterState {
         let left = in_turn().filter(|voter| !asked.contains(voter));
         left.min_by_key(|voter| self.has_failed(*voter))
     }
+}
+
+/// Which voter a request is meant for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Aim {
+    Leader,
+    /// Any voter can answer, but another one would have to ask the leader.
+    LeaderFirst,
+    AnyVoter,
 }
 
 /// Whether a request may be resent when its response is lost.
@@ -111,7 +128,15 @@ impl Router {
 
     /// Calls the leader.
     pub(crate) async fn call_leader(&self, call: &Request, timeouts: Duration) -> Result<Response> {
-        self.call_with_retry(call, timeouts, self.likely_leader(), true).await
+        self.call_with_retry(call, timeouts, self.likely_leader(), Aim::Leader).await
+    }
+
+    /// Calls the leader if it is known and responds, and otherwise any voter.
+    pub(crate) async fn call_leader_first(&self, call: &Request, timeouts: Duration) -> Result<Response> {
+        match self.likely_leader() {
+            None => self.call_any(call, timeouts).await,
+            leader => self.call_with_retry(call, timeouts, leader, Aim::LeaderFirst).await,
+        }
     }
 
     /// Calls any voter; keeps using the same voter as long as it responds.
@@ -120,7 +145,33 @@ impl Router {
             let known = self.known.lock();
             known.answered.filter(|node| known.voters.contains(node) && !known.has_failed(*node))
         };
-        self.call_with_retry(call, timeouts, first, false).await
+        self.call_with_retry(call, timeouts, first, Aim::AnyVoter).await
+    }
+
+    /// Like [`Self::call_any`] or [`Self::call_leader_first`], for a request that earlier releases reject as
+    /// invalid. Returns `None` after such a rejection.
+    pub(crate) async fn call_if_understood(
+        &self,
+        call: &Request,
+        timeouts: Duration,
+    ) -> Result<Option<Response>> {
+        if self.has_old_voter() {
+            return Ok(None);
+        }
+        let response = match call {
+            Request::Read(batch) if batch.at.is_none() => self.call_leader_first(call, timeouts).await,
+            _ => self.call_any(call, timeouts).await,
+        };
+        if matches!(response, Err(Error::Invalid(_))) {
+            self.known.lock().rejected = Some(Instant::now());
+            return Ok(None);
+        }
+        response.map(Some)
+    }
+
+    /// Returns whether a voter has recently rejected a request that earlier releases do not know.
+    pub(crate) fn has_old_voter(&self) -> bool {
+        self.known.lock().rejected.is_some_and(|at| at.elapsed() < OLD_VOTER_REMEMBERED)
     }
 
     /// Returns the leader according to this node's replica, and falls back to the router's cached leader.
@@ -136,7 +187,7 @@ impl Router {
         call: &Request,
         timeouts: Duration,
         first: Option<NodeId>,
-        is_leader_meant: bool,
+        aim: Aim,
     ) -> Result<Response> {
         let repeat = match call {
             Request::Commit(_) | Request::Manage(_) => Resend::IfNotSent,
@@ -151,7 +202,7 @@ impl Router {
             if left.is_zero() {
                 break;
             }
-            let Some(to) = next.take().or_else(|| self.voter(turn, &mut asked, is_leader_meant)) else {
+            let Some(to) = next.take().or_else(|| self.voter(turn, &mut asked, aim == Aim::Leader)) else {
                 tokio::time::sleep(left.min(backoff(turn))).await;
                 continue;
             };
@@ -176,7 +227,7 @@ impl Router {
                     self.known.lock().mark_failed(to);
                 }
                 Ok(answer) => {
-                    self.known.lock().has_answered(to, is_leader_meant);
+                    self.known.lock().has_answered(to, aim);
                     return Ok(answer);
                 }
                 Err(error) => {
@@ -225,7 +276,9 @@ impl Router {
 fn call_timeouts(call: &Request, repeat: Resend, left: Duration) -> CallTimeouts {
     match (repeat, call) {
         (Resend::IfNotSent, _) => CallTimeouts { sending: left.min(CALL_TIMEOUT), answer: left },
-        (Resend::Always, Request::Watch(_)) => left.min(WATCH_POLL_TIMEOUT + CALL_TIMEOUT).into(),
+        (Resend::Always, Request::Watch(_) | Request::Changes(_)) => {
+            left.min(WATCH_POLL_TIMEOUT + CALL_TIMEOUT).into()
+        }
         (Resend::Always, _) => left.min(CALL_TIMEOUT).into(),
     }
 }

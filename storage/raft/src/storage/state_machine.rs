@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -28,6 +28,7 @@ use super::member_history::{self, MemberHistory};
 use super::snapshot::message::SnapshotTrailer;
 use super::snapshot::payload::{ReceivedSnapshot, SnapshotPayload, SnapshotReader};
 use super::trees::{RetiredTrees, TreeOpener};
+use crate::recent_changes::{ChangedKeys, RecentChanges};
 use crate::type_config::{ApplyOutcome, LogEntry, LogId, Proposal, StoredMembers, Types, log_id, wal_index};
 
 /// Entries of this size or more are applied on the blocking pool.
@@ -48,6 +49,8 @@ pub(crate) struct ReplicaState {
     pub(crate) trees: TreeOpener,
     pub(crate) inbox: Arc<CommitQueue<Event>>,
     pub(crate) watches: Arc<WatchRegistry>,
+    /// Updated before `progress`.
+    pub(crate) changes: Mutex<RecentChanges>,
     pub(crate) observer: OnceLock<Arc<dyn ReplicaObserver>>,
     pub(crate) progress: watch::Sender<AppliedProgress>,
     /// Whether this member has permanently stopped applying entries.
@@ -92,6 +95,7 @@ impl ReplicaState {
             trees,
             inbox,
             watches: Arc::default(),
+            changes: Mutex::new(RecentChanges::new(Version(applied.version))),
             observer: OnceLock::new(),
             progress: watch::Sender::new(progress),
             has_stopped: watch::Sender::new(false),
@@ -150,6 +154,7 @@ impl ReplicaState {
             return Err(Error::Corrupt("the received snapshot has an unexpected version".into()));
         }
         let old = self.keeper.swap(keeper);
+        *self.changes.lock() = RecentChanges::new(complete.version);
         *self.applied.lock() =
             AppliedState { last: Some(complete.last), roster: complete.roster, is_unsaved: false };
         self.progress.send_replace(AppliedProgress { next: complete.last.index + 1, version });
@@ -236,6 +241,7 @@ impl StateMachine {
         if store.applied().sealed != sealed {
             self.state.keeper.load().signal.wake_flush();
         }
+        self.state.changes.lock().push(ChangedKeys::of(&batch), Instant::now());
         self.state.note_version();
         self.state.watches.batch_applied(&batch);
         if let Some(observer) = self.state.observer.get() {

@@ -10,7 +10,9 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_storage_kv::conformance::ConflictBlindEngine;
 use sterna_storage_kv::conformance::{history, run_all};
-use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, LocalReplica, Version, Watch};
+use sterna_storage_kv::engine::{
+    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, LocalReplica, Read, Version, Watch,
+};
 use sterna_storage_kv::{Engine, KeyRange};
 use sterna_storage_types::{Error, Result};
 
@@ -43,6 +45,14 @@ impl Engine for Owned {
 
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
         patiently(|| self.engine.range(at, range.clone(), limit)).await
+    }
+
+    async fn read(&self, at: Option<Version>, reads: &[Read]) -> Result<Answers> {
+        patiently(|| self.engine.read(at, reads)).await
+    }
+
+    fn distance(&self) -> Distance {
+        self.engine.distance()
     }
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {

@@ -3,6 +3,7 @@
 mod codec;
 mod conformance;
 mod faults;
+mod frontend;
 mod leader_loss;
 mod local_replica;
 mod log;

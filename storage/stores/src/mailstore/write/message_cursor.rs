@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+use sterna_storage_kv::engine::CONCURRENT_READS;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::transaction::CONCURRENT_READS;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{MailboxKey, Result, Uid, UidSet};
 
 use crate::mailstore::keys;
@@ -35,6 +35,28 @@ impl<'a> MessageCursor<'a> {
         Self { after: uid.get(), ..self }
     }
 
+    /// Ends below `uid_next` at the latest.
+    pub(in crate::mailstore) fn below(self, uid_next: u32) -> Self {
+        Self { last: self.last.min(uid_next - 1), ..self }
+    }
+
+    /// Announces the reads of [`Self::read`].
+    pub(in crate::mailstore) fn read_ahead(self, tx: &mut Transaction) {
+        let read = |(first, last)| match first == last {
+            true => Read::Key(keys::message(self.mailbox, first)),
+            false => Read::range(keys::uids(subspace::MESSAGE, self.mailbox, first, last)),
+        };
+        tx.read_ahead(|| self.ranges().take(PICK_READS).map(read));
+    }
+
+    /// Returns the first and the last UID of each range that is left.
+    fn ranges(self) -> impl Iterator<Item = (u32, u32)> + Send {
+        let clamped = self.set.ranges().map(move |range| {
+            (range.start().get().max(self.after.saturating_add(1)), range.end().get().min(self.last))
+        });
+        clamped.filter(|(first, last)| first <= last)
+    }
+
     /// Reads the encoded records of up to `limit` messages. Also returns the position after the last message
     /// read. The position is `None` at the end of the set.
     pub(in crate::mailstore) async fn read(
@@ -44,53 +66,27 @@ impl<'a> MessageCursor<'a> {
         snapshot: bool,
     ) -> Result<(Vec<(Uid, Bytes)>, Option<Self>)> {
         let mut messages = Vec::new();
-        let mut reads = 0;
-        let mut single = Vec::new();
-        for range in self.set.ranges() {
-            let first = range.start().get().max(self.after.saturating_add(1));
-            let last = range.end().get().min(self.last);
-            if first > last {
-                continue;
-            }
-            // Isolated UIDs are collected in `single` and read concurrently. Read the collected UIDs before
-            // the next range is read, or when a limit is reached.
-            if first < last || messages.len() + single.len() == limit || reads == PICK_READS {
-                self.read_single(tx, &mut single, snapshot, &mut messages).await?;
-            }
+        self.read_ahead(tx);
+        for (reads, (first, last)) in self.ranges().enumerate() {
             if messages.len() == limit {
                 break;
             }
             if reads == PICK_READS {
                 return Ok((messages, Some(Self { after: first - 1, ..self })));
             }
-            reads += 1;
             if first == last {
-                single.push(first);
+                let key = keys::message(self.mailbox, first);
+                let value = if snapshot { tx.get_snapshot(&key).await? } else { tx.get(&key).await? };
+                messages.extend(Uid::new(first).zip(value));
                 continue;
             }
             let options =
                 RangeOptions { limit: Some(limit - messages.len()), snapshot, ..RangeOptions::default() };
             self.read_range(tx, first..=last, options, &mut messages).await?;
         }
-        self.read_single(tx, &mut single, snapshot, &mut messages).await?;
         let full = messages.len() == limit;
         let rest = messages.last().filter(|_| full).map(|(uid, _)| self.resume_after(*uid));
         Ok((messages, rest))
-    }
-
-    /// Reads the messages with these UIDs, and empties the list.
-    async fn read_single(
-        self,
-        tx: &mut Transaction,
-        uids: &mut Vec<u32>,
-        snapshot: bool,
-        messages: &mut Vec<(Uid, Bytes)>,
-    ) -> Result<()> {
-        let keys: Vec<_> = uids.iter().map(|uid| keys::message(self.mailbox, *uid)).collect();
-        let values = tx.get_many(&keys, snapshot).await?;
-        let found = uids.drain(..).zip(values);
-        messages.extend(found.filter_map(|(uid, value)| Uid::new(uid).zip(value)));
-        Ok(())
     }
 
     async fn read_range(

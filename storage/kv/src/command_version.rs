@@ -1,0 +1,133 @@
+//! One read version for all transactions of a client's command (`docs/develop/decisions/0025`).
+//!
+//! A command must see every commit that was acknowledged before it began. Any read version or commit that
+//! this node has requested since then includes those commits. A transaction of the command therefore reads at
+//! the newest version that the node knows, without asking for another one.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::engine::Version;
+
+/// Longest time for which a version is used for new transactions. An engine that is short of memory keeps a
+/// version for only half a second.
+const REUSE_TIME: Duration = Duration::from_millis(400);
+
+tokio::task_local! {
+    static COMMAND: Command;
+}
+
+/// The command that the running task executes.
+struct Command {
+    /// Identifies the database. Transactions of other databases are not affected.
+    newest: Arc<NewestVersion>,
+    /// The command's transactions must see all commits that were acknowledged before this time.
+    since: Cell<Instant>,
+}
+
+/// The newest version that the transactions of a database have seen.
+#[derive(Default)]
+pub(crate) struct NewestVersion(Mutex<Option<SeenVersion>>);
+
+#[derive(Clone, Copy)]
+pub(crate) struct SeenVersion {
+    pub(crate) version: Version,
+    /// The version includes all commits that were acknowledged before this time.
+    pub(crate) requested: Instant,
+    received: Instant,
+}
+
+impl NewestVersion {
+    /// Runs `work` as one command.
+    pub(crate) fn command<F: Future>(self: &Arc<Self>, work: F) -> impl Future<Output = F::Output> + use<F> {
+        COMMAND.scope(Command { newest: self.clone(), since: Cell::new(Instant::now()) }, work)
+    }
+
+    /// Records a new read version, or the version of a commit.
+    pub(crate) fn record(&self, version: Version, requested: Instant) {
+        let mut newest = self.0.lock();
+        let mut seen = SeenVersion { version, requested, received: Instant::now() };
+        // Answers to concurrent requests arrive in any order. An answer to a later request counts even if it
+        // is lower, because versions go back after a data loss.
+        if let Some(known) = newest.filter(|known| requested <= known.received) {
+            seen = if known.version >= version { known } else { seen };
+            seen.requested = requested.max(known.requested);
+        }
+        *newest = Some(seen);
+    }
+
+    /// Returns the version for a transaction of the running command, if no new one is needed.
+    pub(crate) fn reusable(self: &Arc<Self>) -> Option<SeenVersion> {
+        let since = |command: &Command| Arc::ptr_eq(&command.newest, self).then(|| command.since.get());
+        let since = COMMAND.try_with(since).ok()??;
+        self.0.lock().filter(|seen| seen.requested > since && seen.requested.elapsed() < REUSE_TIME)
+    }
+}
+
+/// Makes the running command's next transaction see all commits until now, such as one that it has
+/// conflicted with.
+pub(crate) fn renew() {
+    // Outside of a command, each transaction gets a new version anyway.
+    let _ = COMMAND.try_with(|command| command.since.set(Instant::now()));
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::Database;
+    use crate::testing::distant::DistantEngine;
+
+    async fn set(database: &Database, value: &'static str) {
+        let mut tx = database.begin();
+        tx.set("key", value);
+        tx.commit().await.expect("commits");
+    }
+
+    async fn get(database: &Database) -> Bytes {
+        database.begin().get(b"key").await.expect("reads").expect("set")
+    }
+
+    #[tokio::test]
+    async fn command_sees_earlier_own_and_conflicting_commits() {
+        let engine = DistantEngine::new();
+        let here = Database::new(engine.clone());
+        let other_node = Database::new(engine);
+        set(&here, "old").await;
+        set(&other_node, "earlier").await;
+        let command = async {
+            assert_eq!(get(&here).await, "earlier");
+            set(&here, "own").await;
+            assert_eq!(get(&here).await, "own");
+
+            set(&other_node, "seen by another task").await;
+            let clone = here.clone();
+            let seen = tokio::spawn(async move { get(&clone).await }).await.expect("joins");
+            assert_eq!(get(&here).await, seen);
+
+            let mut tx = here.begin();
+            tx.get(b"key").await.expect("reads");
+            tx.set("key", "lost");
+            set(&other_node, "conflicting").await;
+            assert!(tx.commit().await.is_err());
+            assert_eq!(get(&here).await, "conflicting");
+        };
+        here.command(command).await;
+    }
+
+    #[test]
+    fn only_later_request_lowers_version() {
+        let newest = NewestVersion::default();
+        let version = || newest.0.lock().map(|seen| seen.version);
+        let requested = Instant::now();
+        newest.record(Version(7), requested);
+        newest.record(Version(6), requested);
+        assert_eq!(version(), Some(Version(7)));
+        newest.record(Version(2), Instant::now() + Duration::from_nanos(1));
+        assert_eq!(version(), Some(Version(2)));
+    }
+}

@@ -1,0 +1,133 @@
+//! The calls of a node without a replica: batches of reads, the change feed, and voters of earlier releases.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::FutureExt;
+use parking_lot::Mutex;
+use sterna_storage_kv::{Database, KeyRange, Watch};
+
+use super::{Cluster, PATIENCE, count_surely, wait_until};
+use crate::rpc::message::{GroupRequest, Request};
+use crate::{CallError, CallTimeouts, Channel, NodeId, RemoteEngine, Transport};
+
+const NODE: NodeId = NodeId(100);
+
+/// Records the calls of a node.
+struct Recorder {
+    transport: Arc<dyn Transport>,
+    calls: Mutex<Vec<(NodeId, Channel)>>,
+    /// Whether requests that the last release does not know are made undecodable.
+    has_old_voters: bool,
+}
+
+#[async_trait]
+impl Transport for Recorder {
+    async fn call(
+        &self,
+        to: NodeId,
+        channel: Channel,
+        mut request: Bytes,
+        timeouts: CallTimeouts,
+    ) -> Result<Bytes, CallError> {
+        self.calls.lock().push((to, channel));
+        let call = GroupRequest::decode(&request).expect("decodes").call;
+        if self.has_old_voters && matches!(call, Request::Read(_) | Request::Changes(_)) {
+            request.truncate(1);
+        }
+        self.transport.call(to, channel, request, timeouts).await
+    }
+}
+
+impl Recorder {
+    fn called(&self, channel: Channel) -> Vec<NodeId> {
+        self.calls.lock().iter().filter(|call| call.1 == channel).map(|call| call.0).collect()
+    }
+}
+
+async fn frontend(cluster: &Cluster, has_old_voters: bool) -> (Database, Arc<Recorder>) {
+    let recorder =
+        Arc::new(Recorder { transport: cluster.net.of(NODE), calls: Mutex::default(), has_old_voters });
+    let voters = cluster.groups.keys().copied().collect();
+    let database =
+        Database::new(Arc::new(RemoteEngine::new("mail", NODE, voters, recorder.clone(), cluster.life)));
+    count_surely(&database, 0).await;
+    recorder.calls.lock().clear();
+    (database, recorder)
+}
+
+fn key(number: u64) -> Bytes {
+    format!("k{number:06}").into()
+}
+
+/// Watches the keys with the numbers below `count`.
+async fn watch(database: &Database, count: u64) -> Vec<Watch> {
+    let mut tx = database.begin();
+    let mut watches = Vec::new();
+    for number in 0..count {
+        watches.push(tx.watch(&key(number)).await.expect("watches"));
+    }
+    assert!(watches.iter_mut().all(is_pending));
+    watches
+}
+
+fn is_pending(watch: &mut Watch) -> bool {
+    tokio::task::unconstrained(watch).now_or_never().is_none()
+}
+
+async fn completes(watch: Watch) {
+    tokio::time::timeout(PATIENCE, watch).await.expect("in time").expect("no error");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn version_and_reads_take_one_call() {
+    let cluster = Cluster::of(1, 1).await;
+    let (database, recorder) = frontend(&cluster, false).await;
+    let keys: Vec<_> = (0..500).map(key).collect();
+    let values = database.begin().get_many(&keys, false).await.expect("reads");
+    assert_eq!(values.iter().flatten().count(), 1);
+    assert_eq!(recorder.called(Channel::Transactions).len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_do_not_grow_with_watches() {
+    let cluster = Cluster::of(1, 2).await;
+    let (database, recorder) = frontend(&cluster, false).await;
+    let mut watches = watch(&database, 15_000).await;
+    count_surely(&database, 14_000).await;
+    completes(watches.remove(14_000)).await;
+    let mut tx = database.begin();
+    tx.clear_range(KeyRange::new("a", key(1)));
+    tx.commit().await.expect("commits");
+    completes(watches.remove(0)).await;
+    assert!(watches.iter_mut().all(is_pending));
+    assert!(recorder.called(Channel::Watches).len() <= 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn feed_leaves_voter_that_is_cut_off() {
+    let cluster = Cluster::of(3, 3).await;
+    let (database, recorder) = frontend(&cluster, false).await;
+    let mut watches = watch(&database, 10).await;
+    wait_until(|| !recorder.called(Channel::Watches).is_empty()).await;
+    let source = recorder.called(Channel::Watches)[0];
+    let others = cluster.others(source);
+    cluster.net.cut_off(source, &others);
+    count_surely(&cluster.database(others[0]), 5).await;
+    completes(watches.remove(5)).await;
+    assert!(watches.iter_mut().all(is_pending), "the other voter continues without a gap");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_voters_get_single_reads_and_watches() {
+    let cluster = Cluster::of(1, 4).await;
+    let (database, _) = frontend(&cluster, true).await;
+    assert!(!database.has_change_feed());
+    let mut watches = watch(&database, 3).await;
+    count_surely(&database, 2).await;
+    completes(watches.remove(2)).await;
+    assert!(watches.iter_mut().all(is_pending));
+    let values = database.begin().get_many(&[0, 1, 2].map(key), false).await.expect("reads");
+    assert!(values.iter().map(Option::is_some).eq([true, false, true]));
+}
