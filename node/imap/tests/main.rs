@@ -3,6 +3,7 @@
 mod compress;
 mod connections;
 mod resync;
+mod round_trips;
 mod support;
 mod transcript_format;
 mod transcripts;

@@ -1,5 +1,5 @@
 //! Loads message records and summaries in batches: neighbouring messages are loaded with one range
-//! read, other messages one by one. A batch is limited both in the number of messages and in octets.
+//! read, scattered ones by their keys. A batch is limited both in the number of messages and in octets.
 
 use std::ops::RangeInclusive;
 use std::pin::pin;
@@ -11,7 +11,7 @@ use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
 use sterna_gateway_message::{Section, Summary, references};
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_storage_stores::mailstore::{MailStore, MessageMetadata, MessageReader, Snapshot};
-use sterna_storage_types::{AccountId, Error, MailboxId, Result, Uid, UidSet};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Uid, UidSet};
 
 use crate::context::MailboxContext;
 use crate::error::MailboxResult;
@@ -28,6 +28,8 @@ pub const MESSAGES_READ_AHEAD_OCTETS: usize = 1024 * 1024;
 /// Two requested messages are fetched from the store in one range read if their sequence numbers differ by at
 /// most this much.
 const RANGE_GAP: u32 = 8;
+/// Fewer neighbours than this are read together with the scattered messages around them.
+const RANGE_MESSAGES: usize = 32;
 /// Maximum header size that HEADER.FIELDS and SEARCH read, in octets.
 pub const READ_HEADER_OCTETS: u64 = 1 << 20;
 
@@ -43,10 +45,12 @@ pub struct MessageLoader<'c> {
     pub mailbox: MailboxId,
 }
 
-/// Messages close to each other, which are read as one range.
+/// Messages that are read together.
 pub struct UidBatch {
     /// The UIDs in ascending order: at least one, and at most `BATCH_MESSAGES`.
     pub uids: Vec<Uid>,
+    /// Whether so many other messages lie between them that a range read would be wasteful.
+    pub is_scattered: bool,
 }
 
 /// Which data to load.
@@ -76,10 +80,20 @@ pub fn batches(known: &Snapshot, uids: &UidSet) -> Vec<UidBatch> {
         let near = message.sequence - last <= RANGE_GAP;
         match batches.last_mut().filter(|batch| near && batch.uids.len() < BATCH_MESSAGES) {
             Some(batch) => batch.uids.push(message.uid),
-            None => batches.push(UidBatch { uids: vec![message.uid] }),
+            None => batches.push(UidBatch { uids: vec![message.uid], is_scattered: false }),
         }
         last = message.sequence;
     }
+    batches.dedup_by(|next, batch| {
+        let joins = next.uids.len() < RANGE_MESSAGES
+            && (batch.is_scattered || batch.uids.len() < RANGE_MESSAGES)
+            && batch.uids.len() + next.uids.len() <= BATCH_MESSAGES;
+        if joins {
+            batch.uids.append(&mut next.uids);
+            batch.is_scattered = true;
+        }
+        joins
+    });
     batches
 }
 
@@ -100,37 +114,53 @@ impl MessageLoader<'_> {
         let mut held = self.context.budget.empty_reservation();
         let empty = |uid: &Uid| MessageRecords { uid: *uid, record: None, summary: None };
         let mut messages: Vec<MessageRecords> = batch.uids.iter().map(empty).collect();
-        if batch.uids.len() > 1 {
-            let store = self.context.store;
-            if wanted.records {
-                let records = store.records(self.account, self.mailbox, batch.range());
-                join(records, &mut messages, |message, record| {
-                    message.record = Some(record);
-                    true
-                })
-                .await?;
-            }
-            if wanted.summaries {
-                let summaries = store.summaries_with_expunged(self.account, self.mailbox, batch.range());
-                let mut octets = 0;
-                join(summaries, &mut messages, |message, summary| {
-                    octets += summary.len();
-                    let fits = octets <= UNRESERVED_OCTETS
-                        || held.try_grow_to(octets.next_multiple_of(UNRESERVED_OCTETS)).is_ok();
-                    message.summary = fits.then_some(summary);
-                    fits && octets <= BATCH_OCTETS
-                })
-                .await?;
-            }
+        if wanted.records {
+            self.read_records(batch, &mut messages).await?;
         }
-        // Reads the records that are still missing, one by one. These belong to messages that have no close
-        // neighbours, or that were expunged since the client's last update.
-        for message in &mut messages {
-            if wanted.records && message.record.is_none() {
-                message.record = self.record(message.uid).await?;
+        if wanted.summaries && batch.uids.len() > 1 {
+            let store = self.context.store;
+            let mut octets = 0;
+            let mut take = |message: &mut MessageRecords, summary: Bytes| {
+                octets += summary.len();
+                let fits = octets <= UNRESERVED_OCTETS
+                    || held.try_grow_to(octets.next_multiple_of(UNRESERVED_OCTETS)).is_ok();
+                message.summary = fits.then_some(summary);
+                fits && octets <= BATCH_OCTETS
+            };
+            if batch.is_scattered {
+                let take = |at: usize, summary| take(&mut messages[at], summary);
+                store.each_summary_with_expunged(self.key(), &batch.uids, take).await?;
+            } else {
+                let summaries = store.summaries_with_expunged(self.account, self.mailbox, batch.range());
+                join(summaries, &mut messages, take).await?;
             }
         }
         Ok((messages, held))
+    }
+
+    async fn read_records(&self, batch: &UidBatch, messages: &mut [MessageRecords]) -> Result<()> {
+        let store = self.context.store;
+        if batch.uids.len() > 1 && !batch.is_scattered {
+            let records = store.records(self.account, self.mailbox, batch.range());
+            join(records, messages, |message, record| {
+                message.record = Some(record);
+                true
+            })
+            .await?;
+        }
+        // These messages have no close neighbours, or were expunged since the client's last update.
+        let missing: Vec<_> = messages.iter_mut().filter(|message| message.record.is_none()).collect();
+        let uids: Vec<_> = missing.iter().map(|message| message.uid).collect();
+        for (message, record) in
+            missing.into_iter().zip(store.records_with_expunged(self.key(), &uids).await?)
+        {
+            message.record = record;
+        }
+        Ok(())
+    }
+
+    fn key(&self) -> MailboxKey {
+        MailboxKey { account: self.account, mailbox: self.mailbox }
     }
 
     /// Opens the messages in order, skipping messages without a loaded record. The size of the reservation

@@ -210,6 +210,7 @@ impl Deliverer {
         // earlier timestamps than this step.
         let queued = queued_step(id, &envelope);
         let put = self.inner.database.run_once(queue_id::reservation(id), async |tx| {
+            BodyStore::read_records_ahead(tx, [staged.id]);
             if let Some(sent) = &sent {
                 sent.count_in(tx).await?;
             }

@@ -18,7 +18,7 @@ use crate::session::selected::Expunges;
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
 // The future is boxed, so that an idle connection needs no memory for it.
 pub(crate) fn run<'a>(context: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
-    Box::pin(run_with_updates(context, command))
+    Box::pin(context.imap.store.command(run_with_updates(context, command)))
 }
 
 async fn run_with_updates(context: &mut CommandContext<'_>, command: Command) -> CommandResult {

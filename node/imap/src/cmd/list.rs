@@ -1,6 +1,8 @@
 //! LIST with the options of LIST-EXTENDED, LIST-STATUS and SPECIAL-USE (RFC 9051 §6.3.9, RFC 5258,
 //! RFC 5819, RFC 6154).
 
+use std::collections::HashMap;
+
 use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{MailboxName, Rights};
@@ -14,6 +16,9 @@ use crate::codec::command::{List, ListSelection};
 use crate::codec::writer;
 use crate::response::{CommandError, CommandResult, StatusResponse};
 
+/// Number of mailboxes whose counters are read together.
+const STATUS_BATCH: usize = 256;
+
 /// Lists the mailboxes that match.
 pub(super) async fn run(context: &mut CommandContext<'_>, listed: Rights, list: List) -> CommandResult {
     let encoding = context.session.enabled.names();
@@ -26,8 +31,16 @@ pub(super) async fn run(context: &mut CommandContext<'_>, listed: Rights, list: 
     let names = MailboxTree::read(context, listed, &patterns).await?;
     let matched = names.matching(&patterns).await?;
     let mut pacer = Pacer::new();
-    for (name, node) in names.names.iter().filter(|(name, _)| matched.contains(name)) {
+    let mut counters = HashMap::new();
+    for (at, (name, node)) in names.names.iter().filter(|(name, _)| matched.contains(name)).enumerate() {
         pacer.step().await;
+        if !list.returns.status.is_empty() && at.is_multiple_of(STATUS_BATCH) {
+            let following = names.names.range(name..).filter(|(name, _)| matched.contains(name));
+            let keys: Vec<_> = following.take(STATUS_BATCH).filter_map(|(_, node)| node.key()).collect();
+            // RFC 5819 §2: STATUS may be left out if it cannot be read.
+            let read = context.imap.store.statuses(&keys).await.unwrap_or_default();
+            counters = keys.into_iter().zip(read).collect();
+        }
         let children =
             list.select.recursive_match && names.any_below(name, |_, below| satisfies(below, list.select));
         let hidden_child = children
@@ -51,7 +64,9 @@ pub(super) async fn run(context: &mut CommandContext<'_>, listed: Rights, list: 
             // RFC 5819 §2: the STATUS response follows its LIST response. It is omitted for a mailbox that
             // was deleted meanwhile, and for a mailbox that is listed only because of its children (§3).
             let mailbox = MailboxKey { account, mailbox: mailbox.id };
-            match status::respond(context, name.as_str(), mailbox, &list.returns.status).await {
+            let Some(Some(counters)) = counters.remove(&mailbox) else { continue };
+            match status::respond_with(context, name.as_str(), mailbox, counters, &list.returns.status).await
+            {
                 Err(CommandError::Refused(_)) | Ok(()) => {}
                 Err(error) => return Err(error),
             }

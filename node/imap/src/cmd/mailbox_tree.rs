@@ -8,7 +8,7 @@ use sterna_node_mailbox::memory::{self, UNRESERVED_OCTETS};
 use sterna_node_mailbox::pacer::{Pacer, long_work_if};
 use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights, SharedMailbox};
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, MailboxKey};
 
 use super::context::CommandContext;
 use super::list_pattern::Pattern;
@@ -41,6 +41,11 @@ pub(super) struct MailboxNode {
 }
 
 impl MailboxNode {
+    /// Returns the mailbox of this name, if it exists.
+    pub(super) fn key(&self) -> Option<MailboxKey> {
+        self.mailbox.as_ref().map(|mailbox| MailboxKey { account: self.access.0, mailbox: mailbox.id })
+    }
+
     /// Creates the node for a name in the user's own account.
     fn own(user: AccountId) -> Self {
         let access = (user, Rights::ALL);

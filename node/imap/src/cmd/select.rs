@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sterna_node_mailbox::object_id;
 use sterna_storage_stores::mailstore::Rights;
-use sterna_storage_types::UidSet;
+use sterna_storage_types::{ModSeq, UidSet};
 
 use super::access::Permitted;
 use super::context::CommandContext;
@@ -49,7 +49,8 @@ pub(super) async fn run(
     let examines = read_only;
     let read_only = examines || !found.rights.has_any(CHANGING);
     let view = context.open_view(&found).await?;
-    let known = view.refresh().await?;
+    // Opening has brought the view up to date.
+    let known = view.including(ModSeq(0)).await?;
     let saved = Default::default();
     let selected = Selected {
         mailbox,

@@ -31,7 +31,7 @@ pub(super) async fn find(
     let loader =
         MessageLoader { context: context.imap.mailboxes(), account: key.account, mailbox: key.mailbox };
     let summaries = RequiredData { records: false, summaries: true };
-    let (messages, _held) = loader.read(&UidBatch { uids }, summaries).await?;
+    let (messages, _held) = loader.read(&UidBatch { uids, is_scattered: false }, summaries).await?;
     for message in messages {
         if let Some(summary) = loader.summary(&message).await?
             && summary.get()?.envelope.message_id.as_ref() == Some(wanted)

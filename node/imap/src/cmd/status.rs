@@ -1,6 +1,7 @@
 //! STATUS (RFC 9051 §6.3.11, RFC 8438, RFC 7889 §4, RFC 7162 §3.1.7).
 
 use sterna_node_mailbox::object_id;
+use sterna_storage_stores::mailstore::Counters;
 use sterna_storage_types::MailboxKey;
 
 use super::access::Permitted;
@@ -24,13 +25,24 @@ pub(super) async fn run(
 pub(super) async fn respond(
     context: &mut CommandContext<'_>,
     name: &str,
+    mailbox: MailboxKey,
+    items: &[StatusItem],
+) -> CommandResult<()> {
+    let counters = context.imap.store.status(mailbox.account, mailbox.mailbox).await?;
+    respond_with(context, name, mailbox, counters, items).await
+}
+
+/// Like [`respond`], with counters that were already read.
+pub(super) async fn respond_with(
+    context: &mut CommandContext<'_>,
+    name: &str,
     MailboxKey { account, mailbox }: MailboxKey,
+    mut counters: Counters,
     items: &[StatusItem],
 ) -> CommandResult<()> {
     if items.contains(&StatusItem::HighestModSeq) {
         context.enable_condstore();
     }
-    let mut counters = context.imap.store.status(account, mailbox).await?;
     if items.contains(&StatusItem::Unseen) && account != context.user() {
         let own = context.imap.store.unseen_by(MailboxKey { account, mailbox }, context.user()).await?;
         counters.unseen = own.unwrap_or(counters.unseen);

@@ -49,7 +49,11 @@ pub(super) async fn run(context: &mut CommandContext<'_>, store: &Store) -> Comm
     };
     let mailbox = context.session.selected().key();
     let stored = context.imap.store.store_flags_of(mailbox, flags).await?;
-    match view.refresh().await {
+    let newer = match stored.changed.last() {
+        Some((_, modseq)) => view.including(*modseq).await,
+        None => view.refresh().await,
+    };
+    match newer {
         Ok(newer) => send_results(context, store, &uids, &before, &newer).await?,
         // The change is already stored, so the command succeeds despite the error.
         Err(error) => tracing::warn!(%error, "mailbox refresh failed after STORE, flags are reported later"),

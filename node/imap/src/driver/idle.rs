@@ -30,6 +30,8 @@ impl ImapConnection {
         let mut changes = self.changes();
         let mut account = self.imap.directory.subscribe_to(self.session.account().id);
         let mut rights = None;
+        // A notice alone is no reason to read the store.
+        let mut is_notice = false;
         loop {
             self.check_account().await?;
             if rights.is_none() && self.is_in_shared_mailbox() {
@@ -40,7 +42,7 @@ impl ImapConnection {
             if let Some(line) = self.line_at_hand()? {
                 return self.end_idle(tag, &line);
             }
-            let retry = match self.tell_changes(tag).await? {
+            let retry = match std::mem::take(&mut is_notice) || self.tell_changes(tag).await? {
                 true => None,
                 false => Some(Instant::now() + RETRY),
             };
@@ -61,7 +63,10 @@ impl ImapConnection {
                 _ = account.changed() => {}
                 () = rights_changed(&mut rights) => {}
                 () = until(retry) => {}
-                () = until(Some(notice)) => self.output.extend_from_slice(b"* OK Still here\r\n"),
+                () = until(Some(notice)) => {
+                    self.output.extend_from_slice(b"* OK Still here\r\n");
+                    is_notice = retry.is_none() && !self.is_in_shared_mailbox();
+                }
             }
         }
     }

@@ -81,7 +81,7 @@ impl Method {
     /// Runs the method, if the caller has its right.
     pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
         self.right.check(request.id(), arguments.get("accountId").and_then(Value::as_str))?;
-        (self.run)(request, arguments).await
+        request.store().command((self.run)(request, arguments)).await
     }
 }
 

@@ -84,6 +84,11 @@ impl FrameCache {
         self.requests.count(whole).map(|frame| frame.plain)
     }
 
+    /// Returns whether [`Self::whole`] would find nothing. Does not count as a request.
+    pub(in crate::bodies) fn lacks_whole(&self, id: BodyId) -> bool {
+        self.frames.get(&(id, 0)).is_none_or(|frame| !frame.last)
+    }
+
     pub(in crate::bodies) fn insert(&self, id: BodyId, number: u32, frame: Frame) {
         self.frames.insert((id, number), frame);
     }

@@ -9,6 +9,11 @@ use super::records::body::Owner;
 use super::records::keys;
 
 impl BodyStore {
+    /// Announces that the transaction will read the records of these bodies, as it does to commit one.
+    pub fn read_records_ahead(tx: &mut Transaction, ids: impl IntoIterator<Item = BodyId>) {
+        tx.read_ahead(|| ids.into_iter().map(keys::body));
+    }
+
     /// Returns the mailbox and UID of at most `limit` of the account's messages that use this body.
     pub(crate) async fn messages_with(
         &self,

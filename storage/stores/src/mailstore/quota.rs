@@ -1,6 +1,6 @@
 //! Storage usage and quota of accounts and domains. Every transaction keeps the usage exact.
 
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::keys;
@@ -17,6 +17,7 @@ pub struct Usage {
 
 impl Usage {
     pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
+        tx.read_ahead(|| [keys::usage_messages(account)]);
         let octets = read_number(tx, &keys::usage_octets(account)).await?;
         let messages = read_number(tx, &keys::usage_messages(account)).await?;
         Ok(Self { octets, messages })
@@ -57,6 +58,7 @@ impl QuotaHeadroom {
         domain: DomainId,
         limits: Quota,
     ) -> Result<Self> {
+        tx.read_ahead(|| limits.domain_octets.map(|_| Read::range(keys::domain_usages(domain))));
         let mut room = Self { account_octets: None, domain_octets: None };
         if let Some(limit) = limits.account_octets {
             let used = read_number(tx, &keys::usage_octets(account)).await?;

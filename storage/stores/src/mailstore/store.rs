@@ -16,7 +16,7 @@ use super::views::cache::ViewCache;
 use super::views::load;
 use super::views::view::View;
 use super::word_tables::word_table_cache::WordTableCache;
-use super::{Counters, Quota, Usage};
+use super::{Counters, Quota, Usage, keys};
 use crate::bodies::BodyStore;
 
 /// The mail store's settings.
@@ -111,6 +111,11 @@ impl MailStore {
         Self { inner: Arc::new(inner) }
     }
 
+    /// Runs `work` as one command of a client; see [`Database::command`].
+    pub fn command<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        self.inner.db.command(work)
+    }
+
     /// Returns the number of messages that this process has tried to store, as a measure of its load.
     pub fn messages_stored(&self) -> u64 {
         self.inner.messages_stored.load(Ordering::Relaxed)
@@ -143,6 +148,7 @@ impl MailStore {
     /// Returns `OverQuota` if adding `octets` would exceed a limit. Used for the check at RCPT.
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| limits.account_octets.map(|_| keys::usage_octets(account)));
         let domain = self.domain(&mut tx, account).await?;
         QuotaHeadroom::read(&mut tx, account, domain, limits).await?.reserve(octets)
     }

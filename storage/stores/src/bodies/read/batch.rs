@@ -33,7 +33,7 @@ pub const BODY_LOADED_OCTETS: u64 = 128 * 1024;
 /// value is one page, because the disk reads whole pages anyway.
 const SEGMENT_GAP_OCTETS: u64 = 4 * 1024;
 /// Segments read in parallel for one batch of bodies.
-const SEGMENTS_CONCURRENCY: usize = 8;
+const SEGMENTS_CONCURRENCY: usize = 32;
 
 /// A body with its record.
 struct Opened {
@@ -202,6 +202,7 @@ impl BodyStore {
         let mut packed: BTreeMap<SegmentId, Vec<Opened>> = BTreeMap::new();
         let mut octets = 0;
         let mut tx = self.inner.db.begin();
+        Self::read_records_ahead(&mut tx, ids.iter().copied().filter(|id| self.inner.cache.lacks_whole(*id)));
         for (at, id) in ids.iter().copied().enumerate() {
             // Yields to other tasks of this thread, because reading cached bodies never suspends this task.
             tokio::task::coop::consume_budget().await;

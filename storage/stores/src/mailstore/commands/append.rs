@@ -4,7 +4,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use super::copy_move::{BATCH_OCTETS, SINGLE_COMMIT_OCTETS};
-use crate::bodies::Owner;
+use crate::bodies::{BodyStore, Owner};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
 use crate::mailstore::write::bulk_insert::{BATCH_MESSAGES, BulkInsert};
@@ -38,6 +38,8 @@ impl MailStore {
         }
         let _turn = self.inner.locks.lock(mailbox).await;
         self.commit_exactly_once(&[mailbox], async |tx| {
+            MailboxEdit::read_ahead(tx, mailbox);
+            BodyStore::read_records_ahead(tx, messages.iter().map(|message| message.body.id()));
             let domain = self.domain(tx, account).await?;
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
             let sizes = messages.iter().map(NewMessage::size_octets).sum();
@@ -75,6 +77,7 @@ impl MailStore {
             let part = &*block;
             let batch = self
                 .run_exactly_once(async |tx: &mut Transaction| {
+                    BodyStore::read_records_ahead(tx, messages.iter().map(|message| message.body.id()));
                     let mut batch = part.batch(tx).await?;
                     for message in messages {
                         let flags = batch.store_flags(tx, &message.flags).await?;

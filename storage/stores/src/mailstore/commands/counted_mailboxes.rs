@@ -12,15 +12,17 @@ impl MailStore {
     /// Fails with `NotFound` if there is no such account.
     pub async fn counted_mailboxes(&self, account: AccountId) -> Result<Vec<(Mailbox, Counters)>> {
         let mailboxes = self.mailboxes(account).await?;
-        let mut tx = self.inner.db.begin();
-        let mut counted = Vec::with_capacity(mailboxes.len());
-        for mailbox in mailboxes {
-            let key = keys::counters(MailboxKey { account, mailbox: mailbox.id });
-            // A mailbox that was deleted since the listing has no counters.
-            if let Some(value) = tx.get_snapshot(&key).await? {
-                counted.push((mailbox, CountersRecord::decode(&value)?.counters));
-            }
-        }
-        Ok(counted)
+        let listed: Vec<_> =
+            mailboxes.iter().map(|mailbox| MailboxKey { account, mailbox: mailbox.id }).collect();
+        let counted = mailboxes.into_iter().zip(self.statuses(&listed).await?);
+        Ok(counted.filter_map(|(mailbox, counters)| Some((mailbox, counters?))).collect())
+    }
+
+    /// Reads the counters of several mailboxes at one version. A deleted mailbox has none.
+    pub async fn statuses(&self, mailboxes: &[MailboxKey]) -> Result<Vec<Option<Counters>>> {
+        let keys: Vec<_> = mailboxes.iter().copied().map(keys::counters).collect();
+        let values = self.inner.db.begin().get_many(&keys, true).await?;
+        let decode = |value: &[u8]| CountersRecord::decode(value).map(|record| record.counters);
+        values.iter().map(|value| value.as_deref().map(decode).transpose()).collect()
     }
 }

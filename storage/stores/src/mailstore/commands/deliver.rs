@@ -8,7 +8,7 @@ use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
 use tokio::sync::oneshot;
 
-use crate::bodies::Owner;
+use crate::bodies::{BodyStore, Owner};
 use crate::mailstore::delivery_batches::{LaneKey, PendingDelivery};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::mailbox::find_id;
@@ -52,7 +52,7 @@ impl DeliveryWorker {
             }
             let (deliveries, answers): (Vec<_>, Vec<_>) =
                 batch.into_iter().map(|waiting| (waiting.delivery, waiting.answer)).unzip();
-            let results = self.store.deliver_all(self.key, &deliveries).await;
+            let results = self.store.command(self.store.deliver_all(self.key, &deliveries)).await;
             for (answer, result) in answers.into_iter().zip(results) {
                 // A caller that was cancelled can get the result by retrying with the same operation id.
                 let _ = answer.send(result);
@@ -104,6 +104,12 @@ impl MailStore {
             let mailbox = MailboxKey { account, mailbox: self.resolve(account, target).await? };
             let _turn = self.inner.locks.lock(mailbox).await;
             let deliver = async |tx: &mut Transaction| {
+                MailboxEdit::read_ahead(tx, mailbox);
+                tx.read_ahead(|| deliveries.iter().map(|delivery| idempotency::key(delivery.operation)));
+                BodyStore::read_records_ahead(
+                    tx,
+                    deliveries.iter().map(|delivery| delivery.message.body.id()),
+                );
                 if target == MailboxTarget::Inbox && inbox_in(tx, account).await? != mailbox.mailbox {
                     return Ok((None, CommitDeltas::new()));
                 }

@@ -96,6 +96,8 @@ impl MailStore {
         cursor: MessageCursor<'a>,
         filter: ExpungeFilter,
     ) -> Result<((Vec<Uid>, Option<MessageCursor<'a>>), CommitDeltas)> {
+        MailboxEdit::read_ahead(tx, mailbox);
+        cursor.read_ahead(tx);
         let domain = self.domain(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
         let (messages, mut rest) = cursor.read(tx, BATCH_MESSAGES, true).await?;

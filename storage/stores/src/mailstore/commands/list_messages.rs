@@ -9,9 +9,10 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid};
 
+use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, decode_summary};
 use crate::mailstore::views::load::{read_counters, read_keywords};
 use crate::mailstore::{MailStore, MessageMetadata, keys};
@@ -28,7 +29,7 @@ impl MailStore {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
         let value = read_live(&mut tx, mailbox, uid).await?.ok_or(Error::NotFound("message".into()))?;
-        with_flags(&mut tx, mailbox, uid, StoredMessage::decode(&value)?).await
+        FlagDecoder::new(mailbox).metadata(&mut tx, uid, StoredMessage::decode(&value)?).await
     }
 
     /// Like [`Self::record`], but also finds expunged messages that are still retained.
@@ -38,17 +39,56 @@ impl MailStore {
         mailbox: MailboxId,
         uid: Uid,
     ) -> Result<MessageMetadata> {
-        let mailbox = MailboxKey { account, mailbox };
+        let mut found = self.records_with_expunged(MailboxKey { account, mailbox }, &[uid]).await?;
+        found.pop().flatten().ok_or(Error::NotFound("message".into()))
+    }
+
+    /// Like [`Self::record_with_expunged`] for each UID, in few round trips.
+    pub async fn records_with_expunged(
+        &self,
+        mailbox: MailboxKey,
+        uids: &[Uid],
+    ) -> Result<Vec<Option<MessageMetadata>>> {
         let mut tx = self.inner.db.begin();
-        let value = tx.get_snapshot(&keys::message(mailbox, uid.get())).await?;
-        let message = match value {
-            Some(value) => StoredMessage::decode(&value)?,
-            None => {
-                let value = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await?;
-                ExpungedMessage::decode(&value.ok_or(Error::NotFound("message".into()))?)?.message
+        tx.read_ahead(|| [keys::keywords(mailbox)]);
+        let live: Vec<_> = uids.iter().map(|uid| keys::message(mailbox, uid.get())).collect();
+        let live = tx.get_many(&live, true).await?;
+        tx.read_ahead(|| {
+            let missing = uids.iter().zip(&live).filter(|(_, value)| value.is_none());
+            missing.map(|(uid, _)| keys::expunged(mailbox, uid.get()))
+        });
+        let mut flags = FlagDecoder::new(mailbox);
+        let mut records = Vec::with_capacity(uids.len());
+        for (uid, value) in uids.iter().zip(live) {
+            let message = if let Some(value) = value {
+                StoredMessage::decode(&value)?
+            } else if let Some(value) = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await? {
+                ExpungedMessage::decode(&value)?.message
+            } else {
+                records.push(None);
+                continue;
+            };
+            records.push(Some(flags.metadata(&mut tx, *uid, message).await?));
+        }
+        Ok(records)
+    }
+
+    /// Passes the summary of each UID to `take`, with the UID's position, until `take` returns false. The
+    /// summary is empty if it must be derived from the body. Takes few round trips.
+    pub async fn each_summary_with_expunged(
+        &self,
+        mailbox: MailboxKey,
+        uids: &[Uid],
+        mut take: impl FnMut(usize, Bytes) -> bool,
+    ) -> Result<()> {
+        let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| uids.iter().map(|uid| keys::summary(mailbox, uid.get())));
+        for (at, uid) in uids.iter().enumerate() {
+            if !take(at, read_summary(&mut tx, mailbox, *uid).await?.unwrap_or_default()) {
+                break;
             }
-        };
-        with_flags(&mut tx, mailbox, uid, message).await
+        }
+        Ok(())
     }
 
     /// Streams the metadata of the messages in a range of UIDs, ascending. Each page is read in a transaction
@@ -75,19 +115,12 @@ impl MailStore {
         last: u32,
     ) -> Result<ListPage<MessageMetadata>> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [keys::keywords(mailbox)]);
         let (pairs, next) = read_step(&mut tx, subspace::MESSAGE, mailbox, (first, last)).await?;
-        let mut table = None;
+        let mut flags = FlagDecoder::new(mailbox);
         let mut records = Vec::with_capacity(pairs.len());
         for (uid, value) in pairs {
-            let message = StoredMessage::decode(&value)?;
-            let mut flags = Flags { system: message.flags.system, ..Flags::default() };
-            if !message.flags.keywords.is_empty() {
-                if table.is_none() {
-                    table = Some(read_keywords(&mut tx, mailbox).await?);
-                }
-                flags = table.as_ref().map_or(flags, |table| table.decode_flags(&message.flags));
-            }
-            records.push((uid, message.metadata(mailbox, uid, flags)));
+            records.push((uid, flags.metadata(&mut tx, uid, StoredMessage::decode(&value)?).await?));
         }
         Ok((records, next))
     }
@@ -142,6 +175,7 @@ impl MailStore {
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [keys::summary(mailbox, uid.get())]);
         match read_live(&mut tx, mailbox, uid).await? {
             Some(_) => read_summary(&mut tx, mailbox, uid).await,
             None => Ok(None),
@@ -162,6 +196,7 @@ impl MailStore {
 /// Returns the stored record of a message. Ignores the records of a deleted mailbox, and those at or above
 /// UIDNEXT, which are not published yet.
 async fn read_live(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
+    tx.read_ahead(|| [keys::message(mailbox, uid.get()), keys::keywords(mailbox)]);
     match read_counters(tx, mailbox).await {
         Ok(counters) if uid.get() < counters.uid_next => {
             tx.get_snapshot(&keys::message(mailbox, uid.get())).await
@@ -171,18 +206,32 @@ async fn read_live(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Resul
     }
 }
 
-async fn with_flags(
-    tx: &mut Transaction,
+/// Decodes the flags of a mailbox's messages. Reads the keyword table when it is first needed.
+struct FlagDecoder {
     mailbox: MailboxKey,
-    uid: Uid,
-    message: StoredMessage,
-) -> Result<MessageMetadata> {
-    let flags = if message.flags.keywords.is_empty() {
-        Flags { system: message.flags.system, ..Flags::default() }
-    } else {
-        read_keywords(tx, mailbox).await?.decode_flags(&message.flags)
-    };
-    Ok(message.metadata(mailbox, uid, flags))
+    table: Option<KeywordTable>,
+}
+
+impl FlagDecoder {
+    fn new(mailbox: MailboxKey) -> Self {
+        Self { mailbox, table: None }
+    }
+
+    async fn metadata(
+        &mut self,
+        tx: &mut Transaction,
+        uid: Uid,
+        message: StoredMessage,
+    ) -> Result<MessageMetadata> {
+        if self.table.is_none() && !message.flags.keywords.is_empty() {
+            self.table = Some(read_keywords(tx, self.mailbox).await?);
+        }
+        let flags = match &self.table {
+            Some(table) => table.decode_flags(&message.flags),
+            None => Flags { system: message.flags.system, ..Flags::default() },
+        };
+        Ok(message.metadata(self.mailbox, uid, flags))
+    }
 }
 
 async fn read_summary(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
@@ -221,11 +270,9 @@ pub(in crate::mailstore) async fn read_step(
     mailbox: MailboxKey,
     (first, last): (u32, u32),
 ) -> Result<ListPage<Bytes>> {
-    let last = last.min(read_counters(tx, mailbox).await?.uid_next - 1);
-    if first > last {
-        return Ok((Vec::new(), None));
-    }
     let range = keys::uids(space, mailbox, first, last);
+    tx.read_ahead(|| [Read::range(range.clone())]);
+    let uid_next = read_counters(tx, mailbox).await?.uid_next;
     let limit = Some(LISTING_STEP_RECORDS);
     let mut pairs = tx.range(range, RangeOptions { limit, reverse: false, snapshot: true });
     let mut items = Vec::new();
@@ -233,8 +280,12 @@ pub(in crate::mailstore) async fn read_step(
     while octets < LISTING_STEP_OCTETS
         && let Some((key, value)) = pairs.next().await?
     {
+        let uid = keys::uid_of(&key)?;
+        if uid.get() >= uid_next {
+            break;
+        }
         octets += value.len();
-        items.push((keys::uid_of(&key)?, value));
+        items.push((uid, value));
     }
     let full = items.len() == LISTING_STEP_RECORDS || octets >= LISTING_STEP_OCTETS;
     let next = items.last().filter(|_| full).map(|(uid, _)| uid.get().saturating_add(1));

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, Timestamp};
 
 use super::metadata::copy_metadata;
@@ -69,6 +69,7 @@ impl MailStore {
     /// Returns all mailboxes, sorted by name. Fails with `NotFound` if there is no such account.
     pub async fn mailboxes(&self, account: AccountId) -> Result<Vec<Mailbox>> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [Read::range(keys::mailboxes(account))]);
         let subscribed: HashSet<_> = read_subscriptions(&mut tx, account).await?.into_iter().collect();
         let records = all_mailboxes(&mut tx, account).await?;
         if records.is_empty() {
@@ -91,6 +92,7 @@ impl MailStore {
         octets: usize,
     ) -> Result<Option<(Vec<Mailbox>, Vec<MailboxName>)>> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [Read::range(keys::subscriptions(account))]);
         let mut allowance = NameAllowance(octets);
         let Some(records) = mailboxes_within(&mut tx, account, &mut allowance).await? else {
             return Ok(None);
@@ -116,6 +118,7 @@ impl MailStore {
     /// Returns the mailbox with that name. Fails with `NotFound` if there is none.
     pub async fn mailbox(&self, account: AccountId, name: &MailboxName) -> Result<Mailbox> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [keys::subscription(account, name)]);
         let (key, record) = find(&mut tx, account, name).await?.ok_or_else(not_found)?;
         let subscribed = tx.get_snapshot(&keys::subscription(account, &record.name)).await?.is_some();
         Ok(record.listed(key.mailbox, subscribed))

@@ -5,6 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
+use sterna_storage_kv::Transaction;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_types::{Error, MailboxKey, Result, Uid};
 
@@ -60,36 +61,39 @@ impl MailStore {
         })
     }
 
-    /// Reads local headers. Uses one range read for the messages in the same mailbox as `places[0]`, and a
-    /// separate read for each other message.
+    /// Reads local headers. Uses one range read for the messages in the same mailbox as `places[0]`, unless
+    /// they are scattered.
     async fn prefixes_together(&self, places: &[LocalHeaderKey]) -> Vec<Result<Bytes>> {
         let mut wanted = places.iter().filter(|place| place.octets > 0 && place.is_same_mailbox(&places[0]));
         let mut found = Vec::new();
-        if let (Some(first), Some(last)) = (wanted.next(), wanted.next_back()) {
-            let mut tx = self.inner.db.begin();
+        let mut tx = self.inner.db.begin();
+        if let (Some(first), Some(last)) = (wanted.next(), wanted.next_back())
+            && (first.uid.get().abs_diff(last.uid.get()) as usize) < 2 * places.len()
+        {
             let range = (first.uid.get(), last.uid.get());
             let read = read_step(&mut tx, subspace::SUMMARY, first.mailbox, range).await;
             // An error is ignored here, because the reads of single headers below will report it.
             found = read.map(|(values, _)| values).unwrap_or_default();
         }
+        let near = |place: &LocalHeaderKey| {
+            let at = found.binary_search_by_key(&place.uid, |(uid, _)| *uid).ok()?;
+            place.is_same_mailbox(&places[0]).then(|| &found[at].1)
+        };
+        tx.read_ahead(|| {
+            places.iter().filter(|place| place.octets > 0 && near(place).is_none()).map(LocalHeaderKey::key)
+        });
         let mut prefixes = Vec::with_capacity(places.len());
         for place in places {
-            let near = found.binary_search_by_key(&place.uid, |(uid, _)| *uid);
-            prefixes.push(match near {
-                Ok(at) if place.is_same_mailbox(&places[0]) => place.prefix_of(&found[at].1),
-                _ => self.prefix(*place).await,
+            prefixes.push(match near(place) {
+                Some(value) => place.prefix_of(value),
+                None => place.read(&mut tx).await,
             });
         }
         prefixes
     }
 
     async fn prefix(&self, place: LocalHeaderKey) -> Result<Bytes> {
-        if place.octets == 0 {
-            return Ok(Bytes::new());
-        }
-        let key = keys::summary(place.mailbox, place.uid.get());
-        let value = self.inner.db.begin().get_snapshot(&key).await?;
-        place.prefix_of(&value.ok_or(Error::NotFound("message".into()))?)
+        place.read(&mut self.inner.db.begin()).await
     }
 }
 
@@ -105,6 +109,17 @@ impl LocalHeaderKey {
     fn of(record: &MessageMetadata) -> Self {
         let MessageMetadata { account, mailbox, uid, local_header_octets: octets, .. } = *record;
         Self { mailbox: MailboxKey { account, mailbox }, uid, octets }
+    }
+
+    fn key(&self) -> Bytes {
+        keys::summary(self.mailbox, self.uid.get())
+    }
+
+    async fn read(self, tx: &mut Transaction) -> Result<Bytes> {
+        if self.octets == 0 {
+            return Ok(Bytes::new());
+        }
+        self.prefix_of(&tx.get_snapshot(&self.key()).await?.ok_or(Error::NotFound("message".into()))?)
     }
 
     fn is_same_mailbox(&self, other: &Self) -> bool {

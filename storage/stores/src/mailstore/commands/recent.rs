@@ -25,6 +25,7 @@ impl MailStore {
         }
         let mailbox = MailboxKey { account, mailbox };
         let claim = async |tx: &mut Transaction| {
+            tx.read_ahead(|| [keys::first_recent(mailbox)]);
             // This read adds a conflict range, so that no mark is written into a deleted mailbox.
             let record = tx.get(&keys::mailbox(mailbox)).await?;
             let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result};
 
 use super::mailboxes::Mailbox;
@@ -31,6 +31,7 @@ impl MailStore {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, user).await?;
         let mut accounts = BTreeSet::new();
+        tx.read_ahead(|| [Read::range(keys::domain_grants(domain))]);
         for grants in [keys::account_grants(user), keys::domain_grants(domain)] {
             accounts.extend(granted(&mut tx, grants).await?.into_iter().map(|mailbox| mailbox.account));
         }
@@ -48,6 +49,9 @@ impl MailStore {
         octets: usize,
     ) -> Result<Option<Vec<SharedMailbox>>> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| {
+            [keys::mailboxes(account), keys::acls(account), keys::all_unsubscribed(user)].map(Read::range)
+        });
         let relation = match self.user(&mut tx, user, account).await {
             Err(Error::NotFound(_)) => return Ok(Some(Vec::new())),
             relation => relation?,

@@ -11,7 +11,6 @@ use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::records::keywords::StoredFlags;
 use crate::mailstore::records::message::StoredMessage;
 use crate::mailstore::snapshots::own_seen::with_seen;
-use crate::mailstore::views::load;
 use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
@@ -135,15 +134,17 @@ impl MailStore {
         mailbox: MailboxKey,
         store: StoreFlags<'_>,
     ) -> Result<StoreFlagsResult> {
-        let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
-        let mut cursor = Some(MessageCursor::new(mailbox, store.uids, counters.uid_next - 1));
+        let mut cursor = Some(MessageCursor::new(mailbox, store.uids, u32::MAX));
         let mut stored = StoreFlagsResult::default();
         while let Some(next) = cursor {
             let _turn = self.inner.locks.lock(mailbox).await;
             let (batch, rest) = self
                 .commit_exactly_once(&[mailbox], async |tx: &mut Transaction| {
+                    MailboxEdit::read_ahead(tx, mailbox);
+                    next.read_ahead(tx);
                     let domain = self.domain(tx, mailbox.account).await?;
                     let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+                    let next = next.below(edit.counters.uid_next);
                     let (messages, rest) = next.read(tx, BATCH_MESSAGES, true).await?;
                     let batch = store_batch(tx, &mut edit, &messages, store).await?;
                     Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, RangeOptions, Read, Transaction};
 use sterna_storage_types::{Error, MailboxKey, ModSeq, Result};
 
 use crate::mailstore::checkpoint::{self, CheckpointHeader};
@@ -35,6 +35,7 @@ const LOAD_STEP_MESSAGES: usize = if cfg!(test) { 64 } else { 8 * 1024 };
 /// it changes faster than it can be read.
 pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Result<Snapshot> {
     let mut tx = db.begin();
+    tx.read_ahead(|| [keys::outline_head(mailbox), keys::keywords(mailbox)]);
     let counters = read_counters(&mut tx, mailbox).await?;
     match from_checkpoint(&mut tx, mailbox, counters).await {
         Ok(Some(snapshot)) => return Ok(snapshot),
@@ -57,6 +58,7 @@ pub(in crate::mailstore) async fn from_checkpoint(
     let Some(head) = tx.get_snapshot(&keys::outline_head(mailbox)).await? else { return Ok(None) };
     let CheckpointHeader { modseq } = CheckpointHeader::decode(&head)?;
     let until = counters.highest_modseq;
+    tx.read_ahead(|| [Read::range(keys::outline_parts(mailbox))]);
     let Some(changes) = read_changes(tx, mailbox, modseq, until, VIEW_CATCH_UP_COMMITS).await? else {
         return Ok(None);
     };
@@ -104,6 +106,7 @@ async fn from_records(
     loop {
         // Read the keyword table again in each step, because new messages may have new keywords.
         let keywords = read_keywords(&mut tx, mailbox).await?;
+        tx.read_ahead(|| [keys::counters(mailbox)]);
         let limit = Some(LOAD_STEP_MESSAGES);
         let next = reading.records(&mut tx, first..=last, limit, &keywords).await?;
         let Some(next) = next else {
@@ -182,10 +185,11 @@ pub(in crate::mailstore) async fn read_changes(
     if known == until {
         return Ok(Some(Changes::new()));
     }
+    let range = keys::changes(mailbox, known, until);
+    tx.read_ahead(|| [Read::range(range.clone())]);
     if read_low_water(tx, mailbox).await? > known {
         return Ok(None);
     }
-    let range = keys::changes(mailbox, known, until);
     let mut pairs = tx.range(range, RangeOptions { limit: Some(most + 1), ..RangeOptions::SNAPSHOT });
     let mut changes = Vec::new();
     let mut entries = 0;

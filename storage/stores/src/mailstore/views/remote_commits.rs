@@ -59,8 +59,15 @@ async fn watch_remote_commits(view: Arc<View>) {
 
 /// Updates the view, then waits until the mailbox may have changed again.
 async fn update_and_wait(view: &View) -> Result<()> {
-    let watch = view.db.begin().watch(&keys::counters(view.mailbox)).await?;
-    view.catch_up().await?;
+    let update = async {
+        let watch = view.db.begin().watch(&keys::counters(view.mailbox)).await?;
+        view.catch_up().await.map(|()| watch)
+    };
+    // The future is boxed, because the task spends nearly all its time waiting.
+    let watch = view.db.command(Box::pin(update)).await?;
+    if view.db.has_change_feed() {
+        return watch.await;
+    }
     // A watch may be lost, so check after a timeout anyway.
     match tokio::time::timeout(VIEW_WATCH_LONGEST, watch).await {
         Ok(outcome) => outcome,

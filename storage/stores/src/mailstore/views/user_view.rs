@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Error, ModSeq, Result};
 use tokio::sync::watch;
 
 use super::own_seen::OwnSeen;
@@ -47,6 +47,14 @@ impl UserView {
     pub fn snapshot(&self) -> Arc<Snapshot> {
         let own = self.own.as_ref().and_then(|own| own.current.load_full());
         own.unwrap_or_else(|| self.view.snapshot())
+    }
+
+    /// Returns a snapshot that includes all commits up to `modseq`. Reads the store only if necessary.
+    pub async fn including(&self, modseq: ModSeq) -> Result<Arc<Snapshot>> {
+        match self.view.snapshot() {
+            common if self.own.is_none() && common.highest_modseq >= modseq => Ok(common),
+            _ => self.refresh().await,
+        }
     }
 
     /// Returns a snapshot that includes every commit acknowledged before the call. Fails with `NotFound` if

@@ -4,8 +4,7 @@
 use parking_lot::Mutex;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::database::TransactionFn;
-use sterna_storage_kv::idempotency::COMMIT_RETENTION;
-use sterna_storage_types::{Error, MailboxKey, OperationId, Result};
+use sterna_storage_types::{Error, MailboxKey, Result};
 
 use crate::mailstore::MailStore;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
@@ -86,7 +85,7 @@ impl MailStore {
             *last.lock() = Some(result);
             Ok(())
         };
-        self.inner.db.run_once_with_retention(OperationId::random(), COMMIT_RETENTION, once).await?;
+        self.inner.db.run_marked(once).await?;
         Ok(last.into_inner().expect("a new operation id has no stored result, so the closure ran"))
     }
 }

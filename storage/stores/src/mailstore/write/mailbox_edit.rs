@@ -99,6 +99,11 @@ pub(in crate::mailstore) struct MailboxEdit {
 }
 
 impl MailboxEdit {
+    /// Announces the reads that most changes of a mailbox begin with.
+    pub(in crate::mailstore) fn read_ahead(tx: &mut Transaction, mailbox: MailboxKey) {
+        tx.read_ahead(|| [keys::account(mailbox.account), keys::counters(mailbox), keys::keywords(mailbox)]);
+    }
+
     /// Reads the counters. Fails with `NotFound` if there is no such mailbox.
     pub(in crate::mailstore) async fn begin(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Self> {
         let value = tx.get(&keys::counters(mailbox)).await?;

@@ -1,0 +1,90 @@
+//! The round trips of commands on a node without a replica (invariant I10).
+
+use std::sync::Arc;
+
+use sterna_storage_kv::testing::distant::DistantEngine;
+use sterna_storage_stores::mailstore::{Delivery, MailboxTarget, NewMessage, Quota};
+use sterna_storage_types::{Flags, OperationId, Timestamp};
+
+use crate::support::{Client, Node, Setting};
+
+/// A command that is held up asks for a second read version, so a count may be repeated.
+const ATTEMPTS: usize = 3;
+
+async fn deliver(node: &Node) {
+    let text = b"Subject: trips\r\n\r\nText\r\n";
+    let message = NewMessage {
+        body: node.context.bodies.write(node.account.domain, text).await.expect("written").into(),
+        local_header: "Return-Path: <>\r\n".into(),
+        summary: sterna_gateway_message::Summary::from_message(text).encode().expect("short"),
+        flags: Flags::default(),
+        internal_date: Timestamp::now(),
+    };
+    let delivery = Delivery {
+        operation: OperationId::random(),
+        account: node.account.id,
+        target: MailboxTarget::Inbox,
+        message,
+        limits: Quota::default(),
+    };
+    node.context.store.deliver(delivery).await.expect("delivered");
+}
+
+/// Returns the round trips of a command, and the number of its responses that contain `expected`.
+async fn count(engine: &DistantEngine, client: &mut Client, command: &str, expected: &str) -> (u32, usize) {
+    engine.take_round_trips();
+    client.send(format!("a {command}\r\n").as_bytes()).await;
+    let mut responses = 0;
+    loop {
+        let line = client.line().await.expect("a response");
+        if line.starts_with("a ") {
+            assert!(line.starts_with("a OK"), "{line}");
+            return (engine.take_round_trips(), responses);
+        }
+        responses += usize::from(line.contains(expected));
+    }
+}
+
+/// Returns the commands that take more round trips than they may.
+async fn exceeding(engine: Arc<DistantEngine>) -> Vec<String> {
+    let node = Node::start(&Setting { engine: Some(engine.clone()), ..Setting::default() }).await;
+    for _ in 0..500 {
+        engine.take_round_trips();
+        deliver(&node).await;
+    }
+    let mut counted = vec![("delivery", engine.take_round_trips(), 4)];
+    node.context.bodies.pack_once().await.expect("packs");
+    let mut client = node.connect().await;
+    client.log_in(false).await;
+    for number in 0..40 {
+        count(&engine, &mut client, &format!("CREATE Project{number}"), "").await;
+    }
+    let scattered = (1..=50).map(|number| (number * 10).to_string()).collect::<Vec<_>>().join(",");
+    let commands = [
+        ("SELECT INBOX", "500 RECENT", 1, 8),
+        ("SELECT INBOX", "500 EXISTS", 1, 4),
+        ("STORE 7 +FLAGS (\\Seen $Work)", "FETCH", 1, 4),
+        (&format!("STORE 2:5,{scattered} +FLAGS (\\Flagged)"), "FETCH", 54, 4),
+        ("LIST \"\" * RETURN (STATUS (MESSAGES UNSEEN))", "(MESSAGES 500 UNSEEN 499)", 1, 6),
+        ("FETCH 1:50 BODY.PEEK[]", "Subject: trips", 50, 8),
+        (&format!("FETCH {scattered} (ENVELOPE BODY.PEEK[])"), "Subject: trips", 50, 8),
+    ];
+    for (command, expected, responses, most) in commands {
+        let (trips, found) = count(&engine, &mut client, command, expected).await;
+        assert_eq!(found, responses, "{command}");
+        counted.push((command, trips, most));
+    }
+    let exceeding = counted.into_iter().filter(|(_, trips, most)| trips > most);
+    exceeding.map(|(command, trips, _)| format!("{command}: {trips}")).collect()
+}
+
+#[tokio::test]
+async fn commands_take_few_round_trips() {
+    for attempt in 1.. {
+        let exceeding = exceeding(DistantEngine::new()).await;
+        if exceeding.is_empty() {
+            break;
+        }
+        assert!(attempt < ATTEMPTS, "{exceeding:#?}");
+    }
+}
