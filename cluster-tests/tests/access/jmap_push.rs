@@ -70,7 +70,7 @@ fn cluster_pushes_once_and_survives_failover() {
         TestCluster::start_with(&["ann"], &service.options("private_networks = [\"127.0.0.1\"]\n"));
     service.step("first", &cluster.nodes);
 
-    let sends = |node: &TestServer| node.log().contains("this node now sends all push messages");
+    let sends = |node: &TestServer| node.log().contains("this node now sends push messages");
     let sender = cluster.nodes.iter().rposition(sends).expect("one node sends the pushes");
     cluster.nodes[sender].terminate();
     cluster.nodes[sender].wait();

@@ -162,6 +162,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "An account has sent spam and cannot send for now: the log names it"
+      - alert: SternaBackgroundWorkBehind
+        expr: sterna_background_oldest_task_age_seconds > 2 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks of the kind {{ $labels.kind }} have waited for {{ $labels.instance }} for over two hours"
       - alert: SternaDnsListOff
         expr: max by (job) (sterna_dns_lists_off) > 0
         for: 15m

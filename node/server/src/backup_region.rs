@@ -21,6 +21,7 @@ use sterna_node_admin::metrics;
 use sterna_node_cluster::stores::{FOLDER_UPLOAD_PART_OCTETS, Stores};
 use sterna_node_cluster::{ClusterNode, GROUP_RETRY_INTERVAL};
 use sterna_node_config::Config;
+use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::Directory;
@@ -144,7 +145,7 @@ impl BackupRegion {
         let database = store.database().clone();
         let stop = &self.stop;
         database.spawn_clock(&self.tasks, stop.clone());
-        store.bodies().spawn_workers(&self.tasks, stop.clone());
+        store.bodies().spawn_workers(&WorkSharing::alone(&Duty::ALL), &self.tasks, stop.clone());
         let watching = sessions.readiness.clone().watch(database.clone());
         let measuring = metrics::watch_backup(self.mx.clone(), self.directory.clone(), Arc::clone(cluster));
         let trimming = trim_results(database);

@@ -4,14 +4,18 @@
 
 use std::time::Duration;
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use sterna_node_cluster::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
+use sterna_storage_kv::shards::{Duty, Shard, Shards};
 use sterna_storage_stores::auxiliary::counters::SharedCounters;
 use sterna_storage_stores::auxiliary::observations::ObservationStore;
 use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
 use sterna_storage_stores::auxiliary::trace::{PERIOD_HOURS, Retention, TraceStore};
 use sterna_storage_types::{Error, Result, Timestamp};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -33,10 +37,16 @@ pub(crate) struct Retentions {
     pub(crate) audit: Retention,
 }
 
-/// Starts the cleanup task, which runs until `stop` is cancelled.
-pub(crate) fn spawn(stores: Stores, kept: Retentions, tasks: &TaskTracker, stop: CancellationToken) {
+/// Starts the cleanup tasks, which run until `stop` is cancelled.
+pub(crate) fn spawn(
+    stores: Stores,
+    kept: Retentions,
+    shards: Shards,
+    tasks: &TaskTracker,
+    stop: CancellationToken,
+) {
+    tasks.spawn(stop.clone().run_until_cancelled_owned(keep_expiring(stores.clone(), kept, shards)));
     tasks.spawn(async move {
-        let mut trimmed: Option<tokio::time::Instant> = None;
         loop {
             warn_of("deleted accounts", stop.run_until_cancelled(remove_accounts(&stores)).await);
             let remove = async { remove_domains(&stores, stores.directory_db.now().await?).await };
@@ -44,30 +54,6 @@ pub(crate) fn spawn(stores: Stores, kept: Retentions, tasks: &TaskTracker, stop:
             warn_of("expired aliases", stop.run_until_cancelled(remove_aliases(&stores)).await);
             let encrypt = stores.directory.encrypt_dkim_keys();
             warn_of("plaintext DKIM keys", stop.run_until_cancelled(encrypt).await);
-            if trimmed.is_none_or(|last| last.elapsed() >= OPERATIONS_TRIM_INTERVAL) {
-                trimmed = Some(tokio::time::Instant::now());
-                let trim = async {
-                    stores.directory_db.delete_expired_results(stores.directory_db.now().await?).await?;
-                    stores.mail_db.delete_expired_results(stores.mail_db.now().await?).await.map(drop)
-                };
-                warn_of("results of operations", stop.run_until_cancelled(trim).await);
-                let end = stores.directory.end_sessions_of_expired_app_passwords(Timestamp::now());
-                warn_of("expired app passwords", stop.run_until_cancelled(end).await);
-                let counters = SharedCounters::new(stores.mail_db.clone());
-                warn_of("shared counters", stop.run_until_cancelled(counters.delete_expired()).await);
-                let policies = PolicyCache::new(stores.mail_db.clone());
-                warn_of("cached TLS policies", stop.run_until_cancelled(policies.delete_expired()).await);
-                let reports = ReportStore::new(stores.mail_db.clone());
-                warn_of("old reports", stop.run_until_cancelled(reports.delete_expired()).await);
-                let observations = ObservationStore::new(stores.mail_db.clone());
-                warn_of("old observations", stop.run_until_cancelled(observations.delete_expired()).await);
-                warn_of("message trace", stop.run_until_cancelled(trim_trace(&stores, kept.trace)).await);
-                let audit = TraceStore::audit(stores.mail_db.clone());
-                warn_of(
-                    "audit log",
-                    stop.run_until_cancelled(audit.expire(kept.audit)).await.map(|done| done.map(drop)),
-                );
-            }
             let mut changes = stores.directory.subscribe();
             let pause = async {
                 tokio::select! {
@@ -80,6 +66,52 @@ pub(crate) fn spawn(stores: Stores, kept: Retentions, tasks: &TaskTracker, stop:
             }
         }
     });
+}
+
+/// Deletes expired records at intervals, and when this node's shards change.
+async fn keep_expiring(stores: Stores, kept: Retentions, shards: Shards) {
+    loop {
+        let begun = Instant::now();
+        let owned = shards.owned();
+        let mut has_failed = false;
+        for (what, job) in expiry_jobs(&stores, kept) {
+            if owned.contains(Shard::of_job(what)) {
+                let outcome = job.await;
+                has_failed |= outcome.is_err();
+                Duty::Expiry.count_done(outcome.is_ok().into());
+                warn_of(what, Some(outcome));
+            }
+        }
+        if !has_failed {
+            shards.caught_up(begun);
+        }
+        let _ = tokio::time::timeout(OPERATIONS_TRIM_INTERVAL, shards.changed_from(owned)).await;
+    }
+}
+
+/// Returns the jobs that delete expired records. The name of a job determines its shard.
+fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 8] {
+    let mail = &stores.mail_db;
+    let results = async {
+        stores.directory_db.delete_expired_results(stores.directory_db.now().await?).await?;
+        mail.delete_expired_results(mail.now().await?).await.map(drop)
+    };
+    [
+        ("results of operations", results.boxed()),
+        (
+            "expired app passwords",
+            stores.directory.end_sessions_of_expired_app_passwords(Timestamp::now()).boxed(),
+        ),
+        ("shared counters", async { SharedCounters::new(mail.clone()).delete_expired().await }.boxed()),
+        ("cached TLS policies", async { PolicyCache::new(mail.clone()).delete_expired().await }.boxed()),
+        ("old reports", async { ReportStore::new(mail.clone()).delete_expired().await }.boxed()),
+        ("old observations", async { ObservationStore::new(mail.clone()).delete_expired().await }.boxed()),
+        ("message trace", trim_trace(stores, kept.trace).boxed()),
+        (
+            "audit log",
+            async move { TraceStore::audit(mail.clone()).expire(kept.audit).await.map(drop) }.boxed(),
+        ),
+    ]
 }
 
 fn warn_of(what: &str, result: Option<Result<()>>) {

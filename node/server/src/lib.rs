@@ -1,6 +1,7 @@
 //! Starts, runs and stops a node.
 
 mod api_state;
+mod background;
 mod backup_region;
 pub(crate) mod cleanup;
 mod client_admission;

@@ -4,36 +4,43 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
-use sterna_storage_kv::{Database, idempotency};
+use sterna_storage_kv::idempotency;
+use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
 use sterna_storage_stores::directory::{Account, Domain};
 use sterna_storage_stores::mailstore::SpecialUse;
 use sterna_storage_types::{OperationId, Result, Timestamp};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// How often a node checks whether any node has begun today's upkeep of mailboxes. If none has, this node
-/// runs the upkeep.
+/// How often a node checks whether today's upkeep of its shards is done.
 const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
 /// Number of accounts or domains that the upkeep reads in one batch.
 const UPKEEP_BATCH: usize = 100;
+/// Number of accounts that a node looks after at the same time.
+const UPKEEP_CONCURRENCY: usize = 8;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Starts the upkeep task, which runs until `stop` is cancelled. `notices` sends the quota warnings.
-pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, stop: CancellationToken) {
+pub(super) fn spawn(
+    stores: Stores,
+    notices: MailFilter,
+    shards: Shards,
+    tasks: &TaskTracker,
+    stop: CancellationToken,
+) {
     tasks.spawn(async move {
         let work = async {
             loop {
                 tokio::time::sleep(UPKEEP_CHECK_INTERVAL).await;
-                let done = match begin_day(&stores.mail_db).await {
-                    Ok(Some(now)) => Box::pin(look_after_all(&stores, now, Some(&notices))).await,
-                    Ok(None) => Ok(()),
-                    Err(error) => Err(error),
-                };
-                if let Err(error) = done {
-                    tracing::warn!(%error, "mailbox upkeep failed, will continue tomorrow");
+                let begun = Instant::now();
+                match Box::pin(look_after_due(&stores, shards.owned(), Some(&notices))).await {
+                    Ok(_) => shards.caught_up(begun),
+                    Err(error) => tracing::warn!(%error, "mailbox upkeep failed, will be retried"),
                 }
             }
         };
@@ -41,29 +48,40 @@ pub(super) fn spawn(stores: Stores, notices: MailFilter, tasks: &TaskTracker, st
     });
 }
 
-/// Claims today's upkeep. Returns the time by the store clock, or `None` if another run has already claimed
-/// the upkeep. The store clock is used so that a node with a fast clock does not delete new messages.
-async fn begin_day(database: &Database) -> Result<Option<Timestamp>> {
-    let begin = database.run(async |tx| {
-        let now = tx.now().await?;
-        let day = now.as_secs().div_euclid(DAY.as_secs().cast_signed());
-        // Do not change this string: ids that are already stored were derived from it.
-        let operation = OperationId::derived(&[b"upkeep of mailboxes", &day.to_be_bytes()]);
-        let is_first = idempotency::load_result::<()>(tx, operation).await?.is_none();
-        if is_first {
-            idempotency::store_result(tx, operation, now.plus(2 * DAY), &())?;
-        }
-        Ok(is_first.then_some(now))
-    });
-    begin.await
+/// Runs today's upkeep for those of the `owned` shards that have not had it, and returns these shards. They are
+/// marked afterwards, so that another node repeats an interrupted run.
+async fn look_after_due(stores: &Stores, owned: ShardSet, notices: Option<&MailFilter>) -> Result<ShardSet> {
+    // The store clock is used so that a node with a fast clock does not delete new messages.
+    let now = stores.mail_db.now().await?;
+    // Do not change this string: ids that are already stored were derived from it.
+    let marker =
+        |shard: Shard| OperationId::derived(&[b"upkeep of mailboxes", &now.day().to_be_bytes(), &[shard.0]]);
+    let keys: Vec<_> = owned.iter().map(marker).map(idempotency::key).collect();
+    let markers = stores.mail_db.begin().get_many(&keys, true).await?;
+    let due: ShardSet =
+        owned.iter().zip(markers).filter_map(|(shard, done)| done.is_none().then_some(shard)).collect();
+    if !due.is_empty() {
+        look_after_all(stores, due, now, notices).await?;
+        let mark = stores.mail_db.run_idempotent(async |tx| {
+            due.iter()
+                .try_for_each(|shard| idempotency::store_result(tx, marker(shard), now.plus(2 * DAY), &()))
+        });
+        mark.await?;
+    }
+    Ok(due)
 }
 
-async fn look_after_all(stores: &Stores, now: Timestamp, notices: Option<&MailFilter>) -> Result<()> {
+async fn look_after_all(
+    stores: &Stores,
+    shards: ShardSet,
+    now: Timestamp,
+    notices: Option<&MailFilter>,
+) -> Result<()> {
     let mut after = None;
     loop {
         let page = stores.directory.domains(after.as_ref(), UPKEEP_BATCH).await?;
         for domain in &page.items {
-            if let Err(error) = look_after(stores, domain, now, notices).await {
+            if let Err(error) = look_after(stores, domain, shards, now, notices).await {
                 let domain = &domain.name;
                 tracing::warn!(%domain, %error, "mailbox upkeep failed, will continue tomorrow");
             }
@@ -81,6 +99,7 @@ async fn look_after_all(stores: &Stores, now: Timestamp, notices: Option<&MailFi
 async fn look_after(
     stores: &Stores,
     domain: &Domain,
+    shards: ShardSet,
     now: Timestamp,
     notices: Option<&MailFilter>,
 ) -> Result<()> {
@@ -91,10 +110,20 @@ async fn look_after(
     let oldest = domain.trash_days.map(|days| now.minus(DAY * days));
     loop {
         let page = stores.directory.accounts(&domain.name, after.as_deref(), UPKEEP_BATCH).await?;
-        for account in &page.items {
-            let expiry = expire(stores, account, oldest).await.map(|messages| expired += messages);
-            let warning = warn_of_quota(stores, account, notices).await;
-            if let Err(error) = expiry.and(warning) {
+        let own = page.items.iter().filter(|account| shards.has_account(account.id));
+        let visits: Vec<_> = own
+            .map(|account| async move {
+                (
+                    account,
+                    expire(stores, account, oldest).await,
+                    warn_of_quota(stores, account, notices).await,
+                )
+            })
+            .collect();
+        let mut visits = stream::iter(visits).buffered(UPKEEP_CONCURRENCY);
+        while let Some((account, expiry, warning)) = visits.next().await {
+            Duty::Upkeep.count_done(1);
+            if let Err(error) = expiry.map(|messages| expired += messages).and(warning) {
                 failed += 1;
                 first_failure = first_failure.or(Some((account.address.clone(), error)));
             }
@@ -177,7 +206,9 @@ mod tests {
             append(&stores, account, mailbox).await;
         }
         let left = async |days: u32| {
-            look_after_all(&stores, Timestamp::now().plus(DAY * days), None).await.expect("done");
+            look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
+                .await
+                .expect("done");
             let mut left = Vec::new();
             for account in &accounts {
                 left.push(stores.mail.usage(account.id).await.expect("read").messages);
@@ -186,8 +217,10 @@ mod tests {
         };
         assert_eq!(left(29).await, [3, 3]);
         assert_eq!(left(31).await, [1, 3]);
-        assert!(begin_day(&stores.mail_db).await.expect("stored").is_some());
-        assert_eq!(begin_day(&stores.mail_db).await.expect("stored"), None, "today's run is already claimed");
+        let due = async |owned| look_after_due(&stores, owned, None).await.expect("done").iter().count();
+        assert_eq!(due(Shard::all().take(6).collect()).await, 6);
+        assert_eq!(due(ShardSet::ALL).await, 250, "a node that takes over does the other shards");
+        assert_eq!(due(ShardSet::ALL).await, 0);
     }
 
     #[tokio::test]
@@ -207,7 +240,7 @@ mod tests {
             append(&stores, &account, "Trash").await;
             accounts.push(account);
         }
-        look_after_all(&stores, Timestamp::now().plus(DAY * 31), None).await.expect("done");
+        look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * 31), None).await.expect("done");
         for account in &accounts {
             assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, 0);
         }

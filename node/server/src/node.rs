@@ -23,6 +23,7 @@ use sterna_node_config::{Config, MetadataEngine, cluster_key, data_folder};
 use sterna_node_jmap::PushWorker;
 use sterna_node_jmap::web_push::PushClient;
 use sterna_node_mailbox::search::Indexer;
+use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_stores::auxiliary::counters::SharedCounters;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -36,6 +37,7 @@ use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::services;
 use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, recovery, tls_files};
+use crate::background;
 
 /// A running node.
 pub struct Node {
@@ -72,6 +74,7 @@ struct ShutdownSignals {
 
 /// Background tasks of the stores. Sessions need these tasks, so the tasks stop only after all sessions end.
 struct Workers {
+    sharing: WorkSharing,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
@@ -222,7 +225,14 @@ impl NodeStart<'_> {
                 let drain = context.drain.clone();
                 context.drain.spawn(async move { queue_runs.run(drain).await });
                 let notices = mail_delivery::mail_filter(config, &context);
-                mailbox_upkeep::spawn(context.stores.clone(), notices, &workers.tasks, workers.stop.clone());
+                let shards = workers.sharing.shards(Duty::Upkeep);
+                mailbox_upkeep::spawn(
+                    context.stores.clone(),
+                    notices,
+                    shards,
+                    &workers.tasks,
+                    workers.stop.clone(),
+                );
                 if config.reports.send {
                     let sender = mail_delivery::report_sender(config, &context)?;
                     let drain = context.drain.clone();
@@ -376,18 +386,21 @@ impl Workers {
         if !stores.directory_db.same_engine(&stores.mail_db) {
             stores.directory_db.spawn_clock(&tasks, stop.clone());
         }
-        stores.bodies.spawn_workers(&tasks, stop.clone());
-        stores.mail.spawn_workers(&tasks, stop.clone());
+        let sharing = background::share(config, context, is_backup);
+        tasks.spawn(sharing.clone().run(background::former_leases(stores), stop.clone()));
+        stores.bodies.spawn_workers(&sharing, &tasks, stop.clone());
+        stores.mail.spawn_workers(&sharing, &tasks, stop.clone());
         if config.search.index {
             Indexer::new(stores.mail.clone(), config.search.document_converter()).spawn(
                 context.budget.clone(),
+                sharing.shards(Duty::Indexing),
                 &tasks,
                 stop.clone(),
             );
         }
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
         let kept = cleanup::Retentions { trace: config.trace.retention(), audit: config.audit.retention() };
-        cleanup::spawn(stores.clone(), kept, &tasks, stop.clone());
+        cleanup::spawn(stores.clone(), kept, sharing.shards(Duty::Expiry), &tasks, stop.clone());
         let counters = SharedCounters::new(stores.mail_db.clone());
         tasks.spawn(context.rates.clone().share(counters.clone(), stop.clone()));
         tasks.spawn(context.probing.clone().share(counters, stop.clone()));
@@ -399,6 +412,7 @@ impl Workers {
                 stores.directory.clone(),
                 client,
                 context.budget.clone(),
+                sharing.shards(Duty::Push),
             );
             tasks.spawn(worker.run(context.drain.clone()));
         }
@@ -424,7 +438,7 @@ impl Workers {
             let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(counting).await });
         }
-        Self { tasks, stop }
+        Self { sharing, tasks, stop }
     }
 
     async fn shutdown(self) {

@@ -35,8 +35,10 @@ impl DataFormat {
     pub const SENDER_TLS: Self = Self(4);
     /// Accounts can have a legal hold, which stops the purge of their expunged messages.
     pub const LEGAL_HOLD: Self = Self(5);
+    /// All nodes share the background work by shards.
+    pub const SHARDED_WORK: Self = Self(6);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::LEGAL_HOLD;
+    pub const CURRENT: Self = Self::SHARDED_WORK;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {
@@ -113,7 +115,7 @@ impl CommonFormat {
     }
 
     /// Returns whether all nodes read this format.
-    pub(super) fn includes(&self, format: DataFormat) -> bool {
+    pub fn includes(&self, format: DataFormat) -> bool {
         format <= self.highest()
     }
 

@@ -3,8 +3,7 @@
 //! that commits the step.
 //!
 //! During an upgrade, a node with a newer data format takes the lease from an older node at once. The reason
-//! is that garbage collection runs under such a lease, and an older release may delete objects that backups
-//! still need.
+//! is that older releases collect garbage under such a lease, and may delete objects that backups still need.
 
 use std::time::Duration;
 

@@ -11,7 +11,7 @@
 //! 5. [`idempotency`] stores results under operation ids.
 //! 6. [`data_format`] says which formats of stored data all nodes can read.
 //! 7. [`database`] and `retry` run transaction closures. `commit_activity` tracks whether commits succeed.
-//! 8. [`lease`] elects a node for background work.
+//! 8. [`shards`] divides background work among the nodes, and [`lease`] elects a node for undivided work.
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
 
@@ -51,6 +51,7 @@ pub mod local;
 pub mod memory;
 pub mod metrics;
 pub mod range_reader;
+pub mod shards;
 pub mod transaction;
 
 pub mod durable_fs;

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rand::RngCore;
+use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, Transaction};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::mailstore::{
@@ -88,8 +89,8 @@ async fn main() {
     }
     let tracker = TaskTracker::new();
     let stop = CancellationToken::new();
-    bodies.spawn_workers(&tracker, stop.clone());
-    store.spawn_workers(&tracker, stop.clone());
+    bodies.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tracker, stop.clone());
+    store.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tracker, stop.clone());
 
     let before = written();
     let all_before = all_written();

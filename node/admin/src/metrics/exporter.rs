@@ -68,6 +68,7 @@ impl MetricsExporter {
 pub fn describe() {
     sterna_storage_stores::metrics::describe();
     sterna_storage_kv::metrics::describe();
+    sterna_storage_kv::shards::describe_metrics();
     sterna_gateway_net::metrics::describe();
     sterna_gateway_login::metrics::describe();
     sterna_gateway_smtp::session::metrics::describe();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 use sterna_gateway_login::session_validity;
 use sterna_storage_kv::Watch;
+use sterna_storage_kv::shards::Duty;
 use sterna_storage_stores::directory::{Account, Directory, MaybeStale};
 use sterna_storage_stores::mailstore::{MailStore, PushSubscription, PushSubscriptions};
 use sterna_storage_types::{AccountId, Backoff, Credential, Error, Result, Timestamp};
@@ -177,6 +178,7 @@ impl Notifier {
         match self.context.client.send(&one.url, one.keys.as_ref(), message(change)).await {
             Ok(()) => {
                 self.retries.remove(&one.id);
+                Duty::Push.count_done(1);
                 let record = |all: &mut PushSubscriptions| {
                     for stored in all.list.iter_mut().filter(|stored| stored.id == one.id) {
                         stored.notified = states.hashes();

@@ -1,17 +1,17 @@
-//! Elects one node, by a lease, to send all push messages. That node runs a notifier for each account with
-//! subscriptions. While no account has a subscription, the lease is not renewed.
+//! Runs a notifier for each account of this node's shards that has subscriptions.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer};
 use sterna_storage_kv::Watch;
-use sterna_storage_kv::lease::{Lease, RENEW_INTERVAL};
+use sterna_storage_kv::shards::{ShardSet, Shards};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Result};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
@@ -28,74 +28,76 @@ const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
 /// Page size for listing the accounts that have push subscriptions. Each page takes one transaction.
 const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 
-/// Sends all push messages of the installation, as long as this node holds the lease.
+/// How often the list of accounts is checked, in case its watch does not fire.
+const PUSH_LIST_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Sends the push messages of this node's shards.
 pub struct PushWorker {
     context: Arc<NotifierContext>,
     budget: Budget,
-    lease: Lease,
+    shards: Shards,
     notifiers: HashMap<AccountId, AbortOnDropHandle<()>>,
-    /// Revision of the account list from which the notifiers were started; `None` if this node sends nothing.
-    revision: Option<Bytes>,
+    /// The revision of the account list and the shards from which the notifiers were started.
+    started: Option<(Option<Bytes>, ShardSet)>,
 }
 
 impl PushWorker {
     /// Creates the worker of a node.
-    pub fn new(store: MailStore, directory: Directory, client: PushClient, budget: Budget) -> Self {
-        let lease = store.push_lease();
+    pub fn new(
+        store: MailStore,
+        directory: Directory,
+        client: PushClient,
+        budget: Budget,
+        shards: Shards,
+    ) -> Self {
         let reads = Semaphore::new(PUSH_CONCURRENT_READS);
         let watched = Arc::new(Semaphore::new(PUSH_WATCHED_ACCOUNTS));
         let context = Arc::new(NotifierContext { store, directory, client, reads, watched });
-        Self { context, budget, lease, notifiers: HashMap::new(), revision: None }
+        Self { context, budget, shards, notifiers: HashMap::new(), started: None }
     }
 
-    /// Runs until the server shuts down, then releases the lease.
+    /// Runs until the server shuts down.
     pub async fn run(mut self, drain: Drain) {
         tokio::select! {
             () = self.follow() => {}
             () = drain.started() => {}
         }
-        if self.revision.is_some() {
-            self.stop_sending();
-            // If the release fails, the lease expires by itself.
-            let _ = timeout(RENEW_INTERVAL, self.lease.release()).await;
-        }
     }
 
     async fn follow(&mut self) {
         loop {
-            // A node that cannot renew the lease stops sending before another node takes over the lease.
-            let renewed = timeout(RENEW_INTERVAL, self.renew()).await;
-            match renewed
-                .unwrap_or_else(|_| Err(Error::Unavailable("renewal of the push lease timed out".into())))
-            {
+            let begun = Instant::now();
+            let owned = self.shards.owned();
+            match self.update(owned).await {
                 Ok(watch) => {
-                    if !matches!(timeout(RENEW_INTERVAL, watch).await, Ok(Err(_))) {
-                        sleep(JMAP_PUSH_DELAY).await;
-                        continue;
-                    }
+                    self.shards.caught_up(begun);
+                    let has_failed = tokio::select! {
+                        watched = timeout(PUSH_LIST_INTERVAL, watch) => matches!(watched, Ok(Err(_))),
+                        () = self.shards.changed_from(owned) => continue,
+                    };
+                    sleep(if has_failed { PUSH_DELAY } else { JMAP_PUSH_DELAY }).await;
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "cannot renew the lease for push, will retry");
-                    self.stop_sending();
+                    tracing::debug!(%error, "cannot list the accounts for push, will retry");
+                    // Other nodes take the shards of a node that cannot reach the store.
+                    self.notifiers.clear();
+                    self.started = None;
+                    sleep(PUSH_DELAY).await;
                 }
             }
-            sleep(PUSH_DELAY).await;
         }
     }
 
-    /// Renews the lease, and starts and stops notifiers. Returns a watch of the list of accounts.
-    async fn renew(&mut self) -> Result<Watch> {
+    /// Starts and stops notifiers. Returns a watch of the list of accounts.
+    async fn update(&mut self, owned: ShardSet) -> Result<Watch> {
         let store = self.context.store.clone();
         let (revision, watch) = store.watch_push_accounts().await?;
-        if store.push_accounts(None, 1).await?.is_empty() || !self.lease.acquire(Instant::now).await? {
-            self.stop_sending();
-        } else if self.revision != revision {
-            let accounts = all_accounts(&store).await?;
-            if self.revision.is_none() {
-                tracing::info!(
-                    accounts = accounts.len(),
-                    "push lease acquired, this node now sends all push messages"
-                );
+        let wanted = Some((revision, owned));
+        if self.started != wanted {
+            let mut accounts = all_accounts(&store).await?;
+            accounts.retain(|account| owned.has_account(*account));
+            if self.notifiers.is_empty() && !accounts.is_empty() {
+                tracing::info!(accounts = accounts.len(), "this node now sends push messages");
             }
             self.notifiers.retain(|account, _| accounts.contains(account));
             for account in accounts {
@@ -105,14 +107,9 @@ impl PushWorker {
                 };
                 self.notifiers.entry(account).or_insert_with(|| AbortOnDropHandle::new(start()));
             }
-            self.revision = revision;
+            self.started = wanted;
         }
         Ok(watch)
-    }
-
-    fn stop_sending(&mut self) {
-        self.notifiers.clear();
-        self.revision = None;
     }
 }
 

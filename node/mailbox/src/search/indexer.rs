@@ -3,10 +3,13 @@
 
 use std::ops::RangeInclusive;
 
+use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::documents::{DocumentConverter, INDEXED_TEXT_OCTETS};
 use sterna_gateway_message::search::{TEXT_VERSION, documents};
+use sterna_storage_kv::shards::Duty;
+use sterna_storage_stores::bodies::BODY_LOADED_OCTETS;
 use sterna_storage_stores::mailstore::{
     DueMailbox, INDEX_DUE_MESSAGES, INDEX_PART_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore,
     MessageMetadata, MessageReader,
@@ -20,8 +23,8 @@ use super::time_slice::{DocumentTimes, TimeSlice};
 
 /// Number of messages that the indexer reads before it pauses.
 const INDEXER_BATCH_MESSAGES: usize = 64;
-/// Octets of messages that the indexer reads ahead.
-const INDEXER_BATCH_OCTETS: u64 = 1024 * 1024;
+/// Octets of messages that the indexer reads ahead: all short messages of a batch.
+const INDEXER_BATCH_OCTETS: u64 = INDEXER_BATCH_MESSAGES as u64 * BODY_LOADED_OCTETS;
 
 /// Number of index parts of similar size that are merged into one.
 const MERGED_PARTS: usize = 8;
@@ -38,6 +41,14 @@ enum Interruption {
 
 /// The result of a step that may be interrupted.
 type Sliced<T> = Result<std::result::Result<T, Interruption>>;
+
+/// A message that is about to be indexed.
+struct LoadedMessage {
+    record: MessageMetadata,
+    /// Empty if it was too large to be stored.
+    summary: Bytes,
+    reader: Result<MessageReader>,
+}
 
 /// Writes the search index.
 #[derive(Clone)]
@@ -64,6 +75,8 @@ impl Indexer {
                 tracing::info!(mailbox = ?due.mailbox, "daily time for documents is used up, will index tomorrow");
                 self.store.postpone_indexing(due).await
             }
+            // The shard has just moved to or from another node. The mailbox stays in the list.
+            Err(Error::Changed(_)) => Ok(()),
             Err(Error::NotFound(_)) => self.store.indexing_finished(due, 0).await,
             Err(error @ (Error::Corrupt(_) | Error::Invalid(_) | Error::TooLarge(_))) => {
                 tracing::warn!(%error, mailbox = ?due.mailbox, "cannot index the mailbox, will retry tomorrow");
@@ -119,13 +132,14 @@ impl Indexer {
     }
 
     async fn have_documents(&self, mailbox: MailboxKey, messages: &[(Uid, MessageMetadata)]) -> Result<bool> {
-        for (uid, _) in messages {
-            let summary = self.store.summary(mailbox.account, mailbox.mailbox, *uid).await?;
-            if summary.is_some_and(|summary| has_documents(&summary)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        let uids: Vec<_> = messages.iter().map(|(uid, _)| *uid).collect();
+        let mut found = false;
+        let look = |_, summary: Bytes| {
+            found = !summary.is_empty() && has_documents(&summary);
+            !found
+        };
+        self.store.each_summary_with_expunged(mailbox, &uids, look).await?;
+        Ok(found)
     }
 
     /// Writes index parts for a range of UIDs that no part covers.
@@ -145,7 +159,9 @@ impl Indexer {
         while let Some(batch) = batches.next().await {
             let batch: Vec<_> =
                 batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
-            let add = Box::pin(self.add(&batch, &mut writer, slice, &mut end));
+            // Waiting for the stores takes no processor time, so it earns no pause.
+            let batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?;
+            let add = Box::pin(self.add(batch, &mut writer, slice, &mut end));
             let added = paced(|| self.store.messages_stored(), add).await?;
             if let Err(interruption) = added
                 && end != Some(last)
@@ -164,22 +180,35 @@ impl Indexer {
         writer.commit(first..=last, &[]).await.map(Ok)
     }
 
+    /// Opens messages, and reads their summaries.
+    async fn load(&self, mailbox: MailboxKey, records: Vec<MessageMetadata>) -> Result<Vec<LoadedMessage>> {
+        let uids: Vec<_> = records.iter().map(|record| record.uid).collect();
+        let mut summaries = Vec::with_capacity(uids.len());
+        let keep = |_, summary| {
+            summaries.push(summary);
+            true
+        };
+        self.store.each_summary_with_expunged(mailbox, &uids, keep).await?;
+        let readers = self.store.read_many(&Vec::from_iter(&records), INDEXER_BATCH_OCTETS);
+        let readers: Vec<_> = readers.collect().await;
+        let loaded = records.into_iter().zip(summaries).zip(readers);
+        Ok(loaded.map(|((record, summary), reader)| LoadedMessage { record, summary, reader }).collect())
+    }
+
     /// Adds messages to a part, and sets `end` to the last one that is done.
     async fn add(
         &self,
-        batch: &[MessageMetadata],
+        batch: Vec<LoadedMessage>,
         writer: &mut IndexPartWriter,
         slice: &TimeSlice,
         end: &mut Option<Uid>,
     ) -> Sliced<()> {
-        let records: Vec<_> = batch.iter().collect();
-        let mut readers = std::pin::pin!(self.store.read_many(&records, INDEXER_BATCH_OCTETS));
-        for record in batch {
-            let Some(reader) = readers.next().await else { break };
+        for LoadedMessage { record, summary, reader } in batch {
+            tokio::task::coop::consume_budget().await;
             // A message that cannot be read now is left out of the index. A search then has to read the
             // message itself.
             let text = match reader {
-                Ok(reader) => self.text(record, &reader, slice).await,
+                Ok(reader) => self.text(&record, summary, &reader, slice).await,
                 Err(error) => Err(error),
             };
             match text {
@@ -192,6 +221,7 @@ impl Indexer {
                 Err(error) => return Err(error),
             }
             *end = Some(record.uid);
+            Duty::Indexing.count_done(1);
             if slice.is_over() {
                 return Ok(Err(Interruption::Slice));
             }
@@ -203,12 +233,12 @@ impl Indexer {
     async fn text(
         &self,
         record: &MessageMetadata,
+        stored: Bytes,
         reader: &MessageReader,
         slice: &TimeSlice,
     ) -> Sliced<Option<(String, String)>> {
         let local_header_octets = record.local_header_octets;
-        let stored = self.store.summary(record.account, record.mailbox, record.uid).await?;
-        let computed = match stored {
+        let computed = match Some(stored).filter(|stored| !stored.is_empty()) {
             Some(stored) => stored,
             None if reader.len() > INDEXED_TEXT_OCTETS as u64 => return Ok(Ok(None)),
             None => {

@@ -1,21 +1,20 @@
-//! Decides which mailbox is indexed next. A lease lets only one node of a cluster index at a time. If two
-//! nodes did index at once, the only harm would be duplicated work.
+//! Decides which mailbox is indexed next. Each node indexes the accounts of its shards.
 //!
 //! Two tasks walk the list of due mailboxes, and give each account a time slice. Every account begins in the
 //! quick lane. One that does not finish there moves to the slow lane, where accounts take turns until they
 //! are done. So an account with much or costly mail delays the others by one short slice.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_message::search::TEXT_VERSION;
 use sterna_gateway_net::budget::{Budget, Payer};
-use sterna_storage_kv::lease::RENEW_INTERVAL;
-use sterna_storage_stores::mailstore::{DueMailbox, MailStore};
+use sterna_storage_kv::shards::{Shard, Shards};
+use sterna_storage_stores::mailstore::DueMailbox;
 use sterna_storage_types::{AccountId, Backoff, Result};
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -24,9 +23,12 @@ use super::indexer::Indexer;
 use super::time_slice::{DocumentTimes, TimeSlice};
 
 /// Number of mailboxes that the indexer lists at once.
-const INDEXER_MAILBOXES: usize = 100;
+const INDEXER_MAILBOXES: usize = 500;
+/// Accounts that each lane indexes at the same time if bodies come over the network. Each may hold memory for
+/// an upload, of which half is left to deliveries.
+const REMOTE_ACCOUNTS: usize = 3;
 
-/// How often the leaseholder looks for mailboxes that are due.
+/// How often a node looks for mailboxes that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often mailboxes with new documents are indexed, even if they have few new messages.
 const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -50,38 +52,21 @@ enum Lane {
 struct Scheduler {
     indexer: Indexer,
     budget: Budget,
-    is_leaseholder: watch::Receiver<bool>,
-    /// The accounts in the slow lane. Only the quick lane adds to them, and only the slow lane removes.
-    slow: Arc<Mutex<HashSet<AccountId>>>,
+    shards: Shards,
+    /// The accounts in the slow lane, with the time when they came. Only the quick lane adds to them, and only
+    /// the slow lane removes.
+    slow: Arc<Mutex<HashMap<AccountId, Instant>>>,
     documents: DocumentTimes,
 }
 
 impl Indexer {
     /// Starts the background tasks, which end soon after `stop` is cancelled. The work on a mailbox is
     /// charged to its account in `budget`.
-    pub fn spawn(self, budget: Budget, tasks: &TaskTracker, stop: CancellationToken) {
-        let (leads, is_leaseholder) = watch::channel(false);
-        tasks.spawn(lead_until(self.store.clone(), stop.clone(), leads));
+    pub fn spawn(self, budget: Budget, shards: Shards, tasks: &TaskTracker, stop: CancellationToken) {
         let (slow, documents) = Default::default();
-        let scheduler = Scheduler { indexer: self, budget, is_leaseholder, slow, documents };
+        let scheduler = Scheduler { indexer: self, budget, shards, slow, documents };
         tasks.spawn(scheduler.clone().index_until(Lane::Quick, stop.clone()));
         tasks.spawn(scheduler.index_until(Lane::Slow, stop));
-    }
-}
-
-async fn lead_until(store: MailStore, stop: CancellationToken, leads: watch::Sender<bool>) {
-    let mut lease = store.index_lease();
-    loop {
-        match lease.acquire(Instant::now).await {
-            Ok(held) => drop(leads.send_replace(held)),
-            Err(error) => tracing::debug!(%error, "renewing the lease for the search index failed"),
-        }
-        if stop.run_until_cancelled(tokio::time::sleep(RENEW_INTERVAL)).await.is_none() {
-            break;
-        }
-    }
-    if let Err(error) = lease.release().await {
-        tracing::debug!(%error, "releasing the lease for the search index failed, it will expire");
     }
 }
 
@@ -92,7 +77,7 @@ impl Scheduler {
         let mut documents_at = Instant::now();
         while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
             pause = POLL_INTERVAL;
-            if !*self.is_leaseholder.borrow() || lane == Lane::Slow && self.slow.lock().is_empty() {
+            if self.shards.owned().is_empty() || lane == Lane::Slow && self.slow.lock().is_empty() {
                 continue;
             }
             let with_new_documents = lane == Lane::Slow || Instant::now() >= documents_at;
@@ -112,47 +97,73 @@ impl Scheduler {
         }
     }
 
-    /// Walks the list of due mailboxes once, as long as this node holds the lease.
+    /// Walks the list of due mailboxes once.
     async fn index_due(&self, lane: Lane, with_new_documents: bool) -> Result<()> {
         let store = &self.indexer.store;
         store.check_index_writable()?;
-        if lane == Lane::Quick {
+        let begun = Instant::now();
+        if lane == Lane::Quick && self.shards.owned().contains(Shard::of_job("index existing mail")) {
             store.schedule_existing_mail(TEXT_VERSION).await?;
         }
         // The accounts of the slow lane that have not used up their slice in this walk.
-        let mut served = if lane == Lane::Slow { self.slow.lock().clone() } else { HashSet::new() };
-        let (mut last, mut current): (Option<DueMailbox>, Option<TimeSlice>) = (None, None);
+        let mut served: HashSet<_> =
+            self.slow.lock().keys().copied().filter(|_| lane == Lane::Slow).collect();
+        let mut last: Option<DueMailbox> = None;
+        // The slice of the account with which the previous page has ended.
+        let mut current: Option<TimeSlice> = None;
         loop {
             let mut page =
                 store.due_for_indexing_after(last.as_ref(), INDEXER_MAILBOXES, with_new_documents).await?;
-            for due in &page {
-                if !*self.is_leaseholder.borrow() {
-                    return Ok(());
+            let mut by_account: BTreeMap<_, Vec<_>> = BTreeMap::new();
+            page.iter().for_each(|due| by_account.entry(due.mailbox.account).or_default().push(due));
+            by_account.retain(|account, _| match lane {
+                Lane::Quick => !self.slow.lock().contains_key(account),
+                Lane::Slow => served.contains(account),
+            });
+            let turns = by_account.into_iter().map(|(account, mailboxes)| {
+                self.take_turn(lane, mailboxes, current.take_if(|slice| slice.account == account))
+            });
+            let at_once = if store.has_remote_bodies() { REMOTE_ACCOUNTS } else { 1 };
+            let turns = stream::iter(turns.collect::<Vec<_>>()).buffer_unordered(at_once);
+            for (slice, is_done) in turns.try_collect::<Vec<_>>().await? {
+                if !is_done {
+                    served.remove(&slice.account);
                 }
-                let account = due.mailbox.account;
-                let is_served = match lane {
-                    Lane::Quick => !self.slow.lock().contains(&account),
-                    Lane::Slow => served.contains(&account),
-                };
-                if !is_served {
-                    continue;
-                }
-                // The mailboxes of an account follow each other in the list.
-                current.take_if(|slice| slice.account != account);
-                let slice = current.get_or_insert_with(|| self.slice(lane, due));
-                if slice.is_over() || !self.index(lane, due, slice).await? {
-                    match lane {
-                        Lane::Quick => self.slow.lock().insert(account),
-                        Lane::Slow => served.remove(&account),
-                    };
+                if page.last().is_some_and(|due| due.mailbox.account == slice.account) {
+                    current = Some(slice);
                 }
             }
             if page.len() < INDEXER_MAILBOXES {
-                self.slow.lock().retain(|account| !served.contains(account));
+                let mut slow = self.slow.lock();
+                slow.retain(|account, _| !served.contains(account));
+                if lane == Lane::Quick {
+                    self.shards.caught_up(slow.values().copied().fold(begun, Instant::min));
+                }
                 return Ok(());
             }
             last = page.pop();
         }
+    }
+
+    /// Indexes mailboxes of one account, as long as this node owns its shard. Returns the account's slice, and
+    /// whether it has sufficed.
+    async fn take_turn(
+        &self,
+        lane: Lane,
+        mailboxes: Vec<&DueMailbox>,
+        begun: Option<TimeSlice>,
+    ) -> Result<(TimeSlice, bool)> {
+        let slice = begun.unwrap_or_else(|| self.slice(lane, mailboxes[0]));
+        for due in mailboxes {
+            if !self.shards.owned().has_account(slice.account) {
+                break;
+            }
+            if slice.is_over() || !Box::pin(self.index(lane, due, &slice)).await? {
+                self.slow.lock().entry(slice.account).or_insert_with(Instant::now);
+                return Ok((slice, false));
+            }
+        }
+        Ok((slice, true))
     }
 
     fn slice(&self, lane: Lane, due: &DueMailbox) -> TimeSlice {

@@ -1,11 +1,12 @@
-//! Background tasks of the body store. The node that holds the lease packs staged bodies and collects
-//! garbage. Every node retries the startup check of the bucket until the check succeeds.
+//! Background tasks of the body store. Each node packs staged bodies and collects garbage in its shards,
+//! and retries the startup check of the bucket until the check succeeds.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::lease::{Lease, RENEW_INTERVAL};
+use sterna_storage_kv::lease::Lease;
+use sterna_storage_kv::shards::{Duty, Shards, WorkSharing};
 use sterna_storage_types::{Backoff, Error};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -19,8 +20,7 @@ use super::store::BodyStore;
 
 /// Interval between checks of a bucket that could not be checked at startup.
 const CHECKED_EVERY: Duration = Duration::from_secs(10);
-/// How often the packing node polls for bodies that other nodes have staged. It is not notified of those
-/// bodies.
+/// How often a node polls for bodies that other nodes have staged. It is not notified of those bodies.
 const LOOKED_EVERY: Duration = Duration::from_secs(5);
 /// First delay after a failed packing run. The delay doubles with each failure, and has jitter.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
@@ -43,12 +43,11 @@ impl BodyStore {
     /// Starts the background tasks. Staged bodies are packed as soon as they fill a segment or reach
     /// `max_staged_age`. Garbage is collected at the configured interval. On shutdown, running work is
     /// finished first.
-    pub fn spawn_workers(&self, tasks: &TaskTracker, stop: CancellationToken) {
-        let (leads, follows) = tokio::sync::watch::channel(false);
+    pub fn spawn_workers(&self, sharing: &WorkSharing, tasks: &TaskTracker, stop: CancellationToken) {
+        self.inner.sharing.get_or_init(|| sharing.clone());
         tasks.spawn(self.clone().check_until(stop.clone()));
-        tasks.spawn(self.clone().lead_until(stop.clone(), leads));
-        tasks.spawn(self.clone().pack_until(stop.clone(), follows.clone()));
-        tasks.spawn(self.clone().collect_until(stop, follows));
+        tasks.spawn(self.clone().pack_until(stop.clone(), sharing.shards(Duty::Packing)));
+        tasks.spawn(self.clone().collect_until(stop, sharing.shards(Duty::GarbageCollection)));
     }
 
     /// Repeats the bucket check until it succeeds.
@@ -68,9 +67,8 @@ impl BodyStore {
         }
     }
 
-    /// Returns a handle to the lease for packing and garbage collection. If two nodes held the lease at once,
-    /// the only harm would be duplicated work.
-    fn lease(&self) -> Lease {
+    /// Returns the lease under which earlier releases pack and collect garbage.
+    pub fn former_lease(&self) -> Lease {
         self.lease_of(keys::lease())
     }
 
@@ -80,38 +78,20 @@ impl BodyStore {
         Lease::new(self.inner.db.clone(), key, node_id, single_node)
     }
 
-    /// Acquires and renews the lease.
-    async fn lead_until(self, stop: CancellationToken, is_leaseholder: tokio::sync::watch::Sender<bool>) {
-        let mut lease = self.lease();
-        loop {
-            match lease.acquire(Instant::now).await {
-                Ok(held) => drop(is_leaseholder.send_replace(held)),
-                Err(error) => {
-                    tracing::warn!(%error, "renewing the lease for packing and garbage collection failed")
-                }
-            }
-            if stop.run_until_cancelled(tokio::time::sleep(RENEW_INTERVAL)).await.is_none() {
-                break;
-            }
-        }
-        if let Err(error) = lease.release().await {
-            tracing::warn!(%error, "releasing the lease failed, another node takes it over when it expires");
-        }
-    }
-
-    async fn pack_until(self, stop: CancellationToken, is_leaseholder: tokio::sync::watch::Receiver<bool>) {
+    async fn pack_until(self, stop: CancellationToken, shards: Shards) {
         let mut failed: Option<PackFailure> = None;
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX).with_jitter(0.5);
-        while stop.run_until_cancelled(self.wait_for_next_pack(failed, &is_leaseholder)).await.is_some() {
-            if !*is_leaseholder.borrow() {
-                // Another node holds the lease and does the packing.
+        while stop.run_until_cancelled(self.wait_for_next_pack(failed)).await.is_some() {
+            if shards.owned().is_empty() {
                 failed = None;
                 backoff.reset();
                 continue;
             }
             let known_failures = self.inner.objects.failures();
+            let begun = Instant::now();
             match self.pack_once().await {
                 Ok(packed) => {
+                    shards.caught_up(begun);
                     failed = None;
                     backoff.reset();
                     if packed.bodies > 0 {
@@ -130,35 +110,26 @@ impl BodyStore {
     /// packing run, ignores both conditions and waits until the backoff ends or the object store recovers. If
     /// reads had failed, any answer from the object store counts as recovery. If only writes had failed, a
     /// write must succeed.
-    pub(super) async fn wait_for_next_pack(
-        &self,
-        failed: Option<PackFailure>,
-        is_leaseholder: &tokio::sync::watch::Receiver<bool>,
-    ) {
+    pub(super) async fn wait_for_next_pack(&self, failed: Option<PackFailure>) {
         // The result is ignored: the caller continues after a timeout too.
         let _ = match failed {
             Some(PackFailure { pause, known_failures }) => {
                 tokio::time::timeout(pause, self.inner.objects.is_back_after(known_failures)).await
             }
-            None => {
-                tokio::time::timeout(self.inner.config.max_staged_age, self.segment_staged(is_leaseholder))
-                    .await
-            }
+            None => tokio::time::timeout(self.inner.config.max_staged_age, self.segment_staged()).await,
         };
     }
 
     /// Waits until this node or other nodes have staged enough bodies for a segment.
-    async fn segment_staged(&self, is_leaseholder: &tokio::sync::watch::Receiver<bool>) {
+    async fn segment_staged(&self) {
         let wanted = &self.inner.pack_hint.wanted;
         if self.inner.config.single_node {
             return wanted.notified().await;
         }
-        while tokio::time::timeout(LOOKED_EVERY, wanted.notified()).await.is_err() {
-            let is_enough = match *is_leaseholder.borrow() {
-                true => self.is_enough_staged(),
-                false => continue,
-            };
-            match is_enough.await {
+        loop {
+            // What this node has staged may belong to the shards of others, so it is only a reason to count.
+            let _ = tokio::time::timeout(LOOKED_EVERY, wanted.notified()).await;
+            match self.is_enough_staged().await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(error) => tracing::debug!(%error, "counting staged bodies failed"),
@@ -166,17 +137,14 @@ impl BodyStore {
         }
     }
 
-    async fn collect_until(
-        self,
-        stop: CancellationToken,
-        is_leaseholder: tokio::sync::watch::Receiver<bool>,
-    ) {
+    async fn collect_until(self, stop: CancellationToken, shards: Shards) {
         let interval = self.inner.config.collect_interval;
         while stop.run_until_cancelled(tokio::time::sleep(interval)).await.is_some() {
-            if !*is_leaseholder.borrow() {
+            if shards.owned().is_empty() {
                 continue;
             }
-            match self.run_gc().await {
+            let begun = Instant::now();
+            match self.run_gc().await.inspect(|_| shards.caught_up(begun)) {
                 Ok(collected) if collected != GcTotals::default() => {
                     tracing::debug!(?collected, "garbage collected")
                 }

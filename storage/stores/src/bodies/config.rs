@@ -39,11 +39,10 @@ pub struct BodyStoreConfig {
     /// Longest time from an upload's first octet to the commit of its record. An upload that takes longer is
     /// abandoned, and its commit fails.
     pub upload_timeout: Duration,
-    /// Whether this node is the store's only user, as with the `local` engine. Packing and garbage collection
-    /// then start at once, without waiting for the lease of an earlier process to expire.
+    /// Whether this node is the store's only user, as with the `local` engine.
     pub single_node: bool,
     /// Id of this node. It stays the same across restarts, so that after a crash the node still owns its
-    /// lease for packing and garbage collection. Without an id, the node must wait for that lease to expire.
+    /// leases. Without an id, the node must wait for them to expire.
     pub node_id: Option<u64>,
     /// Id to write to the bucket's ownership marker if the store is new. `None` generates a random id. All
     /// nodes of a cluster must pass the same id.

@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use tokio::time::Instant;
 
 use super::records::object_name::ObjectName;
-use crate::bodies::records::body::SegmentId;
 
 /// Totals of a garbage collection run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -27,7 +26,4 @@ pub struct GcTotals {
 pub(in crate::bodies) struct GcState {
     // When deletion of each abandoned object was last requested, on the monotonic clock.
     pub(super) tidied: HashMap<ObjectName, Instant>,
-    // The stored garbage counter of each segment that needed no action. Such a segment is skipped until its
-    // counter changes.
-    pub(in crate::bodies) segments: HashMap<SegmentId, [u8; 8]>,
 }

@@ -19,6 +19,7 @@ mod named_objects;
 pub mod objects;
 mod pack_trigger;
 mod packing;
+mod pages;
 pub(crate) mod read;
 pub mod records;
 mod recover;

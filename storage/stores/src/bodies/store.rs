@@ -1,11 +1,12 @@
 //! Handle of the body store.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use object_store::ObjectStore;
 use sterna_storage_kv::Database;
+use sterna_storage_kv::shards::{Duty, ShardSet, WorkSharing};
 use sterna_storage_types::{DomainId, Result, Secret};
 use tokio::sync::Semaphore;
 
@@ -40,6 +41,8 @@ pub(super) struct Inner {
     /// Serializes packing: two concurrent runs would do the same work twice.
     pub(super) packing: tokio::sync::Mutex<()>,
     pub(super) collecting: tokio::sync::Mutex<GcState>,
+    /// Set when the background tasks start.
+    pub(super) sharing: OnceLock<WorkSharing>,
 }
 
 impl BodyStore {
@@ -83,6 +86,7 @@ impl BodyStore {
             is_standby_slow: AtomicBool::new(false),
             packing: tokio::sync::Mutex::default(),
             collecting: tokio::sync::Mutex::default(),
+            sharing: OnceLock::new(),
             db,
             config,
         };
@@ -107,6 +111,11 @@ impl BodyStore {
         }
         self.inner.is_checked.store(true, Ordering::Relaxed);
         Ok(report)
+    }
+
+    /// Returns this node's shards of a duty: all of them, unless it runs the background tasks.
+    pub(super) fn owned(&self, duty: Duty) -> ShardSet {
+        self.inner.sharing.get().map_or(ShardSet::ALL, |sharing| sharing.shards(duty).owned())
     }
 
     /// Returns the bucket or folder that holds the objects.

@@ -116,6 +116,11 @@ impl MailStore {
         self.inner.db.command(work)
     }
 
+    /// Returns whether bodies are read over the network.
+    pub fn has_remote_bodies(&self) -> bool {
+        self.inner.bodies.bucket().is_shared()
+    }
+
     /// Returns the number of messages that this process has tried to store, as a measure of its load.
     pub fn messages_stored(&self) -> u64 {
         self.inner.messages_stored.load(Ordering::Relaxed)

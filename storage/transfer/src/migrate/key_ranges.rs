@@ -20,6 +20,7 @@ fn skipped_ranges() -> Vec<KeyRange> {
     // The heartbeats belong to processes that have ended. The queue claims of these processes are copied, and
     // are taken over like the claims of any stopped node.
     let heartbeats = KeyRange::prefix(&[subspace::NODE]);
+    let workers = KeyRange::prefix(&[subspace::WORKER]);
     // The outbox is ordered by versionstamps of the old engine, which mean nothing in the new one. Nothing
     // reads the outbox after a restart.
     let outbox = KeyRange::prefix(&[subspace::OUTBOX]);
@@ -30,7 +31,7 @@ fn skipped_ranges() -> Vec<KeyRange> {
     let marks = KeyRange::prefix(&[subspace::MIGRATION]);
     // The new installation makes backups of its own.
     let backups = KeyRange::prefix(&[subspace::BACKUP]);
-    let mut all = vec![heartbeats, outbox, cluster, clock, marks, backups];
+    let mut all = vec![heartbeats, workers, outbox, cluster, clock, marks, backups];
     all.extend(bodies::not_migrated());
     all.extend(directory::bound_to_engine());
     all

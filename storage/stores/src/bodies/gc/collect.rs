@@ -4,14 +4,13 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::shards::Duty;
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{BodyId, Error, Result};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
 use super::unreferenced::schedule_deletion;
-use crate::bodies::config::BODIES_BATCH;
 use crate::bodies::gc_state::GcTotals;
 use crate::bodies::packing::pack::{BODIES_BATCH_TIME, clear_location};
 use crate::bodies::records::body::{BodyLocation, BodyRecord};
@@ -20,12 +19,12 @@ use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::store::BodyStore;
 
 impl BodyStore {
-    /// Collects garbage once. Concurrent calls run one after another.
+    /// Collects the garbage of this node's shards once. Concurrent calls run one after another.
     pub async fn run_gc(&self) -> Result<GcTotals> {
         let mut memory = self.inner.collecting.lock().await;
         let mut collected = GcTotals::default();
         let unreferenced = self.collect_candidates(&mut collected).await;
-        let rewritten = self.collect_segments(&mut memory, &mut collected).await;
+        let rewritten = self.collect_segments(&mut collected).await;
         // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
         // no writes until something is deleted. For the same reason, the store clock is read from memory:
         // syncing it with the stored time may need a write. The time in memory may lag behind the stored
@@ -42,14 +41,13 @@ impl BodyStore {
     async fn collect_candidates(&self, collected: &mut GcTotals) -> Result<()> {
         let delay = self.inner.config.deletion_delay;
         let mut left = keys::candidates();
-        loop {
-            let page = self.page(&left).await?;
-            let Some((last, _)) = page.last() else { return Ok(()) };
-            left.begin = KeyRange::key(last).end;
+        while !left.is_empty() {
+            let page = self.collected_page(&mut left).await?;
             let mut ids = page.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<Vec<_>>>()?;
             while !ids.is_empty() {
                 let run = self.inner.db.run(async |tx| {
                     let begun = Instant::now();
+tx.read_ahead(|| ids.iter().flat_map(|id| [Read::first(keys::references(*id), 1), keys::body(*id).into()]));
                     let mut removed = 0;
                     let mut count = 0;
                     for id in ids.iter().take_while(|_| begun.elapsed() < BODIES_BATCH_TIME) {
@@ -65,15 +63,11 @@ impl BodyStore {
                 });
                 let (removed, count) = run.await?;
                 collected.bodies += removed;
+                Duty::GarbageCollection.count_done(removed);
                 ids.drain(..count);
             }
         }
-    }
-
-    /// Reads the next page of an index.
-    pub(in crate::bodies) async fn page(&self, range: &KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
-        let options = RangeOptions { limit: Some(BODIES_BATCH), snapshot: true, ..RangeOptions::default() };
-        self.inner.db.begin().range(range.clone(), options).collect().await
+        Ok(())
     }
 }
 

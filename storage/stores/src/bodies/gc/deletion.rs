@@ -1,6 +1,7 @@
 //! Deletes objects from the object store, and stops after several consecutive failures.
 
 use bytes::Bytes;
+use futures::future::join_all;
 use sterna_storage_types::{Result, Timestamp};
 
 use crate::bodies::gc_state::GcTotals;
@@ -10,6 +11,8 @@ use crate::bodies::store::BodyStore;
 
 /// After this many consecutive failures, the remaining deletions wait for the next run.
 const REFUSED_IN_A_ROW: usize = 3;
+/// Objects that a node deletes at the same time. Most of its requests are left to clients.
+const DELETIONS_CONCURRENCY: usize = 16;
 
 /// The deletions of one garbage collection run.
 pub(super) struct DeletionPass<'a> {
@@ -31,6 +34,12 @@ impl<'a> DeletionPass<'a> {
     pub(super) fn is_refused(&self) -> bool {
         self.refused >= REFUSED_IN_A_ROW
     }
+
+    fn record(&mut self, outcome: Result<()>) -> Result<()> {
+        self.refused = if outcome.is_ok() { 0 } else { self.refused + 1 };
+        self.collected.objects += u64::from(outcome.is_ok());
+        outcome
+    }
 }
 
 impl BodyStore {
@@ -40,24 +49,38 @@ impl BodyStore {
         if pass.is_refused() {
             return Ok(false);
         }
-        let deleted = async {
-            let key = keys::multipart(name);
-            let upload = self.inner.db.begin().get_snapshot(&key).await?;
-            if let Some(id) = &upload {
-                self.inner.objects.abort_parts(name, id).await?;
+        pass.record(self.delete_object(name).await).map(|()| true)
+    }
+
+    /// Deletes objects, several at a time once that has worked. Returns whether each of them was deleted.
+    pub(super) async fn delete_all(&self, names: &[ObjectName], pass: &mut DeletionPass<'_>) -> Vec<bool> {
+        let mut deleted = Vec::with_capacity(names.len());
+        while deleted.len() < names.len() && !pass.is_refused() {
+            let at_once = if deleted.last() == Some(&true) { DELETIONS_CONCURRENCY } else { 1 };
+            let next = &names[deleted.len()..names.len().min(deleted.len() + at_once)];
+            for (name, outcome) in
+                next.iter().zip(join_all(next.iter().map(|name| self.delete_object(*name))).await)
+            {
+                if let Err(error) = &outcome {
+                    tracing::warn!(object = %name.path(), %error, "deleting an unreferenced object failed, will be retried");
+                }
+                deleted.push(pass.record(outcome).is_ok());
             }
-            self.inner.objects.delete(name).await?;
-            // `abort_parts` ignores permission errors. The upload id is therefore kept until the deletion has
-            // succeeded, which shows that the credentials work. Otherwise the parts could leak.
-            if upload.is_some() { self.forget_upload(key).await } else { Ok(()) }
-        };
-        if let Err(error) = deleted.await {
-            pass.refused += 1;
-            return Err(error);
         }
-        pass.refused = 0;
-        pass.collected.objects += 1;
-        Ok(true)
+        deleted.resize(names.len(), false);
+        deleted
+    }
+
+    async fn delete_object(&self, name: ObjectName) -> Result<()> {
+        let key = keys::multipart(name);
+        let upload = self.inner.db.begin().get_snapshot(&key).await?;
+        if let Some(id) = &upload {
+            self.inner.objects.abort_parts(name, id).await?;
+        }
+        self.inner.objects.delete(name).await?;
+        // `abort_parts` ignores permission errors. The upload id is therefore kept until the deletion has
+        // succeeded, which shows that the credentials work. Otherwise the parts could leak.
+        if upload.is_some() { self.forget_upload(key).await } else { Ok(()) }
     }
 
     async fn forget_upload(&self, key: Bytes) -> Result<()> {

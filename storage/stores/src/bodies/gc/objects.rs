@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::{KeyRange, Transaction};
+use sterna_storage_kv::Transaction;
 use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 
@@ -30,10 +30,8 @@ impl BodyStore {
     ) -> Result<()> {
         let mut left = ObjectName::keys();
         let mut tidied = HashMap::new();
-        loop {
-            let page = self.page(&left).await?;
-            let Some((last, _)) = page.last() else { break };
-            left.begin = KeyRange::key(last).end;
+        while !left.is_empty() {
+            let page = self.collected_page(&mut left).await?;
             let pending: Vec<_> = page.iter().filter_map(unsettled).collect();
             for (name, upload) in pending.iter().copied() {
                 let last = memory.tidied.get(&name).copied();

@@ -1,21 +1,26 @@
 //! Garbage collection of segments: schedules segments without live bodies for deletion, and repacks segments
 //! in which less than half of the data is live.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use futures::{StreamExt, stream};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{BodyId, Error, Result};
 use tokio::time::Instant;
 
 use super::unreferenced::schedule_deletion;
 use crate::bodies::config::BODIES_BATCH;
-use crate::bodies::gc_state::{GcState, GcTotals};
-use crate::bodies::packing::pack::{BODIES_BATCH_TIME, PackableBody, PackedFrom, SegmentDraft, owners};
+use crate::bodies::gc_state::GcTotals;
+use crate::bodies::packing::pack::{
+    BODIES_BATCH_TIME, PackableBody, PackedFrom, SegmentDraft, owners, read_owners_ahead,
+};
 use crate::bodies::records::body::{BodyLocation, BodyRecord, SegmentId, SegmentRecord};
 use crate::bodies::records::keys;
 use crate::bodies::records::object_name::ObjectName;
 use crate::bodies::store::BodyStore;
+
+/// Segments whose live data is measured at the same time.
+const LOOKS_CONCURRENCY: usize = 8;
 
 /// What to do with a segment.
 enum SegmentLiveness {
@@ -29,27 +34,19 @@ enum SegmentLiveness {
 
 impl BodyStore {
     /// Checks all segments that have lost bodies since the last run.
-    pub(in crate::bodies) async fn collect_segments(
-        &self,
-        memory: &mut GcState,
-        collected: &mut GcTotals,
-    ) -> Result<()> {
+    pub(in crate::bodies) async fn collect_segments(&self, collected: &mut GcTotals) -> Result<()> {
         let mut left = keys::all_waste();
         let mut sparse = Vec::new();
-        let mut known = HashMap::new();
+
         let mut draft = SegmentDraft::new();
-        loop {
-            let page = self.page(&left).await?;
-            let Some((last, _)) = page.last() else { break };
-            left.begin = KeyRange::key(last).end;
-            for (key, waste) in page {
-                let segment = keys::read_segment_id(&key)?;
-                let waste: [u8; 8] = waste[..].try_into().unwrap_or_default();
-                if memory.segments.get(&segment) == Some(&waste) {
-                    known.insert(segment, waste);
-                    continue;
-                }
-                let look = match self.look(segment).await {
+        while !left.is_empty() {
+            let page = self.collected_page(&mut left).await?;
+            let segments =
+                page.iter().map(|(key, _)| keys::read_segment_id(key)).collect::<Result<Vec<_>>>()?;
+            let looks: Vec<_> = segments.iter().map(|segment| self.look(*segment)).collect();
+            let looks: Vec<_> = stream::iter(looks).buffered(LOOKS_CONCURRENCY).collect().await;
+            for (segment, look) in segments.into_iter().zip(looks) {
+                let look = match look {
                     Err(error @ Error::Corrupt(_)) => {
                         tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "corrupt segment skipped by garbage collection");
                         continue;
@@ -57,9 +54,7 @@ impl BodyStore {
                     look => look?,
                 };
                 match look {
-                    SegmentLiveness::Nothing => {
-                        known.insert(segment, waste);
-                    }
+                    SegmentLiveness::Nothing => {}
                     SegmentLiveness::PendingDeletion => collected.pending_deletion += 1,
                     // Repacking is skipped while the object store is unavailable: each run would read the
                     // bodies again, but could not write them.
@@ -74,8 +69,7 @@ impl BodyStore {
                 }
             }
         }
-        // Replacing the map drops the entries of segments that no longer exist.
-        memory.segments = known;
+
         self.write_segment(draft).await?;
         for segment in sparse {
             collected.rewritten += 1;
@@ -102,6 +96,8 @@ impl BodyStore {
         for ids in bodies.chunks(BODIES_BATCH) {
             let mut tx = self.inner.db.begin();
             let mut begun = Instant::now();
+            Self::read_records_ahead(&mut tx, ids.iter().copied());
+            read_owners_ahead(&mut tx, ids);
             let mut living = Vec::with_capacity(ids.len());
             for id in ids {
                 if begun.elapsed() >= BODIES_BATCH_TIME {
@@ -150,6 +146,7 @@ impl BodyStore {
 }
 
 async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Result<SegmentLiveness> {
+    tx.read_ahead(|| [ObjectName::Segment(segment).key().into(), Read::range(keys::segment_bodies(segment))]);
     let Some(value) = tx.get(&keys::segment(segment)).await? else {
         tx.clear(keys::garbage_octets(segment));
         return Ok(SegmentLiveness::Nothing);
@@ -178,6 +175,8 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
     Ok(if live_octets * 2 < record.body_octets {
         SegmentLiveness::Sparse(bodies)
     } else {
+        // The next deletion of a body lists the segment again.
+        tx.clear(keys::garbage_octets(segment));
         SegmentLiveness::Nothing
     })
 }

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{Result, Timestamp};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
@@ -51,23 +51,23 @@ impl BodyStore {
     pub(super) async fn delete_unreferenced(&self, pass: &mut DeletionPass<'_>) -> Result<()> {
         let begun = Instant::now();
         let mut left = keys::unreferenced_until(pass.now.minus(self.inner.config.deletion_delay));
-        while !pass.is_refused() && begun.elapsed() < LONGEST_RUN {
-            let page = self.page(&left).await?;
-            let Some((last, _)) = page.last() else { break };
-            left.begin = KeyRange::key(last).end;
-            let mut deleted = Vec::with_capacity(page.len());
-            for (key, _) in page {
-                let gone = async {
-                    let (_, name) = keys::read_unreferenced_since(&key)?;
-                    Ok::<_, Error>(self.delete(name, pass).await?.then(|| keys::unreferenced(name)))
-                };
-                match gone.await {
-                    Ok(name) => deleted.extend(name.map(|name| [key, name])),
+        while !left.is_empty() && !pass.is_refused() && begun.elapsed() < LONGEST_RUN {
+            let mut names = Vec::new();
+            let mut entries = Vec::new();
+            for (key, _) in self.collected_page(&mut left).await? {
+                match keys::read_unreferenced_since(&key) {
+                    Ok((_, name)) => {
+                        names.push(name);
+                        entries.push([key, keys::unreferenced(name)]);
+                    }
                     Err(error) => {
-                        tracing::warn!(key = %key.escape_ascii(), %error, "deleting an unreferenced object failed, will be retried");
+                        tracing::warn!(key = %key.escape_ascii(), %error, "corrupt key of an object skipped")
                     }
                 }
             }
+            let outcomes = entries.into_iter().zip(self.delete_all(&names, pass).await);
+            let deleted: Vec<_> =
+                outcomes.filter_map(|(keys, is_deleted)| is_deleted.then_some(keys)).collect();
             let run = self.inner.db.run(async |tx| {
                 deleted.iter().flatten().for_each(|key| tx.clear(key.clone()));
                 Ok(())

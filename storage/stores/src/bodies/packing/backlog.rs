@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_kv::shards::Duty;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Error, Result};
 
-use super::pack::{PackableBody, owners};
-use crate::bodies::config::BODIES_BATCH;
+use super::pack::{PackableBody, owners, read_owners_ahead};
 use crate::bodies::records::body::BodyLocation;
 use crate::bodies::records::keys;
 use crate::bodies::records::segment_format::BODY_OWNERS_LISTED;
@@ -39,45 +39,44 @@ impl BodyStore {
         }
     }
 
-    /// Returns whether all nodes together have staged enough octets for a segment.
+    /// Returns whether this node's shards have enough staged octets for a segment.
     pub(in crate::bodies) async fn is_enough_staged(&self) -> Result<bool> {
         self.is_staged(self.inner.config.segment_octets as u64).await
     }
 
-    /// Returns whether at least `wanted` octets are staged. Stops reading once that many are counted.
+    /// Returns whether at least `wanted` octets are staged in this node's shards.
     pub(in crate::bodies) async fn is_staged(&self, wanted: u64) -> Result<bool> {
-        let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let mut tx = self.inner.db.begin();
-        let mut octets = 0u64;
-        let mut staged = tx.range(keys::all_staged(), options);
-        while let Some((_, value)) = staged.next().await? {
-            octets += keys::staged_octets(&value);
-            if octets >= wanted {
-                return Ok(true);
-            }
+        let mut left = keys::all_staged();
+        let mut octets = 0;
+        while octets < wanted && !left.is_empty() {
+            let page = self.own_staged(&mut left).await?;
+            octets += page.iter().map(|(_, value)| keys::staged_octets(value)).sum::<u64>();
         }
-        Ok(false)
+        Ok(octets >= wanted)
     }
 
-    /// Reads enough staged bodies for the next segment, in key order and several at a time. Advances the
-    /// start of the range `left` past these bodies.
+    async fn own_staged(&self, left: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
+        self.own_page(left, Duty::Packing, keys::staged_shard).await
+    }
+
+    /// Reads enough staged bodies for the next segment, several at a time. Advances the start of the range
+    /// `left` past these bodies. Those of a mailbox follow each other, so that one request can read them.
     pub(in crate::bodies) async fn staged_page(&self, left: &mut KeyRange) -> Result<Vec<PackableBody>> {
-        let options = RangeOptions { limit: Some(BODIES_BATCH), snapshot: true, ..RangeOptions::default() };
-        let mut staged = self.inner.db.begin().range(left.clone(), options).collect().await?;
-        let seen = staged.len();
+        let mut staged = self.own_staged(left).await?;
         let begun = self.begun_within_a_segment(&staged);
+        if let Some((next, _)) = staged.get(begun) {
+            left.begin = next.clone();
+        }
         staged.truncate(begun);
-        left.begin = match staged.last() {
-            Some((last, _)) if begun < seen || seen == BODIES_BATCH => KeyRange::key(last).end,
-            _ => left.end.clone(),
-        };
         let ids: Vec<BodyId> =
             staged.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<_>>()?;
         let each = ids.len().div_ceil(PACKED_CONCURRENCY).max(1);
         let reads: Vec<_> = ids.chunks(each).map(|ids| self.find_staged(ids)).collect();
         let found: Vec<Vec<PackableBody>> =
             stream::iter(reads).buffered(PACKED_CONCURRENCY).try_collect().await?;
-        Ok(found.into_iter().flatten().collect())
+        let mut found: Vec<_> = found.into_iter().flatten().collect();
+        found.sort_by_key(|body| body.owners.iter().find_map(|owner| owner.mailbox()));
+        Ok(found)
     }
 
     /// Returns how many of these staged bodies fill a segment, according to the sizes in the index of staged
@@ -92,11 +91,15 @@ impl BodyStore {
         begun.count()
     }
 
-    /// Reads these bodies one after another, in one transaction.
+    /// Reads these bodies in one transaction.
     async fn find_staged(&self, ids: &[BodyId]) -> Result<Vec<PackableBody>> {
         let mut tx = self.inner.db.begin();
         let mut found = Vec::with_capacity(ids.len());
+        Self::read_records_ahead(&mut tx, ids.iter().copied());
         let references = few_references(&mut tx, ids).await?;
+        if references.is_none() {
+            read_owners_ahead(&mut tx, ids);
+        }
         for id in ids {
             match self.found(&mut tx, *id, references.as_deref()).await {
                 // A corrupt body stays staged, and `verify` reports it. The other bodies are packed.

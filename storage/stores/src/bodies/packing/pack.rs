@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::shards::Duty;
+use sterna_storage_kv::{Read, Transaction};
 use sterna_storage_types::{BodyId, DomainId, Error, Result};
 use tokio::time::Instant;
 
@@ -96,7 +97,9 @@ pub(in crate::bodies) struct PackableBody {
 }
 
 impl BodyStore {
-    /// Packs all staged bodies. Concurrent calls run one after another. A long body that cannot be uploaded
+    /// Packs the staged bodies of this node's shards. Concurrent calls run one after another.
+    ///
+    /// A long body that cannot be uploaded
     /// stays staged. The run continues with the other bodies, and returns the first such error at the end.
     /// Any other error ends the run at once, and the remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
@@ -279,6 +282,7 @@ impl BodyStore {
                     Ok((pointed, count))
                 })
                 .await?;
+            Duty::Packing.count_done(pointed.bodies);
             packed.add(pointed);
             switched += count;
         }
@@ -299,6 +303,11 @@ pub(in crate::bodies) async fn owners(tx: &mut Transaction, id: BodyId) -> Resul
     owners_of(tx, id, Some(BODY_OWNERS_LISTED)).await
 }
 
+/// Announces the reads of [`owners`].
+pub(in crate::bodies) fn read_owners_ahead(tx: &mut Transaction, ids: &[BodyId]) {
+    tx.read_ahead(|| ids.iter().map(|id| Read::first(keys::references(*id), BODY_OWNERS_LISTED)));
+}
+
 /// Takes one batch of bodies from the start of `entries`, and changes their records to point to the segment.
 /// Skips any body that is no longer at the location from which it was read. Returns the totals and the number
 /// of entries processed.
@@ -309,6 +318,7 @@ async fn point_batch(
     sources: &[PackedFrom],
 ) -> Result<(PackTotals, usize)> {
     let begun = Instant::now();
+    BodyStore::read_records_ahead(tx, entries.iter().take(BODIES_BATCH).map(|entry| entry.id));
     // If packing took too long, the upload was abandoned and its object may already be deleted.
     if !is_uploading(tx, ObjectName::Segment(segment)).await? {
         return Err(Error::Unavailable("packing took too long, and its segment was abandoned".into()));

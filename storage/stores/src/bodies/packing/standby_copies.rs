@@ -25,7 +25,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(10);
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 /// A standby counts as gone once its last announcement is this old.
 const SILENT_AFTER: Duration = Duration::from_secs(20);
-/// If the staged bodies would fill at least this many segments, packing does not wait for standbys. This
+/// If the staged bodies of a node's shards would fill this many segments, it does not wait for standbys. This
 /// limits the growth of the metadata.
 const MOST_WAITING_SEGMENTS: u64 = 8;
 /// Longest wait for a segment of repacked bodies. After it the bodies stay in their former segments.

@@ -54,6 +54,16 @@ pub enum Owner {
 }
 
 impl Owner {
+    /// Returns the mailbox that the owner belongs to.
+    pub(crate) fn mailbox(self) -> Option<MailboxKey> {
+        match self {
+            Self::Message { mailbox, .. }
+            | Self::Expunged { mailbox, .. }
+            | Self::SearchIndex { mailbox, .. } => Some(mailbox),
+            Self::Queue(_) => None,
+        }
+    }
+
     pub(super) const MESSAGE: u8 = 1;
     const EXPUNGED: u8 = 2;
     const QUEUE: u8 = 3;

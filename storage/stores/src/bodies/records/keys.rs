@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::shards::Shard;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{AccountId, BodyId, DomainId, Result, Timestamp};
 
@@ -83,7 +84,8 @@ pub(crate) fn pieces(id: BodyId) -> KeyRange {
     KeyRange::prefix(&own(PIECE).fixed(&id.0).finish())
 }
 
-/// `b s body`: the body is staged and not yet packed. The value is the number of its sealed octets.
+/// `b s body`: the body is staged and not yet packed. The value is the number of its sealed octets, followed
+/// by the shard of its account if it has one.
 pub(crate) fn staged(id: BodyId) -> Bytes {
     own(STAGED).fixed(&id.0).finish()
 }
@@ -91,6 +93,17 @@ pub(crate) fn staged(id: BodyId) -> Bytes {
 /// Decodes the value of a `b s` key.
 pub(crate) fn staged_octets(value: &[u8]) -> u64 {
     value.first_chunk().map_or(0, |octets| u64::from_be_bytes(*octets))
+}
+
+/// Encodes the value of a `b s` key.
+pub(crate) fn staged_value(octets: u64, owner: Owner) -> Vec<u8> {
+    let shard = owner.mailbox().map(|mailbox| Shard::of_account(mailbox.account).0);
+    octets.to_be_bytes().into_iter().chain(shard).collect()
+}
+
+/// Returns the shard of a `b s` key.
+pub(crate) fn staged_shard(key: &[u8], value: &[u8]) -> Shard {
+    value.get(size_of::<u64>()).map_or_else(|| Shard::of_id(key), |shard| Shard(*shard))
 }
 
 pub(crate) fn all_staged() -> KeyRange {
@@ -182,8 +195,7 @@ fn index_millis(time: Timestamp) -> u64 {
     time.as_millis().max(0) as u64
 }
 
-/// `b w segment`: octets of deleted bodies in a segment. A change prompts garbage collection to check the
-/// segment.
+/// `b w segment`: octets of bodies that were deleted from a segment since garbage collection has checked it.
 pub(crate) fn garbage_octets(segment: SegmentId) -> Bytes {
     own(WASTE).fixed(&segment.0).finish()
 }
@@ -197,7 +209,7 @@ pub(crate) fn read_segment_id(key: &[u8]) -> Result<SegmentId> {
     read_body_id(key).map(|id| SegmentId(id.0))
 }
 
-/// `b h`: lease of the node that packs and collects garbage.
+/// `b h`: lease under which earlier releases pack and collect garbage.
 pub(crate) fn lease() -> Bytes {
     own(LEASE).finish()
 }

@@ -8,10 +8,10 @@ use bytes::Bytes;
 use futures::{TryStreamExt, poll};
 use parking_lot::Mutex;
 use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
+use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::{BodyId, Error};
-use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::bodies::background::PackFailure;
@@ -34,7 +34,7 @@ async fn workers_pack_and_delete_automatically() {
     let fixture = Fixture::with(config).await;
     let tasks = tokio_util::task::TaskTracker::new();
     let stop = tokio_util::sync::CancellationToken::new();
-    fixture.bodies.spawn_workers(&tasks, stop.clone());
+    fixture.bodies.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tasks, stop.clone());
     let id = fixture.put(&noise(1, 60_000), owner(1)).await;
     let until = async |files: usize| {
         let reached = async {
@@ -73,7 +73,7 @@ async fn packer_counts_bodies_staged_by_other_nodes() {
 #[tokio::test]
 async fn packing_resumes_when_bucket_answers_again() {
     let (fixture, switch) = Fixture::with_faults(BodyStoreConfig { cache_octets: 0, ..config() }).await;
-    let (bodies, (_leads, follows)) = (&fixture.bodies, watch::channel(true));
+    let bodies = &fixture.bodies;
     let packed = fixture.put(b"packed", owner(1)).await;
     bodies.pack_once().await.expect("packs");
     fixture.put(b"staged", owner(2)).await;
@@ -89,7 +89,7 @@ async fn packing_resumes_when_bucket_answers_again() {
     let read = async || read_whole(&bodies.open_body(packed).await?).await;
 
     is_away(true, false);
-    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(fail().await), &follows));
+    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(fail().await)));
     read().await.expect("reads");
     assert!(poll!(&mut pause).is_pending(), "the bucket still rejects writes");
     is_away(false, false);
@@ -100,16 +100,16 @@ async fn packing_resumes_when_bucket_answers_again() {
     is_away(true, true);
     let failed = fail().await;
     read().await.expect_err("the bucket does not respond");
-    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed), &follows));
+    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed)));
     assert!(poll!(&mut pause).is_pending(), "the bucket does not respond");
     is_away(false, false);
     read().await.expect("reads");
     assert!(poll!(&mut pause).is_ready(), "another request was answered");
-    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed), &follows));
+    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed)));
     assert!(poll!(&mut pause).is_ready(), "a request was answered before the pause began");
 
     let failed = PackFailure { known_failures: bodies.inner.objects.failures(), ..failed };
-    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed), &follows));
+    let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed)));
     read().await.expect("reads");
     assert!(poll!(&mut pause).is_pending(), "the failure was not caused by the object store");
 }

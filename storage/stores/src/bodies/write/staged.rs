@@ -65,7 +65,7 @@ impl StagedBody {
             tx.set(keys::piece(self.id, number), piece.clone());
         }
         if let Some(octets) = self.unpacked_octets {
-            tx.set(keys::staged(self.id), octets.to_be_bytes().to_vec());
+            tx.set(keys::staged(self.id), keys::staged_value(octets, owner));
             self.bodies.inner.pack_hint.staged(octets);
         }
         Ok(())

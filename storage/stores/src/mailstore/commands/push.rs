@@ -1,5 +1,5 @@
-//! Push subscriptions: one record per account, and an index of the accounts that have subscriptions. The node
-//! that holds the push lease watches the indexed accounts.
+//! Push subscriptions: one record per account, and an index of the accounts that have subscriptions. Each node
+//! watches the indexed accounts of its shards.
 
 use bytes::Bytes;
 use futures::future::select_all;
@@ -141,8 +141,8 @@ impl MailStore {
         Ok(Box::pin(async move { select_all(watches).await.0 }))
     }
 
-    /// Returns the lease of the node that sends notifications.
-    pub fn push_lease(&self) -> Lease {
+    /// Returns the lease under which earlier releases send notifications.
+    pub fn former_push_lease(&self) -> Lease {
         Lease::new(self.inner.db.clone(), key(LEASE).finish(), None, self.inner.config.single_node)
     }
 }

@@ -2,12 +2,14 @@
 //! renumber mailboxes, and roll back abandoned bulk inserts. Each transaction is limited in size. A task's
 //! key is removed last, so that another worker can continue after a crash.
 
-use bytes::Bytes;
+use std::collections::BTreeMap;
+
 use futures::{StreamExt as _, stream};
-use rand::seq::SliceRandom as _;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::shards::{Duty, Shard, Shards, WorkSharing};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{MailboxKey, ModSeq, Result, Timestamp};
+use sterna_storage_types::{Error, MailboxKey, ModSeq, Result, Timestamp};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -16,35 +18,44 @@ use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::views::load::CHANGE_LOG_COMMITS;
 use crate::mailstore::{MailStore, keys};
 
-/// Maximum mailboxes in which a node purges expunged messages at the same time. All purges of one day become
+/// Maximum accounts in which a node purges expunged messages at the same time. All purges of one day become
 /// due at the same midnight.
 const PURGES_CONCURRENCY: usize = 8;
+/// Maximum accounts whose other tasks a node runs at the same time. A task may load a whole mailbox.
+const TASKS_CONCURRENCY: usize = 3;
 /// Maximum deferred tasks that a worker reads at once.
 pub(super) const DEFERRED_ITEMS: usize = 256;
 
-/// Tasks that one worker runs.
-#[derive(Debug, Clone, Copy)]
-enum Kinds {
-    Purges,
-    Others,
+/// Result of going through a list of tasks.
+#[derive(Default)]
+struct TaskCounts {
+    done: usize,
+    failed: usize,
 }
 
 impl MailStore {
     /// Starts the background workers, which end soon after `stop` is cancelled. All purges of a day become
     /// due at midnight. Purges therefore have a separate worker, so that they do not delay other work.
-    pub fn spawn_workers(&self, tasks: &TaskTracker, stop: CancellationToken) {
-        tasks.spawn(self.clone().work_until(stop.clone(), Kinds::Purges));
-        tasks.spawn(self.clone().work_until(stop, Kinds::Others));
+    pub fn spawn_workers(&self, sharing: &WorkSharing, tasks: &TaskTracker, stop: CancellationToken) {
+        for duty in [Duty::Purges, Duty::MailboxTasks] {
+            tasks.spawn(self.clone().work_until(stop.clone(), duty, sharing.shards(duty)));
+        }
     }
 
-    async fn work_until(self, stop: CancellationToken, kinds: Kinds) {
+    async fn work_until(self, stop: CancellationToken, duty: Duty, shards: Shards) {
         while stop.run_until_cancelled(tokio::time::sleep(self.inner.config.task_interval)).await.is_some() {
             let work = async {
+                let begun = Instant::now();
                 let now = self.inner.db.now().await?;
-                match kinds {
-                    Kinds::Purges => self.run_due_purges(now).await,
-                    Kinds::Others => self.run_other_tasks(now).await,
+                let counts = match duty {
+                    Duty::Purges => self.run_due_purges(now, &shards).await?,
+                    _ => self.run_other_tasks(now, &shards).await?,
+                };
+                duty.count_done(counts.done as u64);
+                if counts.failed == 0 {
+                    shards.caught_up(begun);
                 }
+                Ok::<_, Error>(())
             };
             if let Some(Err(error)) = stop.run_until_cancelled(work).await {
                 tracing::warn!(%error, "cannot run deferred mail store tasks, will retry");
@@ -55,22 +66,25 @@ impl MailStore {
     /// Runs all tasks that are due at `now` on the store clock, and returns how many were completed. A task
     /// that fails is retried in the next run and does not hold up the others.
     pub async fn run_due_tasks(&self, now: Timestamp) -> Result<usize> {
-        Ok(self.run_due_purges(now).await? + self.run_other_tasks(now).await?)
+        let all = WorkSharing::alone(&Duty::ALL).shards(Duty::Purges);
+        Ok(self.run_due_purges(now, &all).await?.done + self.run_other_tasks(now, &all).await?.done)
     }
 
-    async fn run_due_purges(&self, now: Timestamp) -> Result<usize> {
+    async fn run_due_purges(&self, now: Timestamp, shards: &Shards) -> Result<TaskCounts> {
         // Purge only days that ended before the cutoff, so that one run can delete all messages expunged on
         // such a day and need not read them again.
         let due = DeferredTask::due_purges(self.cutoff(now).day().saturating_sub(1));
-        self.work_through(due, now, PURGES_CONCURRENCY).await
+        self.work_through(due, now, shards, PURGES_CONCURRENCY).await
     }
 
-    async fn run_other_tasks(&self, now: Timestamp) -> Result<usize> {
+    async fn run_other_tasks(&self, now: Timestamp, shards: &Shards) -> Result<TaskCounts> {
         self.inner.views.trim();
-        if let Err(error) = self.delete_unread_outbox().await {
+        if shards.owned().contains(Shard::of_job("outbox"))
+            && let Err(error) = self.delete_unread_outbox().await
+        {
             tracing::warn!(%error, "cannot trim the outbox, will retry");
         }
-        self.work_through(DeferredTask::others(), now, 1).await
+        self.work_through(DeferredTask::others(), now, shards, TASKS_CONCURRENCY).await
     }
 
     // Messages expunged before this time are no longer retained.
@@ -79,40 +93,61 @@ impl MailStore {
         Timestamp::from_millis(now.as_millis().saturating_sub(window))
     }
 
-    async fn work_through(&self, mut range: KeyRange, now: Timestamp, concurrency: usize) -> Result<usize> {
-        let mut done = 0;
+    async fn work_through(
+        &self,
+        mut range: KeyRange,
+        now: Timestamp,
+        shards: &Shards,
+        concurrency: usize,
+    ) -> Result<TaskCounts> {
+        let mut counts = TaskCounts::default();
         loop {
-            let mut items =
-                self.inner.db.begin().range(range.clone(), step(DEFERRED_ITEMS)).collect().await?;
-            let last = items.last().filter(|_| items.len() == DEFERRED_ITEMS).map(|(key, _)| key.clone());
-            if concurrency > 1 {
-                // Shuffle, because other nodes work through the same list at the same time.
-                items.shuffle(&mut rand::rng());
+            let items = self.inner.db.begin().range(range.clone(), step(DEFERRED_ITEMS)).collect().await?;
+            let mut by_account: BTreeMap<_, Vec<_>> = BTreeMap::new();
+            for (key, _) in &items {
+                match DeferredTask::decode(key) {
+                    // The process that began a bulk insert is the first to know that it was abandoned.
+                    Ok(task)
+                        if shards.owned().has_account(task.account())
+                            || matches!(task, DeferredTask::Block { .. }) =>
+                    {
+                        by_account.entry(task.account()).or_default().push(task)
+                    }
+                    Ok(_) => {}
+                    Err(error) => tracing::warn!(%error, ?key, "deferred task failed"),
+                }
             }
-            let works: Vec<_> = items.into_iter().map(|(key, _)| self.work_on_item(key, now)).collect();
+            let works: Vec<_> =
+                by_account.into_values().map(|tasks| self.work_in_order(tasks, now)).collect();
             let mut works = stream::iter(works).buffer_unordered(concurrency);
-            while let Some(is_done) = works.next().await {
-                done += usize::from(is_done);
+            while let Some(of_account) = works.next().await {
+                counts.done += of_account.done;
+                counts.failed += of_account.failed;
             }
-            match last {
-                Some(last) => range.begin = KeyRange::key(&last).end,
-                None => return Ok(done),
+            match items.last().filter(|_| items.len() == DEFERRED_ITEMS) {
+                Some((last, _)) => range.begin = KeyRange::key(last).end,
+                None => return Ok(counts),
             }
         }
     }
 
-    /// Runs a task, unless another node has completed it in the meantime. Returns whether this call completed
-    /// the task.
-    async fn work_on_item(&self, key: Bytes, now: Timestamp) -> bool {
-        let done = async {
-            let work = DeferredTask::decode(&key)?;
-            let is_left = self.inner.db.begin().get_snapshot(&key).await?.is_some();
-            if is_left { self.work_on(work, now).await } else { Ok(false) }
-        };
-        done.await.unwrap_or_else(|error| {
-            tracing::warn!(%error, task = ?DeferredTask::decode(&key), "deferred task failed");
-            false
-        })
+    /// Runs tasks, except those that another node has completed in the meantime.
+    async fn work_in_order(&self, tasks: Vec<DeferredTask>, now: Timestamp) -> TaskCounts {
+        let mut counts = TaskCounts::default();
+        for task in tasks {
+            let work = async {
+                let is_left = self.inner.db.begin().get_snapshot(&task.key()).await?.is_some();
+                if is_left { self.work_on(task, now).await } else { Ok(false) }
+            };
+            match work.await {
+                Ok(is_done) => counts.done += usize::from(is_done),
+                Err(error) => {
+                    counts.failed += 1;
+                    tracing::warn!(%error, ?task, "deferred task failed");
+                }
+            }
+        }
+        counts
     }
 
     async fn work_on(&self, work: DeferredTask, now: Timestamp) -> Result<bool> {

@@ -52,6 +52,19 @@ impl DeferredTask {
         }
     }
 
+    /// Returns the account that the task concerns.
+    pub(in crate::mailstore) fn account(self) -> AccountId {
+        match self {
+            Self::Erase { account } => account,
+            Self::Purge { mailbox, .. }
+            | Self::Drain { mailbox }
+            | Self::Block { mailbox }
+            | Self::Trim { mailbox }
+            | Self::Outline { mailbox }
+            | Self::Renumber { mailbox } => mailbox.account,
+        }
+    }
+
     /// Returns the keys of the purge tasks for messages that were expunged on or before `day`.
     pub(in crate::mailstore) fn due_purges(day: u32) -> KeyRange {
         let purge = KeyWriter::new(subspace::WORK).u8(PURGE);

@@ -164,7 +164,7 @@ pub(in crate::mailstore) fn scheduled() -> Bytes {
     of_kind(SCHEDULED).finish()
 }
 
-/// `x l`: lease of the node that writes the index.
+/// `x l`: lease under which earlier releases write the index.
 pub(in crate::mailstore) fn lease() -> Bytes {
     of_kind(LEASE).finish()
 }

@@ -80,8 +80,8 @@ pub(in crate::mailstore) async fn schedule_after_purge(
 }
 
 impl MailStore {
-    /// Returns a handle to the lease of the node that writes the search index.
-    pub fn index_lease(&self) -> Lease {
+    /// Returns the lease under which earlier releases write the search index.
+    pub fn former_index_lease(&self) -> Lease {
         self.inner.bodies.lease_of(records::lease())
     }
 

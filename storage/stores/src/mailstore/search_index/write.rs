@@ -68,7 +68,7 @@ impl IndexPartWriter {
         self.table.messages()
     }
 
-    /// Commits the part as the index of `uids`, in place of the `replaced` parts. Fails with `Invalid` if
+    /// Commits the part as the index of `uids`, in place of the `replaced` parts. Fails with `Changed` if
     /// another node has changed the mailbox's index meanwhile, and with `NotFound` if the mailbox was
     /// deleted.
     pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
@@ -120,7 +120,7 @@ impl IndexPartWriter {
 }
 
 fn changed() -> Error {
-    Error::Invalid("another node has changed the search index of the mailbox".into())
+    Error::Changed("another node has changed the search index of the mailbox".into())
 }
 
 /// Fails with `NotFound` if the mailbox or its account was deleted. A deletion between this check and the

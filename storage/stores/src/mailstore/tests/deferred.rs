@@ -1,6 +1,7 @@
 //! Deferred tasks.
 
 use sterna_storage_kv::record::Record as _;
+use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{CLEAR_RANGE_KEYS, KeyRange, RangeOptions};
 use sterna_storage_types::{Error, ModSeq};
@@ -194,7 +195,7 @@ async fn purges_do_not_delay_other_tasks() {
     fixture.db.run(fill).await.expect("fills");
     let tasks = tokio_util::task::TaskTracker::new();
     let stop = tokio_util::sync::CancellationToken::new();
-    fixture.store.spawn_workers(&tasks, stop.clone());
+    fixture.store.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tasks, stop.clone());
     while fixture.db.begin().get(&trim).await.expect("reads").is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }

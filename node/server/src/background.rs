@@ -1,0 +1,33 @@
+//! The background work that a node takes part in.
+
+use sterna_node_cluster::stores::Stores;
+use sterna_node_config::{Config, MetadataEngine};
+use sterna_storage_kv::Lease;
+use sterna_storage_kv::shards::{Duty, WorkSharing};
+
+use crate::context::NodeContext;
+
+/// Returns this node's share. A node in a backup region has none, because it is far from the stores.
+pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> WorkSharing {
+    let takes_part = |duty: &Duty| match duty {
+        _ if is_backup => false,
+        Duty::Indexing => config.search.index,
+        Duty::Push => context.push.is_some(),
+        _ => true,
+    };
+    let duties: Vec<_> = Duty::ALL.into_iter().filter(takes_part).collect();
+    if config.metadata.engine == MetadataEngine::Local {
+        return WorkSharing::alone(&duties);
+    }
+    let node_id = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
+    WorkSharing::among_nodes(context.stores.mail_db.clone(), node_id, &duties)
+}
+
+/// Returns the leases under which releases up to eec89f5c do this work.
+pub(crate) fn former_leases(stores: &Stores) -> Vec<(Duty, Lease)> {
+    vec![
+        (Duty::Packing, stores.bodies.former_lease()),
+        (Duty::Indexing, stores.mail.former_index_lease()),
+        (Duty::Push, stores.mail.former_push_lease()),
+    ]
+}

@@ -1,0 +1,128 @@
+//! The kinds of background work, and the handle through which a worker learns its shards and reports progress.
+
+use std::sync::Arc;
+
+use metrics::{counter, describe_counter, describe_gauge, gauge};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::set::ShardSet;
+
+const SHARDS: &str = "sterna_background_shards";
+const DONE: &str = "sterna_background_done_total";
+const AGE: &str = "sterna_background_oldest_task_age_seconds";
+
+/// A kind of background work. The numbers are stored in the leases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Duty {
+    /// Packs staged bodies.
+    Packing = 0,
+    /// Deletes unreferenced bodies and objects.
+    GarbageCollection = 1,
+    /// Writes the search index.
+    Indexing = 2,
+    /// Purges expunged messages.
+    Purges = 3,
+    /// Runs the mail store's other deferred tasks.
+    MailboxTasks = 4,
+    /// Empties Junk and Trash, and warns of full mailboxes.
+    Upkeep = 5,
+    /// Notifies push services.
+    Push = 6,
+    /// Deletes expired records.
+    Expiry = 7,
+}
+
+impl Duty {
+    /// All kinds, in the order of their numbers.
+    pub const ALL: [Self; 8] = [
+        Self::Packing,
+        Self::GarbageCollection,
+        Self::Indexing,
+        Self::Purges,
+        Self::MailboxTasks,
+        Self::Upkeep,
+        Self::Push,
+        Self::Expiry,
+    ];
+
+    pub(super) fn bit(self) -> u32 {
+        1 << self as u32
+    }
+
+    fn label(self) -> &'static str {
+        match self {
+            Self::Packing => "packing",
+            Self::GarbageCollection => "garbage_collection",
+            Self::Indexing => "indexing",
+            Self::Purges => "purges",
+            Self::MailboxTasks => "mailbox_tasks",
+            Self::Upkeep => "upkeep",
+            Self::Push => "push",
+            Self::Expiry => "expiry",
+        }
+    }
+
+    /// Counts items that this node has finished.
+    pub fn count_done(self, items: u64) {
+        counter!(DONE, "kind" => self.label()).increment(items);
+    }
+}
+
+/// Describes the metrics to the recorder, and registers them.
+pub fn describe_metrics() {
+    describe_gauge!(SHARDS, "Shards of background work that this node owns, of 256 for each kind");
+    describe_counter!(
+        DONE,
+        "Bodies, messages, accounts or tasks that this node's background work has handled"
+    );
+    describe_gauge!(AGE, "Longest time that a due task in this node's shards can have waited for this node");
+    for duty in Duty::ALL {
+        duty.count_done(0);
+        drop([SHARDS, AGE].map(|name| gauge!(name, "kind" => duty.label())));
+    }
+}
+
+/// This node's shards of one duty; cheap to clone. Two nodes may briefly own the same shard, so each step of
+/// the work must check its preconditions in the transaction that commits it.
+#[derive(Clone)]
+pub struct Shards {
+    pub(super) duty: Duty,
+    owned: watch::Sender<ShardSet>,
+    caught_up: Arc<Mutex<Instant>>,
+}
+
+impl Shards {
+    pub(super) fn new(duty: Duty, owned: ShardSet) -> Self {
+        Self { duty, owned: watch::Sender::new(owned), caught_up: Arc::new(Mutex::new(Instant::now())) }
+    }
+
+    /// Returns the shards that this node owns now.
+    pub fn owned(&self) -> ShardSet {
+        *self.owned.borrow()
+    }
+
+    /// Waits until this node owns other shards than `known`.
+    pub async fn changed_from(&self, known: ShardSet) {
+        // This handle holds the sender, so the wait cannot fail.
+        let _ = self.owned.subscribe().wait_for(|owned| *owned != known).await;
+    }
+
+    /// Records that all tasks are done which were due at `time`.
+    pub fn caught_up(&self, time: Instant) {
+        *self.caught_up.lock() = time;
+    }
+
+    pub(super) fn assign(&self, shards: ShardSet) {
+        self.owned.send_if_modified(|owned| std::mem::replace(owned, shards) != shards);
+    }
+
+    pub(super) fn update_metrics(&self) {
+        if self.owned().is_empty() {
+            self.caught_up(Instant::now());
+        }
+        gauge!(SHARDS, "kind" => self.duty.label()).set(self.owned().iter().count() as f64);
+        gauge!(AGE, "kind" => self.duty.label()).set(self.caught_up.lock().elapsed());
+    }
+}

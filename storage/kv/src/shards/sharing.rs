@@ -1,0 +1,222 @@
+//! Each node keeps a lease that lists its duties. All nodes compute the owners of the shards from the leases.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `W l node` | the duties, one bit for each in four octets; then a number that differs with each renewal |
+//! | `W r` | a number that changes when a lease is added or removed, or lists other duties |
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_types::Result;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::duty::{Duty, Shards};
+use super::set::{Shard, ShardSet};
+use crate::key::subspace;
+use crate::liveness::LastSeen;
+use crate::{DataFormat, Database, KeyRange, KeyReader, KeyWriter, Lease, RangeOptions, Transaction, Watch};
+
+/// Interval at which a node renews its lease.
+const RENEW_INTERVAL: Duration = Duration::from_secs(3);
+/// A node removes a lease that has not changed for this long, by that node's monotonic clock.
+const LEASE_TIMEOUT: Duration = Duration::from_secs(12);
+/// Shortest time between two renewals, since a watch may fail or complete without a change.
+const LEAST_INTERVAL: Duration = Duration::from_millis(200);
+
+const LEASES: [u8; 2] = [subspace::WORKER, b'l'];
+const REVISION: &[u8] = &[subspace::WORKER, b'r'];
+
+/// A node's share in the background work; cheap to clone.
+#[derive(Clone)]
+pub struct WorkSharing {
+    shards: [Shards; Duty::ALL.len()],
+    /// One bit for each duty that this node takes part in.
+    duties: u32,
+    /// The database and this node's id, if other nodes use the database.
+    shared: Option<(Database, u64)>,
+}
+
+/// The leases of all nodes, by node id.
+type Sightings = BTreeMap<u64, LastSeen<Bytes>>;
+
+impl WorkSharing {
+    /// Gives all shards of these duties to this process, which is the only one that uses its database.
+    pub fn alone(duties: &[Duty]) -> Self {
+        let owned = |duty| if duties.contains(&duty) { ShardSet::ALL } else { ShardSet::default() };
+        Self { shards: Duty::ALL.map(|duty| Shards::new(duty, owned(duty))), duties: 0, shared: None }
+    }
+
+    /// Shares these duties with other nodes. This node owns nothing until [`Self::run`] is called. With a
+    /// `node_id`, a restarted node still has the lease of its earlier process.
+    pub fn among_nodes(database: Database, node_id: Option<u64>, duties: &[Duty]) -> Self {
+        let duties = duties.iter().fold(0, |bits, duty| bits | duty.bit());
+        let shared = (duties != 0).then(|| (database, node_id.unwrap_or_else(rand::random)));
+        Self { duties, shared, ..Self::alone(&[]) }
+    }
+
+    /// Returns the handle for the worker of a duty.
+    pub fn shards(&self, duty: Duty) -> Shards {
+        self.shards[duty as usize].clone()
+    }
+
+    /// Keeps this node's lease and the metrics until `stop` is cancelled, then leaves the shards to the others.
+    ///
+    /// Under each of the `former` leases, one node of an earlier release does all work of a duty. They are
+    /// held during an upgrade, so that no such node works beside the upgraded ones.
+    pub async fn run(self, mut former: Vec<(Duty, Lease)>, stop: CancellationToken) {
+        former.retain(|(duty, _)| self.duties & duty.bit() != 0);
+        stop.run_until_cancelled(self.keep_lease(&mut former)).await;
+        if let Some((database, node)) = &self.shared {
+            let leave = database.run(async |tx| {
+                remove_lease(tx, *node);
+                Ok(())
+            });
+            if let Err(error) = leave.await {
+                tracing::warn!(%error, "cannot release the lease for background work, it will expire");
+            }
+        }
+    }
+
+    async fn keep_lease(&self, former: &mut [(Duty, Lease)]) {
+        let mut seen = Sightings::new();
+        loop {
+            self.hold_during_upgrade(former).await;
+            // After a failure the node keeps its shards: on a full disk, only deletions make room again.
+            let changed = self.renew(&mut seen, Instant::now).await.unwrap_or_else(|error| {
+                tracing::warn!(%error, "cannot renew the lease for background work");
+                // The other nodes may not have reached the store either.
+                seen.clear();
+                None
+            });
+            self.shards.iter().for_each(Shards::update_metrics);
+            let wait = async {
+                sleep(LEAST_INTERVAL).await;
+                if let Some(changed) = changed
+                    && changed.await.is_ok()
+                {
+                    return;
+                }
+                std::future::pending().await
+            };
+            let _ = timeout(RENEW_INTERVAL, wait).await;
+        }
+    }
+
+    async fn hold_during_upgrade(&self, former: &mut [(Duty, Lease)]) {
+        let Some((database, _)) = &self.shared else { return };
+        for (duty, lease) in former {
+            if !database.formats().includes(DataFormat::SHARDED_WORK)
+                && let Err(error) = lease.acquire(Instant::now).await
+            {
+                tracing::debug!(%error, ?duty, "cannot take the lease of an earlier release");
+            }
+        }
+    }
+
+    /// Renews this node's lease, removes expired ones, and assigns the shards. Returns a watch on the list of
+    /// nodes, unless this process is alone. `clock` must be monotonic.
+    async fn renew(&self, seen: &mut Sightings, clock: impl Fn() -> Instant) -> Result<Option<Watch>> {
+        let Some((database, own)) = &self.shared else { return Ok(None) };
+        let begun = clock();
+        let renew = database.run(async |tx| {
+            let mut leases = read_live(tx, seen, begun).await?;
+            let value = Bytes::from([&self.duties.to_be_bytes()[..], &rand::random::<[u8; 8]>()].concat());
+            tx.set(lease_key(*own), value.clone());
+            if leases.insert(*own, value).is_none_or(|before| duties_of(&before) != self.duties) {
+                tx.add(REVISION, 1);
+            }
+            Ok((leases, tx.watch(REVISION).await?))
+        });
+        let (leases, changed) = renew.await?;
+        for shards in &self.shards {
+            let nodes = leases.iter().filter(|(_, value)| duties_of(value) & shards.duty.bit() != 0);
+            let nodes = nodes.map(|(node, _)| *node);
+            shards.assign(Shard::all().filter(|shard| shard.owner(nodes.clone()) == Some(*own)).collect());
+        }
+        let now = clock();
+        seen.retain(|node, _| leases.contains_key(node));
+        for (node, value) in leases {
+            seen.entry(node).or_insert_with(|| LastSeen::new(value.clone(), now)).update(value, now);
+        }
+        Ok(Some(changed))
+    }
+}
+
+/// Reads the leases, and removes those that have expired at `now`.
+async fn read_live(tx: &mut Transaction, seen: &Sightings, now: Instant) -> Result<BTreeMap<u64, Bytes>> {
+    let mut live = BTreeMap::new();
+    for (key, value) in tx.range(KeyRange::prefix(&LEASES), RangeOptions::SNAPSHOT).collect().await? {
+        let mut parts = KeyReader::new(&key, subspace::WORKER)?;
+        parts.u8()?;
+        let node = parts.u64()?;
+        if seen
+            .get(&node)
+            .is_some_and(|seen| *seen.value() == value && seen.unchanged_for(now) >= LEASE_TIMEOUT)
+        {
+            tx.add_read_conflict(KeyRange::key(&key));
+            remove_lease(tx, node);
+        } else {
+            live.insert(node, value);
+        }
+    }
+    Ok(live)
+}
+
+fn remove_lease(tx: &mut Transaction, node: u64) {
+    tx.clear(lease_key(node));
+    tx.add(REVISION, 1);
+}
+
+fn lease_key(node: u64) -> Bytes {
+    KeyWriter::new(LEASES[0]).u8(LEASES[1]).u64(node).finish()
+}
+
+fn duties_of(lease: &[u8]) -> u32 {
+    lease.first_chunk().map_or(0, |bits| u32::from_be_bytes(*bits))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MemoryEngine;
+
+    async fn renew_all(nodes: &mut [(WorkSharing, Sightings)], now: Instant) {
+        for (node, seen) in nodes {
+            node.renew(seen, || now).await.expect("renews");
+        }
+    }
+
+    fn each_has_one_owner(nodes: &[(WorkSharing, Sightings)], duty: Duty) -> bool {
+        Shard::all().all(|shard| {
+            nodes.iter().filter(|(node, _)| node.shards(duty).owned().contains(shard)).count() == 1
+        })
+    }
+
+    #[tokio::test]
+    async fn shards_move_from_silent_and_stopped_nodes() {
+        let database = Database::new(MemoryEngine::new());
+        let node = |id, duties: &[Duty]| {
+            (WorkSharing::among_nodes(database.clone(), Some(id), duties), Sightings::new())
+        };
+        let mut nodes = [node(1, &Duty::ALL), node(2, &[Duty::Packing]), node(3, &Duty::ALL)];
+        let start = Instant::now();
+        renew_all(&mut nodes, start).await;
+        renew_all(&mut nodes[..2], start).await;
+        assert!(each_has_one_owner(&nodes, Duty::Packing) && each_has_one_owner(&nodes, Duty::Indexing));
+        assert!(nodes[1].0.shards(Duty::Indexing).owned().is_empty());
+
+        renew_all(&mut nodes[..2], start + LEASE_TIMEOUT - RENEW_INTERVAL).await;
+        assert!(each_has_one_owner(&nodes, Duty::Packing), "the silent node keeps its shards for a while");
+        renew_all(&mut nodes[..2], start + LEASE_TIMEOUT).await;
+        assert!(each_has_one_owner(&nodes[..2], Duty::Packing));
+
+        let stop = CancellationToken::new();
+        stop.cancel();
+        nodes[1].0.clone().run(Vec::new(), stop).await;
+        renew_all(&mut nodes[..1], start + LEASE_TIMEOUT).await;
+        assert_eq!(nodes[0].0.shards(Duty::Packing).owned(), ShardSet::ALL);
+    }
+}
