@@ -58,6 +58,9 @@ bodies:
   plainHttp: false
   # Azure: storage account.
   account: ""
+  # Disk space in GiB that each pod uses to cache the bucket: on its volume or, on a frontend, in ephemeral storage.
+  # 0 switches the cache off. Default: 1.
+  diskCacheGiB: null
   credentials:
     # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN.
     # Default: the identity that the cloud provider gives to the service account.

@@ -37,6 +37,9 @@ bucket: {{ $bodies.bucket | quote }}
 {{ $key }}: {{ . | quote }}
 {{- end }}
 {{- end }}
+{{- if not (kindIs "invalid" $bodies.diskCacheGiB) }}
+disk_cache_octets: {{ mul $bodies.diskCacheGiB 1073741824 }}
+{{- end }}
 {{- if $bodies.plainHttp }}
 plain_http: true
 {{- end }}

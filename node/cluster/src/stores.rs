@@ -162,6 +162,7 @@ async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<Bod
         single_node: metadata.sole_node,
         node_id: metadata.node.map(|identity| identity.node.0),
         new_owner_id: metadata.node.map(|identity| identity.cluster.0),
+        disk_cache: config.bodies.disk_cache(&config.server.data),
         ..config.body_store()
     };
     if config.bodies.bucket().is_none() {

@@ -4,7 +4,7 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
-use sterna_storage_stores::bodies::{BodyStoreConfig, BucketConfig, BucketKind};
+use sterna_storage_stores::bodies::{BodyStoreConfig, BucketConfig, BucketKind, DiskCacheConfig};
 
 use super::bucket::{
     CONCURRENT_REQUESTS, CONNECT_TIMEOUT_SECONDS, REQUEST_TIMEOUT_SECONDS, section_with_bucket,
@@ -15,6 +15,9 @@ const OWN_GRACE_SECONDS: u64 = 60 * 60;
 /// Default of `grace_seconds` when backups of the metadata do not contain the bodies. Deleted bodies are kept
 /// this long, so a backup of the metadata can be restored until it reaches this age.
 pub(super) const SEPARATE_GRACE_SECONDS: u64 = 30 * 24 * 60 * 60;
+
+/// Free space that the cache on the disk leaves to the metadata, in octets.
+const DISK_CACHE_RESERVE_OCTETS: u64 = 2 << 30;
 
 section_with_bucket! {
     /// `[bodies]`
@@ -38,6 +41,8 @@ section_with_bucket! {
         pub segment_age_seconds: u64 = BodyStoreConfig::default().max_staged_age.as_secs(),
         /// Size of the cache of bodies, in octets.
         pub cache_octets: u64 = BodyStoreConfig::default().cache_octets,
+        /// Size of the cache of a bucket on the local disk, in octets; 0 for none.
+        pub disk_cache_octets: u64 = 1 << 30,
         /// How long an unreferenced object is kept before it is deleted. The default is an hour if a backup
         /// of the data folder contains the bodies too, and 30 days otherwise.
         pub grace_seconds: Option<u64> = None,
@@ -86,6 +91,15 @@ impl BodiesSection {
         }
     }
 
+    /// Returns the settings of the cache in the data folder `data`. Only a bucket is cached there.
+    pub fn disk_cache(&self, data: &Path) -> Option<DiskCacheConfig> {
+        (self.store != StoreKind::Folder && self.disk_cache_octets > 0).then(|| DiskCacheConfig {
+            folder: data.join("cache"),
+            octets: self.disk_cache_octets,
+            reserve_octets: DISK_CACHE_RESERVE_OCTETS,
+        })
+    }
+
     /// Returns whether `self` and `other` name the same bucket or folder.
     pub(super) fn is_same_place(&self, other: &Self) -> bool {
         let place = |section: &Self| match section.store {
@@ -107,6 +121,7 @@ impl BodiesSection {
             segment_octets: self.segment_octets,
             segment_age_seconds: self.segment_age_seconds,
             cache_octets: self.cache_octets,
+            disk_cache_octets: self.disk_cache_octets,
             grace_seconds: self.grace_seconds,
             ..other.clone()
         }

@@ -121,6 +121,7 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
         ("bodies.segment_octets", bodies.segment_octets as u64, MIB..=256 * MIB),
         ("bodies.segment_age_seconds", bodies.segment_age_seconds, 1..=DAY_SECONDS),
         ("bodies.cache_octets", bodies.cache_octets, MIB..=1024 * GIB),
+        ("bodies.disk_cache_octets", bodies.disk_cache_octets, 0..=1024 * GIB),
         (
             "bodies.grace_seconds",
             bodies.grace_seconds.unwrap_or(SEPARATE_GRACE_SECONDS),

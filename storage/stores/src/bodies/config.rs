@@ -1,5 +1,6 @@
 //! Settings of the body store.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use sterna_storage_types::{Error, Result};
@@ -31,6 +32,8 @@ pub struct BodyStoreConfig {
     pub upload_octets: usize,
     /// Memory for decrypted frames, in octets.
     pub cache_octets: u64,
+    /// The cache of sealed frames on the local disk, if there is one.
+    pub disk_cache: Option<DiskCacheConfig>,
     /// How long requests to the object store are retried before they fail with `Unavailable`.
     pub retry_timeout: Duration,
     /// How long an unreferenced object is kept before it is deleted. Must exceed the time that the slowest
@@ -51,6 +54,17 @@ pub struct BodyStoreConfig {
     pub collect_interval: Duration,
 }
 
+/// Place and size of the cache on the local disk.
+#[derive(Debug, Clone)]
+pub struct DiskCacheConfig {
+    /// A folder that contains nothing else.
+    pub folder: PathBuf,
+    /// Maximum size of the files, in octets.
+    pub octets: u64,
+    /// The cache shrinks while the disk has fewer octets free.
+    pub reserve_octets: u64,
+}
+
 impl Default for BodyStoreConfig {
     fn default() -> Self {
         Self {
@@ -61,6 +75,7 @@ impl Default for BodyStoreConfig {
             part_octets: 5 << 20,
             upload_octets: 128 << 20,
             cache_octets: 48 << 20,
+            disk_cache: None,
             retry_timeout: Duration::from_secs(10),
             deletion_delay: Duration::from_secs(60 * 60),
             upload_timeout: Duration::from_secs(4 * 60 * 60),

@@ -2,7 +2,7 @@
 //! and deletes unreferenced bodies.
 //!
 //! Reading order: `BodyStore`, its configuration, and references; writing (`BodyWriter`, `StagedBody`,
-//! `ObjectUpload`); reading (`BodyReader`, `FrameCache`); packing staged bodies (`PackBacklog`,
+//! `ObjectUpload`); reading (`BodyReader`, `FrameCache`, `DiskCache`); packing staged bodies (`PackBacklog`,
 //! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
 //! without metadata; finding the objects that the metadata refers to (`named_objects`). All of these build on
 //! `encryption` (domain keys and frames), `records` (stored records and their database keys) and `objects`
@@ -10,6 +10,7 @@
 
 mod background;
 mod config;
+mod disk_cache;
 mod domain_keys;
 mod encryption;
 mod frame_cache;
@@ -37,7 +38,7 @@ pub mod testing;
 mod tests;
 
 pub use config::BODIES_BATCH;
-pub use config::BodyStoreConfig;
+pub use config::{BodyStoreConfig, DiskCacheConfig};
 pub use gc_state::GcTotals;
 pub use named_objects::bodies_in;
 pub use named_objects::body_after;

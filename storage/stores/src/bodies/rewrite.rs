@@ -19,7 +19,8 @@ use crate::bodies::store::BodyStore;
 impl BodyStore {
     /// Reads a body, and returns whether its octets are missing or damaged. A deleted body is not damaged.
     pub async fn is_damaged(&self, id: BodyId) -> Result<bool> {
-        let read = async { self.open_body(id).await?.read(0..u64::MAX).try_for_each(async |_| Ok(())).await };
+        let read =
+            async { self.open_original(id).await?.read(0..u64::MAX).try_for_each(async |_| Ok(())).await };
         match read.await {
             Ok(()) | Err(Error::NotFound(_)) => Ok(false),
             Err(Error::Corrupt(_)) => Ok(true),

@@ -11,6 +11,7 @@ use sterna_storage_types::{DomainId, Result, Secret};
 use tokio::sync::Semaphore;
 
 use super::config::BodyStoreConfig;
+use super::disk_cache::DiskCache;
 use super::domain_keys::DomainKeys;
 use super::frame_cache::FrameCache;
 use super::gc_state::GcState;
@@ -29,6 +30,7 @@ pub(super) struct Inner {
     pub(super) objects: Arc<ObjectClient>,
     pub(super) domains: DomainKeys,
     pub(super) cache: FrameCache,
+    pub(super) disk_cache: Option<Arc<DiskCache>>,
     pub(super) config: BodyStoreConfig,
     /// Memory for uploads, in octets.
     pub(super) upload_memory: Arc<Semaphore>,
@@ -80,6 +82,7 @@ impl BodyStore {
             domains: DomainKeys::open(db.clone(), &cluster_key).await?,
             objects: ObjectClient::new(bucket, config.retry_timeout, owner),
             cache: FrameCache::new(config.cache_octets),
+            disk_cache: config.disk_cache.clone().map(DiskCache::new),
             upload_memory: Arc::new(Semaphore::new(config.upload_octets)),
             is_checked: AtomicBool::new(false),
             pack_hint: PackTrigger::new(config.segment_octets as u64),

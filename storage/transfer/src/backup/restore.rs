@@ -457,7 +457,7 @@ impl Messages<'_> {
 
     /// Returns the installation's own copy of a body, if it can be read.
     async fn present_body(&self, id: BodyId) -> Option<BodyRef> {
-        let body = self.restore.bodies.open_body(id).await.ok()?;
+        let body = self.restore.bodies.open_original(id).await.ok()?;
         let mut chunks = body.read(0..body.len());
         while chunks.try_next().await.ok()?.is_some() {}
         Some(BodyRef { id, size: body.len() })

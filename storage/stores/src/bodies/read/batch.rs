@@ -85,7 +85,9 @@ impl Sealed {
     fn decode(&self, bodies: &BodyStore) -> Indexed {
         let Self { body, octets } = self;
         let reader = match octets {
-            Some(octets) => bodies.decode_sealed(body, octets),
+            Some(octets) => bodies
+                .decode_sealed(body, octets)
+                .inspect(|_| body.stored.offer_sealed(body.id, body.stored.frames(), octets.clone())),
             // The reader fetches the body separately, and then either finds its new location or fails with
             // the read error.
             None => Ok(BodyReader::stored_with(bodies.clone(), body.id, Arc::clone(&body.stored))),
@@ -226,16 +228,42 @@ impl BodyStore {
     /// Starts to read and decode packed bodies. Decrypting and decompressing are half of the work of a
     /// download, so a second thread takes part.
     async fn start_loading(&self, packed: BTreeMap<SegmentId, Vec<Opened>>) -> Loading {
-        let reads: Vec<_> =
-            packed.into_iter().map(|(segment, bodies)| self.clone().read_packed(segment, bodies)).collect();
-        let read = stream::iter(reads).buffer_unordered(SEGMENTS_CONCURRENCY).concat();
-        let bodies = self.clone();
-        let load = async move { read.await.iter().map(|sealed| sealed.decode(&bodies)).collect() };
+        let load = self.clone().load_packed(packed);
         let task = AbortOnDropHandle::new(tokio::spawn(load.in_current_span()));
         // Tokio runs a new task on the same thread, and only when the current task yields. Once the new task
         // waits for its read, any idle thread can continue it.
         tokio::task::yield_now().await;
         task
+    }
+
+    async fn load_packed(self, mut packed: BTreeMap<SegmentId, Vec<Opened>>) -> Vec<Indexed> {
+        let mut loaded = self.take_cached(&mut packed).await;
+        let reads: Vec<_> =
+            packed.into_iter().map(|(segment, bodies)| self.clone().read_packed(segment, bodies)).collect();
+        let read = stream::iter(reads).buffer_unordered(SEGMENTS_CONCURRENCY).concat().await;
+        loaded.extend(read.iter().map(|sealed| sealed.decode(&self)));
+        loaded
+    }
+
+    /// Loads the bodies that are intact in the cache on the disk, and removes them from `packed`.
+    async fn take_cached(&self, packed: &mut BTreeMap<SegmentId, Vec<Opened>>) -> Vec<Indexed> {
+        let mut loaded = Vec::new();
+        let Some(cache) = &self.inner.disk_cache else { return loaded };
+        let wanted = packed.values().flatten().map(|body| (body.id, body.stored.frames())).collect();
+        let mut cached = cache.read(wanted).await.into_iter();
+        let mut is_missing = |body: &Opened| {
+            let sealed = cached.next().unwrap_or_default().concat();
+            if sealed.len() as u64 == body.stored.header.sealed_octets()
+                && let Ok(reader) = self.decode_sealed(body, &sealed)
+            {
+                loaded.push((body.at, Ok(reader)));
+                return false;
+            }
+            true
+        };
+        packed.values_mut().for_each(|bodies| bodies.retain(&mut is_missing));
+        packed.retain(|_, bodies| !bodies.is_empty());
+        loaded
     }
 
     async fn find(&self, tx: &mut Transaction, id: BodyId) -> OpenState {

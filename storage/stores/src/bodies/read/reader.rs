@@ -9,6 +9,7 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Error, Result};
 
+use crate::bodies::disk_cache::DiskCache;
 use crate::bodies::encryption::frame::{self, FRAME_OCTETS, plain_octets};
 use crate::bodies::encryption::keys::{BodyKey, FrameNumber};
 use crate::bodies::frame_cache::Frame;
@@ -43,6 +44,8 @@ pub(in crate::bodies) struct BodyDecoder {
     // Offset of each frame in the sealed octets, followed by the end offset of the last frame.
     starts: Vec<u64>,
     key: BodyKey,
+    /// `None` if the body is in the metadata, or must be read from its object.
+    disk_cache: Option<Arc<DiskCache>>,
 }
 
 impl BodyStore {
@@ -54,6 +57,13 @@ impl BodyStore {
         let record = self.record(&mut self.inner.db.begin(), id).await?;
         let stored = self.stored(id, record).await?;
         Ok(BodyReader { bodies: self.clone(), id, content: Content::Stored(Arc::new(stored)) })
+    }
+
+    /// Like [`Self::open_body`], but does not use the cache on the disk, which would hide a damaged object.
+    pub async fn open_original(&self, id: BodyId) -> Result<BodyReader> {
+        let record = self.record(&mut self.inner.db.begin(), id).await?;
+        let stored = BodyDecoder { disk_cache: None, ..self.stored(id, record).await? };
+        Ok(BodyReader::stored_with(self.clone(), id, Arc::new(stored)))
     }
 
     /// Reads the body's record in this transaction, without a conflict range.
@@ -74,7 +84,8 @@ impl BodyStore {
             *end += u64::from(*length);
             Some(*end)
         }));
-        Ok(BodyDecoder { header: record.header, place: record.place, starts, key })
+        let disk_cache = self.inner.disk_cache.clone().filter(|_| !record.place.is_staged());
+        Ok(BodyDecoder { header: record.header, place: record.place, starts, key, disk_cache })
     }
 
     /// Reads sealed octets of a body. Fails with `NotFound` if the body is no longer at this location.
@@ -137,9 +148,23 @@ impl BodyDecoder {
         self.starts[frames.start as usize]..self.starts[frames.end as usize]
     }
 
+    /// Returns the numbers of all frames.
+    pub(in crate::bodies) fn frames(&self) -> Range<u32> {
+        0..self.header.frames.len() as u32
+    }
+
+    /// Offers frames that were read from the bucket to the cache on the disk.
+    pub(in crate::bodies) fn offer_sealed(&self, id: BodyId, frames: Range<u32>, mut sealed: Bytes) {
+        if let Some(cache) = &self.disk_cache {
+            for number in frames {
+                cache.offer(id, number, sealed.split_to(self.header.frames[number as usize] as usize));
+            }
+        }
+    }
+
     /// Decrypts all frames. Fails with `Corrupt` if `sealed` does not hold the body's sealed octets.
     pub(in crate::bodies) fn check(&self, sealed: &[u8]) -> Result<()> {
-        (0..self.header.frames.len() as u32).try_for_each(|number| {
+        self.frames().try_for_each(|number| {
             let range = self.sealed_range(number..number + 1);
             let frame = sealed.get(range.start as usize..range.end as usize);
             let frame = frame.ok_or(Error::Corrupt("truncated body".into()))?;
@@ -306,6 +331,10 @@ impl RangeRead {
         {
             until += 1;
         }
+        self.fill_from_disk(until).await;
+        if self.frames.start > first {
+            return Ok(());
+        }
         let range = self.stored.sealed_range(first..until);
         let sealed = self.fetch(range.clone()).await?;
         for number in first..until {
@@ -315,7 +344,20 @@ impl RangeRead {
             self.push(number, &frame.plain);
             self.bodies.inner.cache.insert(self.id, number, frame);
         }
+        self.stored.offer_sealed(self.id, first..until, sealed);
         Ok(())
+    }
+
+    /// Takes the next frames below `until` from the cache on the disk, as far as they are intact there.
+    async fn fill_from_disk(&mut self, until: u32) {
+        let Some(cache) = &self.stored.disk_cache else { return };
+        let frames = self.frames.start..until;
+        let cached = cache.read(vec![(self.id, frames.clone())]).await;
+        for (number, sealed) in frames.zip(cached.into_iter().flatten()) {
+            let Ok(frame) = self.stored.open_frame(number, &sealed) else { return };
+            self.push(number, &frame.plain);
+            self.bodies.inner.cache.insert(self.id, number, frame);
+        }
     }
 
     /// Takes the plaintext of the next frame, and queues the part that is within the requested range.

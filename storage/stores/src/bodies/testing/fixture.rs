@@ -108,7 +108,7 @@ impl Fixture {
         self.bodies.verify(options, |_| ()).await.expect("walks").problems
     }
 
-    async fn open(db: &Database, objects: &Arc<dyn ObjectStore>, config: BodyStoreConfig) -> BodyStore {
+    pub async fn open(db: &Database, objects: &Arc<dyn ObjectStore>, config: BodyStoreConfig) -> BodyStore {
         let key = Secret::new([42; 32]);
         BodyStore::open(db.clone(), objects.clone(), key, config).await.expect("opens")
     }
