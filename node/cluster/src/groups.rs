@@ -8,6 +8,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId};
 
 use super::rpc::client::RpcClient;
+use crate::machine::memory_octets;
 use crate::readiness;
 
 /// Raft group of domains, accounts and the node list.
@@ -17,10 +18,17 @@ pub const MAIL_GROUP: &str = "mail";
 
 /// Folder of the Raft groups in the data folder.
 pub(super) const GROUPS: &str = "groups";
+/// A voter caches the metadata in this part of its memory. The operating system caches the compressed tables.
+const CACHED_MEMORY_DIVISOR: u64 = 16;
 
 /// Returns the configuration of a Raft group on this node.
 pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupConfig {
-    GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node)
+    let mut group = GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node);
+    if name == MAIL_GROUP {
+        let by_machine = || group.cache_octets.max(memory_octets().unwrap_or(0) / CACHED_MEMORY_DIVISOR);
+        group.cache_octets = config.metadata.cache_octets.unwrap_or_else(by_machine);
+    }
+    group
 }
 
 /// Opens a Raft group and registers it to receive calls from other nodes.

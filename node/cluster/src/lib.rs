@@ -44,6 +44,7 @@ mod stated_data;
 mod tests;
 mod workers;
 
+mod machine;
 pub mod mail_hosts;
 pub mod readiness;
 pub mod region_merge;

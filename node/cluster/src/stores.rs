@@ -141,7 +141,9 @@ pub async fn open_database(config: &Config) -> sterna_storage_types::Result<Data
         return open_foundationdb(config).await;
     }
     let path = config.server.data.join("metadata");
-    Ok(Database::new(LocalEngine::open(LocalConfig { path, ..LocalConfig::default() }).await?))
+    let usual = LocalConfig::default();
+    let cache_octets = config.metadata.cache_octets.unwrap_or(usual.cache_octets);
+    Ok(Database::new(LocalEngine::open(LocalConfig { path, cache_octets, ..usual }).await?))
 }
 
 #[cfg(feature = "foundationdb")]

@@ -68,6 +68,8 @@ pub struct MetadataSection {
     pub client_library: Option<PathBuf>,
     /// Key prefix in FoundationDB. Different prefixes separate clusters that share one database.
     pub prefix: String,
+    /// Memory for blocks of the metadata, in octets. The default depends on the engine and the machine.
+    pub cache_octets: Option<u64>,
 }
 
 /// Storage engine for metadata.
@@ -90,7 +92,7 @@ pub const NO_FOUNDATIONDB: &str =
 impl Default for MetadataSection {
     fn default() -> Self {
         let FoundationDbConfig { cluster_file, client_library, prefix } = FoundationDbConfig::default();
-        Self { engine: MetadataEngine::Local, cluster_file, client_library, prefix }
+        Self { engine: MetadataEngine::Local, cluster_file, client_library, prefix, cache_octets: None }
     }
 }
 

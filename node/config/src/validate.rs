@@ -111,6 +111,7 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
         ("audit.days", config.audit.days, 0..=36500),
         ("trace.days", config.trace.days, 0..=3650),
         ("trace.octets", config.trace.octets, MIB..=1024 * GIB),
+        ("metadata.cache_octets", config.metadata.cache_octets.unwrap_or(MIB), MIB..=1024 * GIB),
         ("search.cache_octets", config.search.cache_octets, MIB..=1024 * GIB),
         ("queue.entries", queue.entries as u64, 1..=100_000),
         ("bodies.connect_timeout_seconds", bodies.connect_timeout_seconds, 1..=60),

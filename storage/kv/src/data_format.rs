@@ -37,6 +37,8 @@ impl DataFormat {
     pub const LEGAL_HOLD: Self = Self(5);
     /// All nodes share the background work by shards.
     pub const SHARDED_WORK: Self = Self(6);
+    /// The tables of a Raft group are compressed.
+    pub const COMPRESSED_TABLES: Self = Self(6);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::SHARDED_WORK;
 

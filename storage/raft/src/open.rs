@@ -29,6 +29,7 @@ use super::storage::state_machine::{ReplicaState, StateMachine};
 use super::storage::trees::TreeOpener;
 use crate::storage::snapshot::transfers::SnapshotTransfers;
 use crate::storage::snapshot_receiver::SnapshotReceiver;
+use crate::storage::trees::allow_compression;
 use crate::transport::Transport;
 use crate::voters::watch_membership;
 
@@ -127,6 +128,7 @@ impl Group {
         });
         group.route.set_local(group.this.clone());
         let behind = [
+            tokio::spawn(group.reception.discard_abandoned()),
             tokio::spawn(watch_membership(group.this.clone())),
             tokio::spawn(check_leader_health(group.this.clone())),
         ];
@@ -148,6 +150,10 @@ impl OpenedGroup {
     pub(super) fn open(config: &GroupConfig, log: wal::Config) -> Result<Self> {
         durable_fs::create_folder(&config.path)?;
         let lock = durable_fs::lock_folder(&config.path)?;
+        // No earlier release has used a new folder, so the node will not go back to one.
+        if ReplicaIdentity::load(&config.path)?.is_none() {
+            allow_compression(&config.path)?;
+        }
         let identity = identity::open(&config.path, &config.name, config.node)?;
         let log = wal::Config { segment_octets: config.log_segment_octets, ..log };
         let log = LogStore::open(&config.path, log)?;

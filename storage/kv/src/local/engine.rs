@@ -17,7 +17,7 @@ use crate::engine::{
     Chunk, ChunkLimit, CommitRequest, Committed, Engine, PairScan, TRANSACTION_LIFETIME, Version, Watch,
 };
 use crate::lsm::commit_queue::{CommitError, CommitQueue, PendingCommit};
-use crate::lsm::store::LsmStore;
+use crate::lsm::store::{LsmStore, TreeConfig};
 use crate::lsm::workers::{TreeWorkers, WorkerConfig, join, spawn};
 use crate::range::KeyRange;
 use crate::wal::log::LOG_SEGMENT_OCTETS;
@@ -97,7 +97,8 @@ impl LocalEngine {
     pub(super) fn open_with(config: LocalConfig, log: wal::Config) -> Result<Arc<Self>> {
         durable_fs::create_folder(&config.path)?;
         let lock = durable_fs::lock_folder(&config.path)?;
-        let tree = LsmStore::open_tree(&config.path.join("tree"), config.cache_octets)?;
+        let settings = TreeConfig { cache_octets: config.cache_octets, compresses: true };
+        let tree = LsmStore::open_tree(&config.path.join("tree"), settings)?;
         let first_needed = tree.applied.index + 1;
         let on_fatal = log.on_fatal.clone();
         let log = Arc::new(Log::open(wal::Config { first_required: first_needed, ..log })?);

@@ -5,60 +5,63 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use lsm_tree::{AbstractTree, AnyTree, SequenceNumberCounter};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Error, Result};
 
-use super::store::{AppliedPosition, LsmStore, OpenedTree, encode_applied, item_seqno, tree_error};
+use super::store::{
+    AppliedPosition, LsmStore, OpenedTree, TreeConfig, encode_applied, item_seqno, snapshot_seqno, tree_error,
+};
 use super::values;
 use crate::engine::Version;
-
-/// The tree is compacted when level 0 has more runs than this.
-const RUNS: usize = 8;
 
 /// A tree being built. Not readable before [`BulkLoader::finish`].
 pub struct BulkLoader {
     tree: AnyTree,
     counter: SequenceNumberCounter,
     version: u64,
-    memtable_octets: u64,
 }
 
 impl BulkLoader {
-    /// Starts a tree in an empty folder. The tree will hold the state at this version.
-    pub fn begin(path: &Path, memtable_octets: u64, Version(version): Version) -> Result<Self> {
-        let OpenedTree { tree, counter, .. } = LsmStore::open_tree(path, 0)?;
-        Ok(Self { tree, counter, version, memtable_octets })
+    /// Starts a tree in an empty folder, or continues one. The tree will hold the state at this version.
+    pub fn open(path: &Path, config: TreeConfig, Version(version): Version) -> Result<Self> {
+        let OpenedTree { tree, counter, .. } =
+            LsmStore::open_tree(path, TreeConfig { cache_octets: 0, ..config })?;
+        Ok(Self { tree, counter, version })
     }
 
-    /// Adds pairs. All values are stored inline in the tree, even long ones, because they are not in the log.
+    /// Writes pairs directly into a table, which is durable when this returns. All values are stored inline,
+    /// even long ones, because they are not in the log. Fails with `Corrupt` unless the keys ascend.
     pub fn add(&mut self, pairs: &[(Bytes, Bytes)]) -> Result<()> {
-        let mut memtable = 0;
-        for (key, value) in pairs {
-            memtable = self.tree.insert(&key[..], &values::inline(value)[..], item_seqno(self.version)).1;
+        if !pairs.is_sorted_by(|one, next| one.0 < next.0) {
+            return Err(Error::Corrupt("the keys of a snapshot do not ascend".into()));
         }
-        if memtable >= self.memtable_octets { self.flush() } else { Ok(()) }
+        // A crash may have kept the caller from recording the last table.
+        let tables = self.tree.current_version();
+        let last = tables.iter_tables().map(|table| &table.metadata.key_range.max()[..]).max();
+        let known = pairs.partition_point(|(key, _)| Some(&key[..]) <= last);
+        if known == pairs.len() {
+            return Ok(());
+        }
+        let mut table = self.tree.ingestion().map_err(tree_error)?;
+        for (key, value) in &pairs[known..] {
+            table.write(&key[..], &values::inline(value)[..]).map_err(tree_error)?;
+        }
+        // The items get the next number of the counter.
+        self.counter.set(item_seqno(self.version));
+        table.finish().map_err(tree_error)?;
+        // The table overlaps no other one, so this moves it to the last level without rewriting it.
+        let strategy = Arc::new(lsm_tree::compaction::Leveled::default());
+        self.tree.compact(strategy, snapshot_seqno(self.version)).map_err(tree_error)
     }
 
     /// Writes the applied position (index and term of the last log entry) and one key-value pair that is
     /// internal to the engine. The tree is durable when this returns.
-    pub fn finish(mut self, index: u64, term: u64, key: &[u8], value: &[u8]) -> Result<()> {
+    pub fn finish(self, index: u64, term: u64, key: &[u8], value: &[u8]) -> Result<()> {
         let applied = AppliedPosition { index, term, version: self.version, ..AppliedPosition::default() };
         let number = item_seqno(self.version);
         self.tree.insert(key, &values::inline(value)[..], number);
         self.tree.insert(values::APPLIED, encode_applied(&applied), number);
-        self.flush()
-    }
-
-    fn flush(&mut self) -> Result<()> {
-        self.counter.set(item_seqno(self.version) + 1);
-        if self.tree.rotate_memtable().is_some() {
-            let lock = self.tree.get_flush_lock();
-            self.tree.flush(&lock, 0).map_err(tree_error)?;
-        }
-        if self.tree.l0_run_count() > RUNS {
-            self.counter.set(item_seqno(self.version) + 1);
-            let strategy = Arc::new(lsm_tree::compaction::Leveled::default());
-            self.tree.compact(strategy, 0).map_err(tree_error)?;
-        }
-        Ok(())
+        self.counter.set(number + 1);
+        self.tree.rotate_memtable();
+        self.tree.flush(&self.tree.get_flush_lock(), 0).map(drop).map_err(tree_error)
     }
 }

@@ -16,7 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use lsm_tree::{AbstractTree, AnyTree, Cache, Guard, SequenceNumberCounter};
+use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
+use lsm_tree::{AbstractTree, AnyTree, Cache, CompressionType, Guard, SequenceNumberCounter};
 use parking_lot::{Mutex, RwLock};
 use sterna_storage_types::{Error, Result};
 
@@ -42,6 +43,31 @@ const TOP_LEVEL_RUNS: usize = 20;
 const OPENINGS: usize = 4;
 /// Commits wait for the flush while more than this many memtables are sealed.
 const SEALED_MEMTABLES: usize = 3;
+
+/// Size of a block before its compression, in octets. It holds the summaries of a dozen messages, which have
+/// much in common. A read that misses the cache decompresses a whole block.
+const COMPRESSED_BLOCK_OCTETS: u32 = 16 * 1024;
+
+/// How a tree is opened.
+#[derive(Debug, Clone, Copy)]
+pub struct TreeConfig {
+    /// Size of the cache of blocks.
+    pub cache_octets: u64,
+    /// Whether new tables are compressed. Releases before data format 6 cannot read them.
+    pub compresses: bool,
+}
+
+impl TreeConfig {
+    fn apply(self, config: lsm_tree::Config) -> lsm_tree::Config {
+        let config = config.use_cache(Arc::new(Cache::with_capacity_bytes(self.cache_octets)));
+        if !self.compresses {
+            return config.data_block_compression_policy(CompressionPolicy::disabled());
+        }
+        config
+            .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
+            .data_block_size_policy(BlockSizePolicy::all(COMPRESSED_BLOCK_OCTETS))
+    }
+}
 
 /// An LSM tree with its log.
 pub struct LsmStore {
@@ -124,15 +150,14 @@ impl LsmStore {
     /// list. The folder is synced first, so that a crash cannot bring back an older manifest that lists the
     /// deleted tables. If this process had the tree open before, readers of that earlier instance may still
     /// exist, and may delete unlisted tables concurrently. Opening is therefore retried if a file is missing.
-    pub fn open_tree(path: &Path, cache_octets: u64) -> Result<OpenedTree> {
+    pub fn open_tree(path: &Path, settings: TreeConfig) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
         let mut tries = 1..OPENINGS;
         let (tree, counter) = loop {
             let counter = SequenceNumberCounter::default();
             let config = lsm_tree::Config::new(path, counter.clone(), SequenceNumberCounter::default());
-            let cache = Arc::new(Cache::with_capacity_bytes(cache_octets));
-            match config.use_cache(cache).open() {
+            match settings.apply(config).open() {
                 Ok(tree) => break (tree, counter),
                 Err(lsm_tree::Error::Io(error))
                     if error.kind() == io::ErrorKind::NotFound && tries.next().is_some() => {}

@@ -3,16 +3,22 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use lsm_tree::AbstractTree;
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
+use sterna_storage_kv::durable_fs;
 
 use super::log_store::LogStore;
 use super::snapshot::transfers::SnapshotTransfers;
 use super::state_machine::{ReplicaState, StateMachine};
 use crate::type_config::{Types, wal_index};
 
-/// The retained log may grow by this factor while a voter receives a snapshot or catches up after one.
-const RAFT_LOG_RETENTION_FACTOR: u64 = 8;
+/// More log than usual is kept only while the disk has this many times the usual size free.
+const FREE_SPACE_FACTOR: u64 = 4;
+/// The log for a lagging member may grow to this part of the tree's size. Beyond it, a snapshot is faster.
+const LAGGING_TREE_DIVISOR: u64 = 4;
+/// Maximum log for a lagging member, in octets. Each of its segments is an open file.
+const LAGGING_OCTETS: u64 = 16 << 30;
 /// Interval at which a group's log is purged.
 const RAFT_PURGE_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -70,12 +76,21 @@ impl LogRetention {
     /// Returns the highest index, in openraft's numbering, that may be purged.
     fn upto(&self, persisted: u64) -> Option<u64> {
         let usual = upto(&self.log, persisted, self.kept_octets)?;
+        if !durable_fs::disk_has_free(
+            &self.state.trees.folder,
+            self.kept_octets.saturating_mul(FREE_SPACE_FACTOR),
+        ) {
+            return Some(usual);
+        }
+        let for_lagging = (self.state.store().tree.disk_space() / LAGGING_TREE_DIVISOR).min(LAGGING_OCTETS);
+        let oldest = upto(&self.log, persisted, for_lagging).unwrap_or(0);
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let matching = |node| Some(metrics.replication.as_ref()?.get(&node)?.as_ref()?.index);
         let held = self.sending.purge_limit(usual, Instant::now(), matching);
-        let most = self.kept_octets.saturating_mul(RAFT_LOG_RETENTION_FACTOR);
-        Some(upto(&self.log, persisted, most).map_or(held, |least| held.max(least)))
+        let members = metrics.replication.iter().flat_map(|members| members.keys());
+        let lagging = members.filter_map(|node| matching(*node)).filter(|index| *index >= oldest);
+        Some(lagging.fold(held, u64::min))
     }
 }
 

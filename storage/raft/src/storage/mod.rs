@@ -10,6 +10,7 @@ pub(crate) mod log_store;
 pub(super) mod member_history;
 pub(crate) mod open_folder;
 pub(crate) mod openraft_log;
+mod partial_snapshot;
 pub(crate) mod replica_folder;
 mod small_file;
 pub(super) mod snapshot;

@@ -1,24 +1,22 @@
 //! Receives a snapshot part by part. Storing a part runs to completion even if its sender stops waiting.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Raft, SnapshotMeta};
-use sterna_storage_kv::engine::Version;
-use sterna_storage_kv::lsm::bulk_load::BulkLoader;
-use sterna_storage_kv::{durable_fs, validation};
+use sterna_storage_kv::durable_fs;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::OwnedMutexGuard;
 
-use super::member_history;
-use super::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
+use super::partial_snapshot::{PartOutcome, PartialSnapshot};
+use super::snapshot::message::{PartReply, SnapshotPart};
 use super::snapshot::payload::{ReceivedSnapshot, SnapshotPayload};
+use super::snapshot::transfers::SNAPSHOT_TIMEOUT;
 use crate::storage::log_store::LogStore;
 use crate::storage::state_machine::StateMachine;
 use crate::storage::trees::{TreeOpener, remove_folder};
-use crate::type_config::{Types, Vote, wal_index};
+use crate::type_config::{Types, Vote};
 
 /// Receives snapshots for a group on this node.
 pub(crate) struct SnapshotReceiver {
@@ -32,8 +30,10 @@ pub(crate) struct SnapshotReceiver {
 /// the last part if the last reply was lost.
 #[derive(Default)]
 struct Receiving {
-    incoming: Option<PartialSnapshot>,
+    incoming: Option<Box<PartialSnapshot>>,
     installed: Option<u64>,
+    /// Whether a part has arrived since the last check for an abandoned transfer.
+    is_active: bool,
 }
 
 /// Stores one part, and holds the receiver's lock while doing so.
@@ -47,6 +47,31 @@ struct PartHandler {
 impl SnapshotReceiver {
     pub(crate) fn new(raft: Raft<Types, StateMachine>, log: LogStore, trees: TreeOpener) -> Self {
         Self { raft, log, trees, receiving: Arc::default() }
+    }
+
+    /// Returns a task that removes a partial snapshot once its sender must have given up.
+    pub(crate) fn discard_abandoned(&self) -> impl Future<Output = ()> + use<> {
+        let receiving = self.receiving.clone();
+        let log = self.log.clone();
+        let trees = self.trees.clone();
+        async move {
+            loop {
+                tokio::time::sleep(2 * SNAPSHOT_TIMEOUT).await;
+                let mut receiving = receiving.clone().lock_owned().await;
+                if std::mem::take(&mut receiving.is_active) {
+                    continue;
+                }
+                let Ok(pass) = log.enter() else { return };
+                let path = trees.path(log.held().tree + 1);
+                tokio::task::spawn_blocking(move || {
+                    let _pass = pass;
+                    receiving.incoming = None;
+                    if let Err(error) = remove_folder(&path) {
+                        tracing::warn!(%error, ?path, "cannot remove an abandoned snapshot, will retry");
+                    }
+                });
+            }
+        }
     }
 
     /// Stores a part, and installs the snapshot after the last part.
@@ -75,6 +100,7 @@ impl PartHandler {
         if self.receiving.installed == Some(part.transfer) {
             return Ok(PartReply::Installed(mine));
         }
+        self.receiving.is_active = true;
         let transfer = part.transfer;
         let vote = part.vote;
         match self.take(part).await? {
@@ -96,11 +122,12 @@ impl PartHandler {
         let tree = self.log.held().tree + 1;
         let before = self.receiving.incoming.take();
         let pass = self.log.enter()?;
+        let log = self.log.clone();
         let taken = tokio::task::spawn_blocking(move || {
             let _pass = pass;
             let path = trees.path(tree);
             let taken = match durable_fs::disk_has_free(&trees.folder, trees.reserve_octets) {
-                true => PartialSnapshot::take(before, part, || (tree, path.clone()), trees.memtable_octets),
+                true => PartialSnapshot::take(before, part, &trees, &log),
                 false => {
                     drop(before);
                     Err(Error::DiskFull("no space for a snapshot next to the current state".into()))
@@ -126,64 +153,5 @@ impl PartHandler {
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         let installed = installed.map_err(|error| Error::Unavailable(error.to_string().into()))?;
         Ok(installed.vote)
-    }
-}
-
-/// A partly received snapshot.
-struct PartialSnapshot {
-    transfer: u64,
-    parts: u64,
-    version: Version,
-    import: BulkLoader,
-    tree: u64,
-}
-
-/// Effect of a part.
-enum PartOutcome {
-    More(PartialSnapshot, u64),
-    Whole(ReceivedSnapshot),
-    /// The part does not continue the parts received so far.
-    Refused,
-}
-
-impl PartialSnapshot {
-    /// Adds a part. The first part of a transfer discards an earlier partial snapshot and starts a new tree.
-    /// This call blocks.
-    fn take(
-        before: Option<Self>,
-        part: SnapshotPart,
-        place: impl FnOnce() -> (u64, PathBuf),
-        memtable_octets: u64,
-    ) -> Result<PartOutcome> {
-        let mut incoming = match before {
-            Some(before) if before.transfer == part.transfer => before,
-            _ if part.number > 0 => return Ok(PartOutcome::Refused),
-            before => {
-                drop(before);
-                let (tree, path) = place();
-                remove_folder(&path)?;
-                let import = BulkLoader::begin(&path, memtable_octets, part.version)?;
-                Self { transfer: part.transfer, parts: 0, version: part.version, import, tree }
-            }
-        };
-        if part.number < incoming.parts {
-            let parts = incoming.parts;
-            return Ok(PartOutcome::More(incoming, parts));
-        }
-        if part.number > incoming.parts || part.version != incoming.version {
-            return Ok(PartOutcome::Refused);
-        }
-        if part.pairs.iter().any(|(key, _)| validation::check_key(key).is_err()) {
-            return Err(Error::Corrupt("the snapshot contains an invalid key".into()));
-        }
-        incoming.import.add(&part.pairs)?;
-        incoming.parts += 1;
-        let Some(SnapshotTrailer { last, roster }) = part.ending else {
-            let parts = incoming.parts;
-            return Ok(PartOutcome::More(incoming, parts));
-        };
-        let Self { version, import, tree, .. } = incoming;
-        import.finish(wal_index(&last), last.leader_id.term, member_history::KEY, &roster.encode())?;
-        Ok(PartOutcome::Whole(ReceivedSnapshot { tree, version, last, roster }))
     }
 }

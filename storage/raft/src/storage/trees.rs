@@ -7,12 +7,13 @@ use std::sync::{Arc, Weak};
 use lsm_tree::AbstractTree;
 use parking_lot::Mutex;
 use sterna_storage_kv::lsm::commit_queue::CommitQueue;
-use sterna_storage_kv::lsm::store::LsmStore;
+use sterna_storage_kv::lsm::store::{LsmStore, TreeConfig};
 use sterna_storage_kv::lsm::workers::{TreeWorkers, WorkerConfig};
 use sterna_storage_types::{Error, Result};
 
 use super::event::Event;
 use super::log_store::LogStore;
+use super::small_file;
 use crate::type_config::wal_index;
 
 /// Opens the trees of a group.
@@ -26,18 +27,30 @@ pub(crate) struct TreeOpener {
     pub(crate) care: WorkerConfig,
 }
 
+/// Name of the file that allows compressed tables in a group's folder.
+const COMPRESSED: &str = "compressed";
+
+/// Makes the trees of a group's folder compress their tables from their next opening on.
+pub(crate) fn allow_compression(folder: &std::path::Path) -> Result<()> {
+    if folder.join(COMPRESSED).exists() { Ok(()) } else { small_file::write(folder, COMPRESSED, &()) }
+}
+
 impl TreeOpener {
+    pub(crate) fn config(&self) -> TreeConfig {
+        TreeConfig { cache_octets: self.cache_octets, compresses: self.folder.join(COMPRESSED).exists() }
+    }
+
     pub(crate) fn path(&self, number: u64) -> PathBuf {
         self.folder.join(format!("tree-{number}"))
     }
 
-    /// Removes all trees except the one with this number. The others are partial snapshots and replaced
-    /// trees.
+    /// Removes all trees except the one with this number and the next one, which may be a partial snapshot
+    /// whose transfer continues.
     pub(crate) fn remove_others(&self, number: u64) -> Result<()> {
         for entry in std::fs::read_dir(&self.folder)? {
             let name = entry?.file_name();
             let Some(found) = name.to_str().and_then(|name| name.strip_prefix("tree-")) else { continue };
-            if found != number.to_string() {
+            if found != number.to_string() && found != (number + 1).to_string() {
                 remove_folder(&self.folder.join(&name))?;
             }
         }
@@ -50,7 +63,7 @@ impl TreeOpener {
         log: &LogStore,
         inbox: &Arc<CommitQueue<Event>>,
     ) -> Result<TreeWorkers> {
-        let tree = LsmStore::open_tree(&self.path(number), self.cache_octets)?;
+        let tree = LsmStore::open_tree(&self.path(number), self.config())?;
         let store = Arc::new(LsmStore::new(tree, log.log().clone(), log.on_fatal(), self.memtable_octets));
         store.set_purge_limit(log.held().purged.map_or(0, |purged| wal_index(&purged)));
         TreeWorkers::start(store, inbox.clone(), self.care)

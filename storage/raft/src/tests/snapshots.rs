@@ -171,7 +171,7 @@ async fn slow_snapshot_is_sent_only_once() {
     cluster.net.heal();
     wait_until(|| cluster.net.transfers() > 0).await;
     let begun = cluster.groups[&leader].status().applied_entries;
-    fill(&cluster.database(leader), 60..75).await;
+    fill(&cluster.database(leader), 60..160).await;
     // The third voter sends no snapshot, so it purges its log.
     let third = cluster.others(leader).into_iter().find(|node| *node != behind).expect("three");
     wait_until(|| {
@@ -259,4 +259,28 @@ async fn voter_killed_during_snapshot_keeps_old_state() {
     count_surely(&cluster.database(behind), 1).await;
     wait_until(|| group.status().role == Role::Follower || group.status().role == Role::Leader).await;
     cluster.assert_equal().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_continues_after_restart_of_receiver() {
+    let mut cluster = Cluster::of(1, 5).await;
+    let leader = cluster.groups[&NodeId(1)].clone();
+    fill(&cluster.database(NodeId(1)), 0..400).await;
+    wait_until(|| {
+        leader.state.seal();
+        leader.status().purged_entries > 0
+    })
+    .await;
+    cluster.net.set_faults(Duration::from_millis(40), 0);
+    cluster.open(NodeId(2)).await.expect("opens");
+    let adding = tokio::spawn(async move { added(&leader, NodeId(2)).await });
+    wait_until(|| cluster.net.parts_octets() > 4_500_000).await;
+    cluster.kill(NodeId(2));
+    cluster.net.set_faults(Duration::ZERO, 0);
+    assert!(cluster.net.parts_octets() < 8_000_000, "the transfer was cut off");
+    cluster.open(NodeId(2)).await.expect("opens");
+    adding.await.expect("joins");
+    cluster.assert_equal().await;
+    assert_eq!(cluster.net.transfers(), 1);
+    assert!(cluster.net.parts_octets() < 11_000_000, "at most two tables are sent again");
 }

@@ -1,7 +1,8 @@
 //! Snapshots for members that lag too far to catch up from the log. A snapshot consists of all key-value
 //! pairs at one version, in key order, and is sent in parts of about 2 MiB. The receiver replies to each part
 //! with the number of parts that it has received. A lost part is resent. If the receiver restarts, the
-//! transfer starts over with a new snapshot. Received parts take effect only when the last part has arrived.
+//! sender goes back to the first part that was not durable. Received parts
+//! take effect only when the last part has arrived.
 
 use bytes::Bytes;
 use sterna_storage_kv::engine::Version;
@@ -9,6 +10,9 @@ use sterna_storage_kv::engine::Version;
 use crate::codec::wire::{wire_fields, wire_variants};
 use crate::storage::member_history::MemberHistory;
 use crate::type_config::{LogId, Vote};
+
+/// Number of parts that the receiver writes into one table. It holds the parts of two tables in memory.
+pub(crate) const PARTS_PER_TABLE: u64 = 16;
 
 /// Part of a snapshot: some pairs in key order.
 #[derive(Debug, Clone, PartialEq)]

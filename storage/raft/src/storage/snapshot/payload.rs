@@ -11,7 +11,7 @@ use crate::storage::member_history::MemberHistory;
 use crate::type_config::{LogId, Vote};
 
 /// Size at which a snapshot part is sent, in octets of pairs.
-const SNAPSHOT_PART_OCTETS: usize = 2 << 20;
+const SNAPSHOT_PART_OCTETS: usize = if cfg!(test) { 64 << 10 } else { 2 << 20 };
 
 /// openraft's snapshot value.
 pub(crate) enum SnapshotPayload {

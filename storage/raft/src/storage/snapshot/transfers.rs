@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sterna_storage_types::Backoff;
 
-/// How long an unanswered snapshot part is retried. After that, the transfer restarts with a new snapshot.
-pub(crate) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(100);
+/// How long an unanswered snapshot part is retried: long enough for the receiver's machine to restart. After
+/// that, the transfer restarts with a new snapshot.
+pub(crate) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum of the exponential backoff between retries of a snapshot part.
 pub(crate) const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// Maximum of the exponential backoff after a failed snapshot transfer, as when the receiver's disk is full.
