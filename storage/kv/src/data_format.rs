@@ -39,6 +39,8 @@ impl DataFormat {
     pub const SHARDED_WORK: Self = Self(6);
     /// The tables of a Raft group are compressed.
     pub const COMPRESSED_TABLES: Self = Self(6);
+    /// Flags can be stored for a range of messages.
+    pub const FLAG_RANGES: Self = Self(6);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::SHARDED_WORK;
 

@@ -53,7 +53,7 @@ pub mod subspace {
     pub const OUTLINE: u8 = b'g';
     /// Ids of the messages that an account has imported.
     pub const IMPORTED: u8 = b'J';
-    /// Keyword tables of mailboxes.
+    /// Keyword tables of mailboxes, and the flags of ranges of messages.
     pub const KEYWORD: u8 = b'K';
     /// Index of an account's mailboxes, by name.
     pub const MAILBOX_NAME: u8 = b'f';

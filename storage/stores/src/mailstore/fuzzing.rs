@@ -10,6 +10,7 @@ use super::commands::logins::LoginHistory;
 use super::commands::push::PushSubscriptions;
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
+use super::records::flag_ranges::FlagRanges;
 use super::records::hold::LegalHold;
 use super::records::import::ImportRecord;
 use super::records::keywords::KeywordTable;
@@ -56,6 +57,10 @@ pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
 
 /// Checks of recent logins and push subscriptions.
 pub const DEVICE_CHECKS: &[Check] = &[record::<LoginHistory>, record::<PushSubscriptions>];
+
+/// Check of the flags of ranges.
+pub const RANGE_CHECKS: &[Check] =
+    &[|octets| assert_round_trip(octets, |octets| Ok(FlagRanges::decode(octets)?.encode()))];
 
 fn word_table(octets: &Bytes) -> Result<()> {
     let table = WordTable::decode(octets)?;

@@ -146,6 +146,10 @@ pub(in crate::mailstore) fn metadata(mailbox: MailboxKey) -> KeyWriter {
     of_mailbox(subspace::COUNTERS, mailbox).u8(4)
 }
 
+pub(in crate::mailstore) fn flag_ranges(mailbox: MailboxKey) -> Bytes {
+    of_mailbox(subspace::KEYWORD, mailbox).u8(0).finish()
+}
+
 pub(in crate::mailstore) fn keywords(mailbox: MailboxKey) -> Bytes {
     of_mailbox(subspace::KEYWORD, mailbox).finish()
 }

@@ -251,9 +251,7 @@ impl MailStore {
             // Each batch has its own transaction, because reading a large mailbox can exceed a transaction's
             // lifetime.
             let (messages, rest) = next.read(&mut self.inner.db.begin(), BATCH_MESSAGES, true).await?;
-            for (_, value) in messages {
-                octets += StoredMessage::decode(&value)?.size_octets;
-            }
+            octets += messages.iter().map(|(_, message)| message.size_octets).sum::<u64>();
             cursor = rest;
         }
         self.check_quota(to.mailbox.account, octets, to.limits).await

@@ -7,7 +7,8 @@ use sterna_storage_types::{BodyId, DomainId, Error, MailboxKey, Result, Timestam
 use super::copy_move::{BATCH_OCTETS, CopyTarget, CopyUid, TRANSFER_STEP_MESSAGES};
 use crate::bodies::StagedBody;
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::message::{StoredMessage, decode_summary};
+use crate::mailstore::records::flag_ranges::FlagRanges;
+use crate::mailstore::records::message::decode_summary;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
@@ -108,9 +109,11 @@ impl MailStore {
         let mut moved = CopyUid::default();
         let now = Timestamp::now();
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
+        tx.read_ahead(|| batch.iter().map(|one| keys::message(from, one.uid.get())));
+        let ranges = FlagRanges::read(tx, from, false).await?;
         for one in batch {
             let Some(old) = tx.get(&keys::message(from, one.uid.get())).await? else { continue };
-            let old = StoredMessage::decode(&old)?;
+            let old = ranges.message(one.uid, &old)?;
             if old.body != one.old_body {
                 continue;
             }

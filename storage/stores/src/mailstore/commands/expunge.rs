@@ -103,8 +103,7 @@ impl MailStore {
         let (messages, mut rest) = cursor.read(tx, BATCH_MESSAGES, true).await?;
         let mut expunged = Vec::new();
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
-        for (uid, value) in messages {
-            let message = StoredMessage::decode(&value)?;
+        for (uid, message) in messages {
             let is_last = match filter {
                 ExpungeFilter::Marked => edit.counters.deleted == 0,
                 ExpungeFilter::SavedBefore(time) => message.save_date >= time,

@@ -12,6 +12,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid};
 
+use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, decode_summary};
 use crate::mailstore::views::load::{read_counters, read_keywords};
@@ -29,7 +30,8 @@ impl MailStore {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
         let value = read_live(&mut tx, mailbox, uid).await?.ok_or(Error::NotFound("message".into()))?;
-        FlagDecoder::new(mailbox).metadata(&mut tx, uid, StoredMessage::decode(&value)?).await
+        let message = FlagRanges::read(&mut tx, mailbox, true).await?.message(uid, &value)?;
+        FlagDecoder::new(mailbox).metadata(&mut tx, uid, message).await
     }
 
     /// Like [`Self::record`], but also finds expunged messages that are still retained.
@@ -49,10 +51,14 @@ impl MailStore {
         mailbox: MailboxKey,
         uids: &[Uid],
     ) -> Result<Vec<Option<MessageMetadata>>> {
+        if uids.is_empty() {
+            return Ok(Vec::new());
+        }
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::keywords(mailbox)]);
+        tx.read_ahead(|| [keys::keywords(mailbox), keys::flag_ranges(mailbox)]);
         let live: Vec<_> = uids.iter().map(|uid| keys::message(mailbox, uid.get())).collect();
         let live = tx.get_many(&live, true).await?;
+        let ranges = FlagRanges::read(&mut tx, mailbox, true).await?;
         tx.read_ahead(|| {
             let missing = uids.iter().zip(&live).filter(|(_, value)| value.is_none());
             missing.map(|(uid, _)| keys::expunged(mailbox, uid.get()))
@@ -61,7 +67,7 @@ impl MailStore {
         let mut records = Vec::with_capacity(uids.len());
         for (uid, value) in uids.iter().zip(live) {
             let message = if let Some(value) = value {
-                StoredMessage::decode(&value)?
+                ranges.message(*uid, &value)?
             } else if let Some(value) = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await? {
                 ExpungedMessage::decode(&value)?.message
             } else {
@@ -115,12 +121,13 @@ impl MailStore {
         last: u32,
     ) -> Result<ListPage<MessageMetadata>> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::keywords(mailbox)]);
+        tx.read_ahead(|| [keys::keywords(mailbox), keys::flag_ranges(mailbox)]);
         let (pairs, next) = read_step(&mut tx, subspace::MESSAGE, mailbox, (first, last)).await?;
         let mut flags = FlagDecoder::new(mailbox);
+        let ranges = FlagRanges::read(&mut tx, mailbox, true).await?;
         let mut records = Vec::with_capacity(pairs.len());
         for (uid, value) in pairs {
-            records.push((uid, flags.metadata(&mut tx, uid, StoredMessage::decode(&value)?).await?));
+            records.push((uid, flags.metadata(&mut tx, uid, ranges.message(uid, &value)?).await?));
         }
         Ok((records, next))
     }
@@ -196,7 +203,9 @@ impl MailStore {
 /// Returns the stored record of a message. Ignores the records of a deleted mailbox, and those at or above
 /// UIDNEXT, which are not published yet.
 async fn read_live(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
-    tx.read_ahead(|| [keys::message(mailbox, uid.get()), keys::keywords(mailbox)]);
+    tx.read_ahead(|| {
+        [keys::message(mailbox, uid.get()), keys::keywords(mailbox), keys::flag_ranges(mailbox)]
+    });
     match read_counters(tx, mailbox).await {
         Ok(counters) if uid.get() < counters.uid_next => {
             tx.get_snapshot(&keys::message(mailbox, uid.get())).await

@@ -4,7 +4,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
@@ -58,7 +58,8 @@ impl MailStore {
         let mut source = MailboxEdit::begin(tx, from).await?;
         let mut target = if from == to { None } else { Some(MailboxEdit::begin(tx, to).await?) };
         let old = tx.get(&keys::message(from, uid.get())).await?;
-        let old = StoredMessage::decode(&old.ok_or(Error::NotFound("message".into()))?)?;
+        let old = old.ok_or(Error::NotFound("message".into()))?;
+        let old = FlagRanges::read(tx, from, false).await?.message(uid, &old)?;
         let growth = message.size_octets().saturating_sub(old.size_octets);
         QuotaHeadroom::read(tx, from.account, domain, limits).await?.reserve(growth)?;
         let into = target.as_mut().unwrap_or(&mut source);

@@ -1,13 +1,12 @@
 //! STORE: changes the flags of messages in batches, one commit per batch.
 
-use bytes::Bytes;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet,
 };
 
-use crate::mailstore::MailStore;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
+use crate::mailstore::records::flag_ranges::{FlagRange, FlagRanges};
 use crate::mailstore::records::keywords::StoredFlags;
 use crate::mailstore::records::message::StoredMessage;
 use crate::mailstore::snapshots::own_seen::with_seen;
@@ -15,6 +14,10 @@ use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
 use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
+use crate::mailstore::{MailStore, keys};
+
+/// At least this many neighbours with the same new flags are stored as a range.
+const RANGE_MESSAGES: usize = if cfg!(test) { 2 } else { 128 };
 
 /// A change of flags (RFC 9051 §6.4.6).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -146,7 +149,7 @@ impl MailStore {
                     let mut edit = MailboxEdit::begin(tx, mailbox).await?;
                     let next = next.below(edit.counters.uid_next);
                     let (messages, rest) = next.read(tx, BATCH_MESSAGES, true).await?;
-                    let batch = store_batch(tx, &mut edit, &messages, store).await?;
+                    let batch = store_batch(tx, &mut edit, messages, store).await?;
                     Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
                 })
                 .await?;
@@ -161,11 +164,11 @@ impl MailStore {
 async fn store_batch(
     tx: &mut Transaction,
     edit: &mut MailboxEdit,
-    messages: &[(Uid, Bytes)],
-    StoreFlags { change, unchanged_since, own_seen, .. }: StoreFlags<'_>,
+    mut messages: Vec<(Uid, StoredMessage)>,
+    StoreFlags { uids, change, unchanged_since, own_seen }: StoreFlags<'_>,
 ) -> Result<StoreFlagsResult> {
     let operation = StoredFlagChange::new(tx, edit, change).await?;
-    let mut own = match (own_seen, messages) {
+    let mut own = match (own_seen, &messages[..]) {
         (Some(user), [(first, _), ..]) => {
             let last = messages.last().map_or(*first, |(last, _)| *last);
             Some(OwnSeenEdit::read(tx, edit.mailbox, user, *first, last).await?)
@@ -173,9 +176,8 @@ async fn store_batch(
         _ => None,
     };
     let mut batch = StoreFlagsResult::default();
-    for (uid, value) in messages {
+    for (uid, message) in &mut messages {
         let uid = *uid;
-        let message = StoredMessage::decode(value)?;
         let common_seen = message.flags.system.contains(SystemFlag::Seen);
         let (seen, modseq) = own.as_ref().map_or((common_seen, 0), |own| own.of(uid));
         if unchanged_since.is_some_and(|since| message.modseq.max(modseq) > since.0) {
@@ -196,13 +198,57 @@ async fn store_batch(
             flags = with_seen(&flags, common_seen);
         }
         if flags != message.flags {
-            edit.set_flags(tx, uid, message, flags);
+            edit.set_flags(uid, message, flags);
         }
     }
+    write_changed(tx, edit, uids, &messages).await?;
     if let Some(own) = own
         && own.save(tx, edit.modseq()).await?
     {
         edit.own_flags_changed();
     }
     Ok(batch)
+}
+
+/// Stores the messages that `edit` has changed. `messages` are all messages of `uids` from some UID to another.
+async fn write_changed(
+    tx: &mut Transaction,
+    edit: &MailboxEdit,
+    uids: &UidSet,
+    mut messages: &[(Uid, StoredMessage)],
+) -> Result<()> {
+    let modseq = edit.modseq().0;
+    let mut ranges = None;
+    for wanted in uids.ranges() {
+        // Messages that were not read may lie between two ranges of the set.
+        let (neighbours, rest) = messages.split_at(messages.partition_point(|(uid, _)| uid <= wanted.end()));
+        messages = rest;
+        let runs =
+            neighbours.chunk_by(|(_, one), (_, next)| one.modseq == next.modseq && one.flags == next.flags);
+        for run in runs.filter(|run| run[0].1.modseq == modseq).collect::<Vec<_>>() {
+            if let [(first, message), .., (last, _)] = run
+                && run.len() >= RANGE_MESSAGES
+                && tx.may_write(DataFormat::FLAG_RANGES)
+            {
+                let ranges = match &mut ranges {
+                    Some(ranges) => ranges,
+                    None => ranges.insert(FlagRanges::read(tx, edit.mailbox, true).await?),
+                };
+                if ranges.insert(FlagRange {
+                    first: first.get(),
+                    last: last.get(),
+                    modseq,
+                    flags: message.flags.clone(),
+                }) {
+                    continue;
+                }
+            }
+            run.iter()
+                .for_each(|(uid, message)| tx.set(keys::message(edit.mailbox, uid.get()), message.encode()));
+        }
+    }
+    if let Some(ranges) = ranges {
+        tx.set(keys::flag_ranges(edit.mailbox), ranges.encode());
+    }
+    Ok(())
 }

@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp};
 
 use crate::bodies::Owner;
 use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::hold::read_hold;
 use crate::mailstore::records::mailbox::MailboxRecord;
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
@@ -98,6 +99,7 @@ impl MailStore {
             if deleted && drained && tx.range(kept, options).collect().await?.is_empty() {
                 tx.clear(keys::mailbox(mailbox));
                 tx.clear(keys::keywords(mailbox));
+                tx.clear(keys::flag_ranges(mailbox));
                 tx.clear_range(keys::all_of_mailbox(subspace::SUMMARY, mailbox));
             }
             Ok(())
@@ -126,8 +128,13 @@ impl MailStore {
                 // had expunged it.
                 let options = RangeOptions { snapshot: false, ..step(DEFERRED_STEP_MESSAGES) };
                 let messages = tx.range(from.clone(), options).collect().await?;
+                let ranges = unless_damaged(&from.begin, FlagRanges::read(tx, mailbox, false).await)?
+                    .unwrap_or_default();
                 for (key, value) in &messages {
-                    let Some(message) = unless_damaged(key, StoredMessage::decode(value))? else { continue };
+                    let Some(message) = unless_damaged(key, ranges.message(keys::uid_of(key)?, value))?
+                    else {
+                        continue;
+                    };
                     let gone = ExpungeInfo { at: now, moved: false };
                     retain_expunged(
                         tx,

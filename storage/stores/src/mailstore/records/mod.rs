@@ -4,6 +4,7 @@ pub(in crate::mailstore) mod at_loss;
 pub(in crate::mailstore) mod change_log;
 pub(in crate::mailstore) mod counters;
 pub(in crate::mailstore) mod deferred_task;
+pub(super) mod flag_ranges;
 pub(in crate::mailstore) mod hold;
 pub(in crate::mailstore) mod import;
 pub(crate) mod keywords;

@@ -443,3 +443,30 @@ async fn changes_are_listed_by_commit() {
     assert_eq!(seen, [(2, 2, false), (1, 1, true)]);
     assert!(changes[0].modseq < changes[1].modseq);
 }
+
+#[tokio::test]
+async fn store_of_many_messages_rewrites_no_record() {
+    let fixture = Fixture::new().await;
+    fixture.append(fixture.inbox, 300, &Flags::default()).await;
+    let all = keys::all_of_mailbox(sterna_storage_kv::key::subspace::MESSAGE, mailbox_key(fixture.inbox));
+    let records =
+        async || fixture.db.begin().range(all.clone(), Default::default()).collect().await.expect("reads");
+    let store = async |uids: UidSet, change| {
+        fixture.store.store_flags(ACCOUNT, fixture.inbox, &uids, &change, None).await.expect("stores");
+        fixture.check().await;
+    };
+    let before = records().await;
+    store(UidSet::all(), FlagChange::Add(seen())).await;
+    store(uids(&[10, 11, 12]), FlagChange::Remove(seen())).await;
+    assert!(records().await == before);
+    // These go into the records: one is alone, and the others would make too many ranges.
+    store(uids(&[11, 20, 21, 23, 24]), FlagChange::Replace(deleted())).await;
+    fixture
+        .store
+        .move_messages(ACCOUNT, fixture.inbox, fixture.archive, &UidSet::all())
+        .await
+        .expect("moves");
+    let moved = fixture.store.status(ACCOUNT, fixture.archive).await.expect("exists");
+    assert_eq!((moved.messages, moved.unseen, moved.deleted), (300, 7, 5));
+    fixture.check().await;
+}

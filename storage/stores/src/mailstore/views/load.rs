@@ -10,6 +10,7 @@ use sterna_storage_types::{Error, MailboxKey, ModSeq, Result};
 
 use crate::mailstore::checkpoint::{self, CheckpointHeader};
 use crate::mailstore::records::change_log;
+use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::records::message::StoredMessage;
@@ -152,11 +153,15 @@ impl SnapshotLoader {
         let mut count = 0;
         let mut uid = 0;
         let range = keys::uids(subspace::MESSAGE, self.mailbox, *uids.start(), *uids.end());
+        tx.read_ahead(|| [Read::range(range.clone())]);
+        let ranges = FlagRanges::read(tx, self.mailbox, true).await?;
         let mut messages = tx.range(range, RangeOptions { limit, ..RangeOptions::SNAPSHOT });
         while let Some((key, value)) = messages.next().await? {
             let (flags, modseq) = StoredMessage::decode_flags_and_modseq(&value)?;
             (count, uid) = (count + 1, keys::uid_of(&key)?.get());
-            let flags = self.table.intern(&flags, keywords);
+            let (flags, modseq) =
+                ranges.newer(uid, modseq).map_or((&flags, modseq), |range| (&range.flags, range.modseq));
+            let flags = self.table.intern(flags, keywords);
             self.chunks.push(Run::single(uid, modseq, flags), &self.table);
         }
         Ok((limit == Some(count)).then(|| uid + 1))

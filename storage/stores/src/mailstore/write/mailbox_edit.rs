@@ -174,12 +174,11 @@ impl MailboxEdit {
         Ok(uid)
     }
 
-    /// Replaces the flags of a message.
+    /// Replaces the flags of a message. The caller stores the message.
     pub(in crate::mailstore) fn set_flags(
         &mut self,
-        tx: &mut Transaction,
         uid: Uid,
-        mut message: StoredMessage,
+        message: &mut StoredMessage,
         flags: StoredFlags,
     ) {
         self.counters.remove(message.flags.system, message.size_octets);
@@ -187,7 +186,6 @@ impl MailboxEdit {
         self.changes.push((uid.get(), Some(flags.clone())));
         message.flags = flags;
         message.modseq = self.modseq.0;
-        tx.set(keys::message(self.mailbox, uid.get()), message.encode());
     }
 
     /// Removes a message. Its record and body are retained for restore.

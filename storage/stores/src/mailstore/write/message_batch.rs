@@ -26,11 +26,8 @@ impl MessageBatch {
         most_messages: usize,
         most_octets: usize,
     ) -> Result<(Self, Option<MessageCursor<'a>>)> {
-        let (values, mut rest) = cursor.read(tx, most_messages, false).await?;
-        let mut messages = Vec::with_capacity(values.len());
-        for (uid, value) in values {
-            messages.push((uid, StoredMessage::decode(&value)?));
-        }
+        let (mut messages, mut rest) = cursor.read(tx, most_messages, false).await?;
+
         let uids = messages.iter().map(|(uid, _)| *uid).collect();
         let summaries = read_summaries(tx, cursor.mailbox, &uids, most_octets).await?;
         if summaries.len() < messages.len() {

@@ -9,7 +9,8 @@ use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{MailboxKey, Result, Uid, UidSet};
 
 use crate::mailstore::keys;
-use crate::mailstore::records::message::encode_summary;
+use crate::mailstore::records::flag_ranges::FlagRanges;
+use crate::mailstore::records::message::{StoredMessage, encode_summary};
 
 /// Maximum reads that one transaction makes to fetch messages with scattered UIDs.
 const PICK_READS: usize = 1_000;
@@ -46,6 +47,7 @@ impl<'a> MessageCursor<'a> {
             true => Read::Key(keys::message(self.mailbox, first)),
             false => Read::range(keys::uids(subspace::MESSAGE, self.mailbox, first, last)),
         };
+        tx.read_ahead(|| [keys::flag_ranges(self.mailbox)]);
         tx.read_ahead(|| self.ranges().take(PICK_READS).map(read));
     }
 
@@ -57,16 +59,28 @@ impl<'a> MessageCursor<'a> {
         clamped.filter(|(first, last)| first <= last)
     }
 
-    /// Reads the encoded records of up to `limit` messages. Also returns the position after the last message
+    /// Reads the records of up to `limit` messages. Also returns the position after the last message
     /// read. The position is `None` at the end of the set.
     pub(in crate::mailstore) async fn read(
         self,
         tx: &mut Transaction,
         limit: usize,
         snapshot: bool,
+    ) -> Result<(Vec<(Uid, StoredMessage)>, Option<Self>)> {
+        self.read_ahead(tx);
+        let ranges = FlagRanges::read(tx, self.mailbox, snapshot).await?;
+        let (encoded, rest) = self.read_encoded(tx, limit, snapshot).await?;
+        let messages = encoded.into_iter().map(|(uid, value)| Ok((uid, ranges.message(uid, &value)?)));
+        Ok((messages.collect::<Result<_>>()?, rest))
+    }
+
+    async fn read_encoded(
+        self,
+        tx: &mut Transaction,
+        limit: usize,
+        snapshot: bool,
     ) -> Result<(Vec<(Uid, Bytes)>, Option<Self>)> {
         let mut messages = Vec::new();
-        self.read_ahead(tx);
         for (reads, (first, last)) in self.ranges().enumerate() {
             if messages.len() == limit {
                 break;
