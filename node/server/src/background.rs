@@ -13,6 +13,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
         _ if is_backup => false,
         Duty::Indexing => config.search.index,
         Duty::Push => context.push.is_some(),
+        Duty::Backup => config.backup.location().is_some() && !config.cluster.frontend,
         _ => true,
     };
     let duties: Vec<_> = Duty::ALL.into_iter().filter(takes_part).collect();

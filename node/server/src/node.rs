@@ -431,7 +431,7 @@ impl Workers {
             tasks.spawn(async move { token.run_until_cancelled(watching).await });
         }
         if let Some(backups) = &context.backups {
-            backups::spawn(backups.clone(), &tasks, stop.clone());
+            backups::spawn(backups.clone(), sharing.shards(Duty::Backup), &tasks, stop.clone());
         }
         if !config.monitoring.listen.is_empty() {
             let counting = metrics::watch_queue(stores.queue.clone());

@@ -10,6 +10,7 @@ use futures::future::try_join_all;
 use sterna_storage_types::Result;
 
 use super::range::KeyRange;
+use super::write_tracker::WriteTracker;
 
 /// Maximum time from a transaction's read version to its commit. FoundationDB's own limit.
 pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
@@ -228,7 +229,16 @@ pub enum Distance {
 
 /// All pairs of a store at one version, in key order. The iterator blocks the thread while it reads, and has
 /// no time limit.
-pub type PairScan = Box<dyn Iterator<Item = Result<(Bytes, Bytes)>> + Send>;
+pub type PairScan = Box<dyn Scan>;
+
+/// See [`PairScan`].
+pub trait Scan: Iterator<Item = Result<(Bytes, Bytes)>> + Send {
+    /// Continues with the pairs of this range, at the same version. It must not include the engine's keys.
+    fn seek(&mut self, range: &KeyRange);
+
+    /// Returns the tracker of all writes after the scan's version.
+    fn later_writes(&self) -> Arc<WriteTracker>;
+}
 
 /// Completes once the key may have changed since the watch's version. This is only a hint, so callers must
 /// read the key again. Dropping the future cancels the watch.

@@ -33,6 +33,7 @@ pub mod replica_observer;
 mod retry;
 pub mod validation;
 pub mod watches;
+pub mod write_tracker;
 
 pub mod clock;
 mod command_version;

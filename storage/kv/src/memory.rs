@@ -12,7 +12,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::atomic::Atomic;
 use super::engine::{
-    Chunk, ChunkLimit, CommitRequest, Committed, Engine, Mutation, PairScan, Version, Versionstamp, Watch,
+    Chunk, ChunkLimit, CommitRequest, Committed, Engine, Mutation, Version, Versionstamp, Watch,
 };
 use super::range::KeyRange;
 use super::watches::WatchRegistry;
@@ -220,14 +220,6 @@ impl Engine for MemoryEngine {
 
     fn transaction_lifetime(&self) -> Duration {
         self.life
-    }
-
-    async fn full_scan(&self) -> Result<Option<PairScan>> {
-        let store = self.store.lock();
-        store.check(Version(store.version))?;
-        let newest = |(key, history)| Some((Bytes::clone(key), value_at(history, Version(u64::MAX))?));
-        let pairs: Vec<_> = store.keys.iter().filter_map(newest).collect();
-        Ok(Some(Box::new(pairs.into_iter().map(Ok))))
     }
 
     async fn close(&self) {

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
+use sterna_storage_kv::lsm::write_batch::WriteBatch;
 use sterna_storage_kv::{KeyRange, Version};
 
 use crate::codec::wire::wire_fields;
@@ -49,17 +49,9 @@ impl ChangedKeys {
         let mut fingerprints = Vec::with_capacity(batch.transactions.iter().map(Vec::len).sum());
         let mut cleared = Vec::new();
         for write in batch.transactions.iter().flatten() {
-            match write {
-                WriteOp::Set(key, ..)
-                | WriteOp::SetInline(key, _)
-                | WriteOp::Clear(key)
-                | WriteOp::Add(key, _)
-                | WriteOp::Max(key, _)
-                | WriteOp::Min(key, _) => fingerprints.push(fingerprint(key)),
-                // Slices would keep the whole log entry in memory.
-                WriteOp::ClearRange(range) => {
-                    cleared.push(KeyRange::new(range.begin.to_vec(), range.end.to_vec()))
-                }
+            match write.target() {
+                (key, None) => fingerprints.push(fingerprint(key)),
+                (begin, Some(end)) => cleared.push(KeyRange::new(begin.to_vec(), end.to_vec())),
             }
         }
         Self { version: batch.last(), fingerprints, cleared }

@@ -30,6 +30,7 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::DEVICE_CHECKS,
         sterna_storage_stores::auxiliary::doctor::CHECKS,
         directory::fuzzing::ALIAS_CHECKS,
+        mailstore::fuzzing::RANGE_CHECKS,
     ]
     .concat()
 }

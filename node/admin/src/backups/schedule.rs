@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use metrics::{describe_gauge, gauge};
+use sterna_storage_kv::shards::{Duty, Shard, Shards};
 use sterna_storage_transfer::backup::BackupState;
 use sterna_storage_types::Error;
 use tokio::time::Instant;
@@ -28,32 +29,39 @@ pub(crate) fn describe_metrics() {
 
 /// Starts the schedule on this node. A backup that is in progress when `stop` is cancelled is continued
 /// later.
-pub fn spawn(backups: BackupService, tasks: &TaskTracker, stop: CancellationToken) {
+pub fn spawn(backups: BackupService, shards: Shards, tasks: &TaskTracker, stop: CancellationToken) {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
     publish(&BackupState::default());
     if !backups.is_configured() {
         return;
     }
-    tasks.spawn(async move { stop.run_until_cancelled(run(&backups)).await });
+    tasks.spawn(async move { stop.run_until_cancelled(run(&backups, &shards)).await });
 }
 
-async fn run(backups: &BackupService) {
+/// The same node makes all scheduled backups, because it knows what has changed since its last one. After a
+/// failure, it leaves them to the others for a while.
+async fn run(backups: &BackupService, shards: &Shards) {
     let mut failed: Option<Instant> = None;
     loop {
+        let owned = shards.owned();
         match backups.state().await {
             Ok(state) => {
                 publish(&state);
                 let may_retry = failed.is_none_or(|failed| failed.elapsed() >= BACKUP_RETRY_INTERVAL);
-                if let Some(interval) = backups.interval().filter(|_| may_retry)
-                    && is_interval_over(&state, interval)
-                {
-                    failed = make(backups, interval).await;
-                    continue;
+                shards.offer(may_retry && backups.interval().is_some() && backups.is_near_metadata());
+                match backups.interval().filter(|interval| is_interval_over(&state, *interval)) {
+                    Some(interval) if owned.contains(Shard::of_job("backup")) => {
+                        if may_retry {
+                            failed = make(backups, interval).await;
+                            continue;
+                        }
+                    }
+                    _ => shards.caught_up(Instant::now()),
                 }
             }
             Err(error) => tracing::debug!(%error, "reading the state of backups failed, will be retried"),
         }
-        tokio::time::sleep(BACKUP_CHECK_INTERVAL).await;
+        let _ = tokio::time::timeout(BACKUP_CHECK_INTERVAL, shards.changed_from(owned)).await;
     }
 }
 
@@ -61,7 +69,10 @@ async fn run(backups: &BackupService) {
 /// attempt.
 async fn make(backups: &BackupService, interval: Duration) -> Option<Instant> {
     match backups.run(false, Some(interval), &|_| {}).await {
-        Ok(_) => None,
+        Ok(made) => {
+            Duty::Backup.count_done(made.is_some().into());
+            None
+        }
         Err(Error::Overloaded(reason)) => {
             tracing::debug!(%reason, "no backup made by this node");
             Some(Instant::now())

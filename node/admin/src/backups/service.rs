@@ -65,6 +65,11 @@ impl BackupService {
         self.0.config.location().is_some()
     }
 
+    /// Returns whether this node reads the metadata as well as any other: it has a replica, or no node has one.
+    pub(super) fn is_near_metadata(&self) -> bool {
+        self.0.node_id.is_none() || self.0.stores.mail_db.local_replica().is_some()
+    }
+
     async fn target(&self) -> Result<&BackupTarget> {
         let open = || open_target(&self.0.config, self.0.cluster_key.clone());
         self.0.target.get_or_try_init(open).await

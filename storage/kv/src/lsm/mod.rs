@@ -16,6 +16,7 @@ mod flush;
 pub mod fuzzing;
 pub mod read;
 pub mod resolver;
+pub mod scan;
 pub mod store;
 mod value_cache;
 mod value_gc;

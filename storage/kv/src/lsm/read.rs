@@ -1,9 +1,6 @@
-//! Reads the tree at a given version: single values, parts of ranges, and full scans.
+//! Reads the tree at a given version: single values and parts of ranges.
 
 use std::ops::Bound;
-use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use lsm_tree::{AbstractTree, Guard};
@@ -11,9 +8,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::store::{LsmStore, snapshot_seqno, tree_error};
 use super::values::{self, StoredValue, ValuePointer};
-use crate::durable_fs;
 use crate::engine::{Chunk, ChunkLimit, CommitRequest, Mutation, Version};
-use crate::key::subspace;
 use crate::range::KeyRange;
 
 /// Maximum keys that one `clear_range` deletes. The keys are deleted while the commit is applied, which must
@@ -89,18 +84,6 @@ impl LsmStore {
         Ok(())
     }
 
-    /// Scans all pairs except the engine's internal ones, at the newest version and in key order. No log
-    /// segment is deleted during the scan, however long the scan takes.
-    pub fn full_scan(self: &Arc<Self>) -> Result<FullScan> {
-        self.full_scans.fetch_add(1, Ordering::AcqRel);
-        let held = ScanGuard(self.clone());
-        let at = self.latest_version();
-        let whole = KeyRange::new(Bytes::new(), Bytes::from_static(&[subspace::ENGINE]));
-        let reserve_octets = 0;
-        let read = 0;
-        Ok(FullScan { pairs: self.pairs(at, &whole)?, version: Version(at), held, reserve_octets, read })
-    }
-
     /// Returns the value of an internal key.
     pub fn get_internal(&self, key: &[u8]) -> Result<Option<Bytes>> {
         // Not cached, because writes of most internal keys bypass the cache.
@@ -163,65 +146,5 @@ impl LsmStore {
         }
         let bounds = (Bound::Included(&range.begin[..]), Bound::Excluded(&range.end[..]));
         self.tree.range::<&[u8], _>(bounds, snapshot_seqno(version), None)
-    }
-}
-
-/// Scan of all pairs at one version, except the engine's internal ones.
-pub struct FullScan {
-    pairs: Box<dyn DoubleEndedIterator<Item = lsm_tree::IterGuardImpl> + Send>,
-    /// Version at which all pairs are read.
-    pub version: Version,
-    held: ScanGuard,
-    // The scan ends when the free disk space falls below this many octets.
-    reserve_octets: u64,
-    // Number of pairs read.
-    read: u64,
-}
-
-/// Number of pairs that are read between two checks of the free disk space.
-const SPACE_CHECK_PAIRS: u64 = 1024;
-
-impl FullScan {
-    /// Makes the scan end with `DiskFull` when less than `reserve_octets` of disk space is free. The disk
-    /// could otherwise fill up, because no log segment is deleted during the scan.
-    pub fn with_reserve(self, reserve_octets: u64) -> Self {
-        Self { reserve_octets, ..self }
-    }
-
-    /// Returns the folder of the store that is read.
-    pub fn folder(&self) -> &Path {
-        &self.held.0.tree.tree_config().path
-    }
-}
-
-struct ScanGuard(Arc<LsmStore>);
-
-impl Drop for ScanGuard {
-    fn drop(&mut self) {
-        self.0.full_scans.fetch_sub(1, Ordering::AcqRel);
-    }
-}
-
-impl Iterator for FullScan {
-    type Item = Result<(Bytes, Bytes)>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let pair = self.pairs.next()?;
-        if self.reserve_octets > 0
-            && self.read.is_multiple_of(SPACE_CHECK_PAIRS)
-            && !durable_fs::disk_has_free(self.folder(), self.reserve_octets)
-        {
-            return Some(Err(Error::DiskFull("too little space for a scan of the metadata".into())));
-        }
-        self.read += 1;
-        let read = || {
-            let (key, stored) = pair.into_inner().map_err(tree_error)?;
-            let value = match values::decode(&stored)? {
-                StoredValue::Inline(value) => value,
-                StoredValue::Place(place) => self.held.0.value_at(place)?,
-            };
-            Ok((Bytes::copy_from_slice(&key), value))
-        };
-        Some(read())
     }
 }

@@ -27,6 +27,7 @@ use super::values::{self, ValuePointer};
 use super::write_batch::{WriteBatch, WriteOp};
 use crate::durable_fs;
 use crate::wal::{Entry, Log, OnFatal, Position};
+use crate::write_tracker::WriteTrackers;
 
 /// Values of at least this many octets are stored only in the log; the tree holds a pointer. Smaller values
 /// are stored in the tree, where a range read fetches them together with their neighbours.
@@ -89,6 +90,9 @@ pub struct LsmStore {
     purge_limit: AtomicU64,
     // Number of running full scans. No log segment is deleted while a full scan runs.
     pub(super) full_scans: AtomicUsize,
+    // Held while a version is published and while a scan chooses its version. So a write that the scan sees
+    // is in all earlier trackers, and any other one will be in the scan's tracker.
+    pub(super) trackers: Mutex<WriteTrackers>,
     // Oldest readable version. A reader holds this lock while it acquires the tree's files for its version.
     // Otherwise the oldest version could advance meanwhile, and those files could be freed.
     pub(super) oldest_version: RwLock<u64>,
@@ -192,6 +196,7 @@ impl LsmStore {
             latest_version: visible,
             purge_limit: purgeable,
             full_scans: copies,
+            trackers: Mutex::new(WriteTrackers::new()),
             oldest_version: floor,
         };
         store.reset_seqno();
@@ -246,6 +251,8 @@ impl LsmStore {
         }
         self.counter.set(item_seqno(last) + 1);
         drop(applied);
+        let mut trackers = self.trackers.lock();
+        trackers.mark(batch.transactions.iter().flatten().map(WriteOp::target));
         self.latest_version.store(last, Ordering::Release);
         Ok(batch)
     }

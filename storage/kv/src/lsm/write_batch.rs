@@ -36,6 +36,15 @@ pub enum WriteOp {
 }
 
 impl WriteOp {
+    /// Returns the written key, or the begin and the end of a cleared range.
+    pub fn target(&self) -> (&[u8], Option<&[u8]>) {
+        match self {
+            Self::Set(key, ..) | Self::SetInline(key, _) | Self::Clear(key) => (key, None),
+            Self::Add(key, _) | Self::Max(key, _) | Self::Min(key, _) => (key, None),
+            Self::ClearRange(range) => (&range.begin, Some(&range.end)),
+        }
+    }
+
     /// Returns the key and the operation if this is an atomic operation.
     pub(crate) fn as_atomic(&self) -> Option<(&Bytes, Atomic)> {
         match self {

@@ -1,6 +1,7 @@
 //! The kinds of background work, and the handle through which a worker learns its shards and reports progress.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use parking_lot::Mutex;
@@ -32,11 +33,13 @@ pub enum Duty {
     Push = 6,
     /// Deletes expired records.
     Expiry = 7,
+    /// Makes the scheduled backups.
+    Backup = 8,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -45,6 +48,7 @@ impl Duty {
         Self::Upkeep,
         Self::Push,
         Self::Expiry,
+        Self::Backup,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -61,6 +65,7 @@ impl Duty {
             Self::Upkeep => "upkeep",
             Self::Push => "push",
             Self::Expiry => "expiry",
+            Self::Backup => "backup",
         }
     }
 
@@ -91,11 +96,17 @@ pub struct Shards {
     pub(super) duty: Duty,
     owned: watch::Sender<ShardSet>,
     caught_up: Arc<Mutex<Instant>>,
+    is_offered: Arc<AtomicBool>,
 }
 
 impl Shards {
     pub(super) fn new(duty: Duty, owned: ShardSet) -> Self {
-        Self { duty, owned: watch::Sender::new(owned), caught_up: Arc::new(Mutex::new(Instant::now())) }
+        Self {
+            duty,
+            owned: watch::Sender::new(owned),
+            caught_up: Arc::new(Mutex::new(Instant::now())),
+            is_offered: Arc::default(),
+        }
     }
 
     /// Returns the shards that this node owns now.
@@ -107,6 +118,15 @@ impl Shards {
     pub async fn changed_from(&self, known: ShardSet) {
         // This handle holds the sender, so the wait cannot fail.
         let _ = self.owned.subscribe().wait_for(|owned| *owned != known).await;
+    }
+
+    /// Sets whether this node takes part in the duty, from the next renewal of its lease on.
+    pub fn offer(&self, is_offered: bool) {
+        self.is_offered.store(is_offered, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_offered(&self) -> bool {
+        self.is_offered.load(Ordering::Relaxed)
     }
 
     /// Records that all tasks are done which were due at `time`.

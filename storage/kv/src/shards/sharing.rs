@@ -33,8 +33,7 @@ const REVISION: &[u8] = &[subspace::WORKER, b'r'];
 #[derive(Clone)]
 pub struct WorkSharing {
     shards: [Shards; Duty::ALL.len()],
-    /// One bit for each duty that this node takes part in.
-    duties: u32,
+
     /// The database and this node's id, if other nodes use the database.
     shared: Option<(Database, u64)>,
 }
@@ -46,15 +45,16 @@ impl WorkSharing {
     /// Gives all shards of these duties to this process, which is the only one that uses its database.
     pub fn alone(duties: &[Duty]) -> Self {
         let owned = |duty| if duties.contains(&duty) { ShardSet::ALL } else { ShardSet::default() };
-        Self { shards: Duty::ALL.map(|duty| Shards::new(duty, owned(duty))), duties: 0, shared: None }
+        Self { shards: Duty::ALL.map(|duty| Shards::new(duty, owned(duty))), shared: None }
     }
 
     /// Shares these duties with other nodes. This node owns nothing until [`Self::run`] is called. With a
     /// `node_id`, a restarted node still has the lease of its earlier process.
     pub fn among_nodes(database: Database, node_id: Option<u64>, duties: &[Duty]) -> Self {
-        let duties = duties.iter().fold(0, |bits, duty| bits | duty.bit());
-        let shared = (duties != 0).then(|| (database, node_id.unwrap_or_else(rand::random)));
-        Self { duties, shared, ..Self::alone(&[]) }
+        let shared = (!duties.is_empty()).then(|| (database, node_id.unwrap_or_else(rand::random)));
+        let sharing = Self { shared, ..Self::alone(&[]) };
+        duties.iter().for_each(|duty| sharing.shards(*duty).offer(true));
+        sharing
     }
 
     /// Returns the handle for the worker of a duty.
@@ -67,7 +67,7 @@ impl WorkSharing {
     /// Under each of the `former` leases, one node of an earlier release does all work of a duty. They are
     /// held during an upgrade, so that no such node works beside the upgraded ones.
     pub async fn run(self, mut former: Vec<(Duty, Lease)>, stop: CancellationToken) {
-        former.retain(|(duty, _)| self.duties & duty.bit() != 0);
+        former.retain(|(duty, _)| self.shards(*duty).is_offered());
         stop.run_until_cancelled(self.keep_lease(&mut former)).await;
         if let Some((database, node)) = &self.shared {
             let leave = database.run(async |tx| {
@@ -121,11 +121,13 @@ impl WorkSharing {
     async fn renew(&self, seen: &mut Sightings, clock: impl Fn() -> Instant) -> Result<Option<Watch>> {
         let Some((database, own)) = &self.shared else { return Ok(None) };
         let begun = clock();
+        let duties: u32 =
+            self.shards.iter().filter(|shards| shards.is_offered()).map(|shards| shards.duty.bit()).sum();
         let renew = database.run(async |tx| {
             let mut leases = read_live(tx, seen, begun).await?;
-            let value = Bytes::from([&self.duties.to_be_bytes()[..], &rand::random::<[u8; 8]>()].concat());
+            let value = Bytes::from([&duties.to_be_bytes()[..], &rand::random::<[u8; 8]>()].concat());
             tx.set(lease_key(*own), value.clone());
-            if leases.insert(*own, value).is_none_or(|before| duties_of(&before) != self.duties) {
+            if leases.insert(*own, value).is_none_or(|before| duties_of(&before) != duties) {
                 tx.add(REVISION, 1);
             }
             Ok((leases, tx.watch(REVISION).await?))

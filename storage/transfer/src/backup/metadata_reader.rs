@@ -1,11 +1,11 @@
-//! Reads all metadata of a database in key order. It reads at a single version if the engine supports that,
+//! Reads ranges of a database in key order. It reads at a single version if the engine supports that,
 //! and otherwise in as few transactions as possible.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::range::key_after;
+use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_kv::{Database, KeyRange, PairScan, RangeOptions, Transaction};
 use sterna_storage_types::{Backoff, Error, Result};
 use tokio::time::Instant;
@@ -20,7 +20,7 @@ const BACKUP_PAGE_PAIRS: usize = 16 * 1024;
 
 /// Reads a database page by page.
 pub(super) enum MetadataReader {
-    /// Reads everything at one version.
+    /// Reads everything at one version. The scan is `None` after an error.
     Scan(Option<PairScan>),
     /// Reads in one or more transactions.
     Pages(Box<PagedReader>),
@@ -29,8 +29,8 @@ pub(super) enum MetadataReader {
 pub(super) struct PagedReader {
     db: Database,
     tx: Option<Transaction>,
-    // First key that has not been read yet.
-    begin: Bytes,
+    // The keys that have not been read yet.
+    left: KeyRange,
     transactions: u32,
 }
 
@@ -41,10 +41,26 @@ impl MetadataReader {
             None => Self::Pages(Box::new(PagedReader {
                 db: db.clone(),
                 tx: None,
-                begin: Bytes::from_static(&[0]),
+                left: KeyRange::new("", ""),
                 transactions: 0,
             })),
         })
+    }
+
+    /// Sets the range that [`Self::next`] reads.
+    pub(super) fn seek(&mut self, range: KeyRange) {
+        match self {
+            Self::Scan(scan) => scan.iter_mut().for_each(|scan| scan.seek(&range)),
+            Self::Pages(pages) => pages.left = range,
+        }
+    }
+
+    /// Returns the tracker of the writes that this reader does not see, if the engine has one.
+    pub(super) fn later_writes(&self) -> Option<Arc<WriteTracker>> {
+        match self {
+            Self::Scan(scan) => scan.as_ref().map(|scan| scan.later_writes()),
+            Self::Pages(_) => None,
+        }
     }
 
     /// Returns whether all pairs so far were read at the same version.
@@ -60,26 +76,26 @@ impl MetadataReader {
         match self {
             Self::Pages(pages) => pages.next().await,
             Self::Scan(scan) => {
-                let Some(reader) = scan.take() else { return Ok(Vec::new()) };
+                let reader = scan.take().ok_or(Error::Closed)?;
                 let page = tokio::task::spawn_blocking(move || read_page(reader)).await;
                 let (pairs, rest) = page.map_err(|error| Error::Unavailable(error.to_string().into()))??;
-                *scan = rest;
+                *scan = Some(rest);
                 Ok(pairs)
             }
         }
     }
 }
 
-/// Returns the next pairs and, unless the scan has ended, the scan for the next call.
-fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, Option<PairScan>)> {
+/// Returns the next pairs and the scan for the next call.
+fn read_page(mut scan: PairScan) -> Result<(Vec<Pair>, PairScan)> {
     let mut pairs = Vec::new();
     let mut octets = 0;
     while octets < BACKUP_PAGE_OCTETS && pairs.len() < BACKUP_PAGE_PAIRS {
-        let Some(pair) = scan.next().transpose()? else { return Ok((pairs, None)) };
+        let Some(pair) = scan.next().transpose()? else { break };
         octets += pair.0.len() + pair.1.len();
         pairs.push(pair);
     }
-    Ok((pairs, Some(scan)))
+    Ok((pairs, scan))
 }
 
 impl PagedReader {
@@ -105,12 +121,12 @@ impl PagedReader {
             self.transactions += 1;
         }
         let tx = self.tx.get_or_insert_with(|| self.db.begin());
-        let range = KeyRange::new(self.begin.clone(), Bytes::from_static(&[subspace::ENGINE]));
+
         let options =
             RangeOptions { limit: Some(BACKUP_PAGE_PAIRS), snapshot: true, ..RangeOptions::default() };
         let mut pairs = Vec::new();
         let mut octets = 0;
-        let mut reader = tx.range(range, options);
+        let mut reader = tx.range(self.left.clone(), options);
         while octets < BACKUP_PAGE_OCTETS
             && let Some((key, value)) = reader.next().await?
         {
@@ -119,7 +135,7 @@ impl PagedReader {
         }
         drop(reader);
         if let Some((last, _)) = pairs.last() {
-            self.begin = key_after(last);
+            self.left.begin = key_after(last);
         }
         Ok(pairs)
     }

@@ -6,7 +6,7 @@
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
 //! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with
-//! `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
+//! `metadata_copier`, `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
 //! backup like a database), `foreign_message`, `missing` and `restore` (accounts), `restore_objects` (a whole
 //! installation); `state` and `lease` (shared by the nodes).
 
@@ -20,6 +20,7 @@ pub(crate) mod fuzzing;
 mod inventory;
 mod keep_rule;
 mod lease;
+mod metadata_copier;
 mod metadata_reader;
 mod missing;
 mod recorded_copier;

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use sterna_storage_kv::{DataFormat, Database, KeyRange};
+use sterna_storage_kv::DataFormat;
 use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate};
@@ -15,14 +15,14 @@ use super::copied_objects::CopiedObjects;
 use super::expiry::expire;
 use super::inventory::Inventory;
 use super::keep_rule::KeepRule;
+use super::metadata_copier::MetadataCopier;
 use super::metadata_reader::MetadataReader;
 use super::records::{BackupSummary, Manifest};
 use super::sealing::BlobId;
 use super::state::BackupState;
-use super::table::Pair;
-use super::target::{BackupTarget, TableWriter, WrittenBlobs};
+use super::target::{BackupTarget, WrittenBlobs};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
-use crate::migrate::{DatabaseRole, InstallationDatabases, backed_up_ranges, identity};
+use crate::migrate::{InstallationDatabases, identity};
 
 /// Number of snapshots that a backup tries before it accepts that an object is missing. Garbage collection
 /// may have deleted the object after the snapshot was taken. In that case a newer snapshot no longer refers
@@ -70,16 +70,6 @@ struct CopiedMetadata {
     mail: BlobId,
     directory: BlobId,
     is_exact: bool,
-}
-
-/// Selects which key-value pairs of a database go into a backup.
-struct Selection(Vec<KeyRange>);
-
-impl Selection {
-    fn contains(&self, (key, _): &Pair) -> bool {
-        let after = self.0.partition_point(|range| range.begin <= *key);
-        after > 0 && self.0[after - 1].contains(key)
-    }
 }
 
 impl BackupRun<'_> {
@@ -160,48 +150,30 @@ impl BackupRun<'_> {
     async fn copy_metadata(&self, written: &WrittenBlobs) -> Result<CopiedMetadata> {
         let InstallationDatabases { mail, config } = &self.source.databases;
         let at = self.free_time().await?;
-        let mut inventory = Inventory::default();
-        let mut mail_table = TableWriter::default();
-        let mut directory_table = TableWriter::default();
-        let mail_role = (DatabaseRole::Mail, &mut mail_table);
-        let config_role = (DatabaseRole::Config, &mut directory_table);
-        let is_exact = if mail.same_engine(config) {
-            self.copy_database(mail, vec![mail_role, config_role], &mut inventory, written).await?
-        } else {
-            let is_mail_exact = self.copy_database(mail, vec![mail_role], &mut inventory, written).await?;
-            self.copy_database(config, vec![config_role], &mut inventory, written).await? && is_mail_exact
+        let mut copier = MetadataCopier {
+            target: self.target,
+            written,
+            progress: &|keys| (self.progress)(BackupProgress::Keys(keys)),
+            inventory: Inventory::default(),
+            read_keys: 0,
+            read_octets: 0,
         };
-        let mail = mail_table.finish(self.target, written).await?;
-        let directory = directory_table.finish(self.target, written).await?;
-        Ok(CopiedMetadata { at, inventory, mail, directory, is_exact })
-    }
-
-    /// Copies the pairs of one database that belong to the given `roles`. Returns whether all pairs were
-    /// read at the same version.
-    async fn copy_database(
-        &self,
-        db: &Database,
-        roles: Vec<(DatabaseRole, &mut TableWriter)>,
-        inventory: &mut Inventory,
-        written: &WrittenBlobs,
-    ) -> Result<bool> {
-        let mut tables: Vec<_> =
-            roles.into_iter().map(|(role, table)| (Selection(backed_up_ranges(role)), table)).collect();
-        let mut reader = MetadataReader::open(db).await?;
-        let mut keys = 0;
-        loop {
-            let page = reader.next().await?;
-            if page.is_empty() {
-                return Ok(reader.is_exact());
-            }
-            keys += page.len() as u64;
-            for (selection, table) in &mut tables {
-                let pairs: Vec<_> = page.iter().filter(|pair| selection.contains(pair)).cloned().collect();
-                pairs.iter().for_each(|pair| inventory.add(pair));
-                table.add(self.target, &pairs, written).await?;
-            }
-            (self.progress)(BackupProgress::Keys(keys));
+        let mut reader = MetadataReader::open(mail).await?;
+        let mail_table = copier.copy_mail(&mut reader).await?;
+        let is_mail_exact = reader.is_exact();
+        if !mail.same_engine(config) {
+            reader = MetadataReader::open(config).await?;
         }
+        let directory = copier.copy_directory(&mut reader).await?;
+        let MetadataCopier { inventory, read_octets, .. } = copier;
+        tracing::info!(read_octets, octets = inventory.octets, "metadata copied to the backup");
+        Ok(CopiedMetadata {
+            at,
+            inventory,
+            mail: mail_table,
+            directory,
+            is_exact: is_mail_exact && reader.is_exact(),
+        })
     }
 
     /// Returns the time that identifies the new backup: the current time, but at least one second after the

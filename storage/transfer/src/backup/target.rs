@@ -19,11 +19,13 @@ use object_store::path::Path;
 use parking_lot::Mutex;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, local_folder};
 use sterna_storage_stores::bodies::{Bucket, BucketConfig};
 use sterna_storage_types::{BodyId, Error, Result, Secret, Timestamp};
 
+use super::inventory::Inventory;
 use super::records::{ChunkEntry, Manifest, TableIndex};
 use super::sealing::{BackupKey, BlobId};
 use super::table::{Chunk, Chunker, Pair, decode_pairs};
@@ -48,13 +50,31 @@ pub struct BackupTarget {
     pub(super) bucket: Bucket,
     pub(super) cluster_key: Secret<[u8; 32]>,
     key: BackupKey,
+    /// The mail database as this process has last copied it to the target.
+    pub(super) last_copy: Arc<Mutex<Option<Arc<TableCopy>>>>,
+}
+
+/// A table in the target, and what was written to its database since.
+pub(super) struct TableCopy {
+    pub(super) pieces: Vec<Arc<Piece>>,
+    pub(super) later_writes: Arc<WriteTracker>,
 }
 
 /// Writes a table: a sorted list of key-value pairs, which is stored in pieces of one object each.
 #[derive(Default)]
 pub(super) struct TableWriter {
     chunker: Chunker,
-    index: TableIndex,
+    /// Content of the pairs that the chunker holds.
+    inventory: Inventory,
+    pub(super) pieces: Vec<Arc<Piece>>,
+}
+
+/// A piece of a table that is in the target.
+pub(super) struct Piece {
+    /// Its first key.
+    pub(super) first: Bytes,
+    pub(super) id: BlobId,
+    pub(super) inventory: Inventory,
 }
 
 /// The metadata pieces that already exist in the target, and the number of octets that this run has written.
@@ -86,7 +106,7 @@ impl BackupTarget {
 
     fn new(bucket: Bucket, cluster_key: Secret<[u8; 32]>) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
-        Self { objects, bucket, key: BackupKey::derive(&cluster_key), cluster_key }
+        Self { objects, bucket, key: BackupKey::derive(&cluster_key), cluster_key, last_copy: Arc::default() }
     }
 
     /// Returns the display name.
@@ -250,30 +270,46 @@ impl TableWriter {
         pairs: &[Pair],
         written: &WrittenBlobs,
     ) -> Result<()> {
-        let chunks: Vec<_> = pairs.iter().filter_map(|(key, value)| self.chunker.push(key, value)).collect();
+        let mut chunks = Vec::new();
+        for pair in pairs {
+            self.inventory.add(pair);
+            chunks.extend(
+                self.chunker.push(&pair.0, &pair.1).map(|chunk| (chunk, std::mem::take(&mut self.inventory))),
+            );
+        }
         self.write(target, chunks, written).await
     }
 
+    /// Ends the current piece.
+    pub(super) async fn cut(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
+        let last = self.chunker.finish().map(|chunk| (chunk, std::mem::take(&mut self.inventory)));
+        self.write(target, last.into_iter().collect(), written).await
+    }
+
     /// Writes the last piece, then the list of all pieces. Returns the id of the list.
-    pub(super) async fn finish(mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<BlobId> {
-        let last = self.chunker.finish();
-        self.write(target, last.into_iter().collect(), written).await?;
-        target.put_blob(&self.index.encode(), written).await
+    pub(super) async fn finish(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<BlobId> {
+        self.cut(target, written).await?;
+        let chunks = self
+            .pieces
+            .iter()
+            .map(|piece| ChunkEntry { first: piece.first.to_vec(), id: piece.id })
+            .collect();
+        target.put_blob(&TableIndex { chunks }.encode(), written).await
     }
 
     async fn write(
         &mut self,
         target: &BackupTarget,
-        chunks: Vec<Chunk>,
+        chunks: Vec<(Chunk, Inventory)>,
         written: &WrittenBlobs,
     ) -> Result<()> {
-        let put = |chunk: Chunk| async move {
+        let put = |(chunk, inventory): (Chunk, Inventory)| async move {
             let id = target.put_blob(&chunk.content, written).await?;
-            Ok::<_, Error>(ChunkEntry { first: chunk.first.to_vec(), id })
+            Ok::<_, Error>(Piece { first: Bytes::copy_from_slice(&chunk.first), id, inventory })
         };
         let mut entries = stream::iter(chunks.into_iter().map(put)).buffered(BACKUP_CONCURRENCY);
         while let Some(entry) = entries.try_next().await? {
-            self.index.chunks.push(entry);
+            self.pieces.push(Arc::new(entry));
         }
         Ok(())
     }

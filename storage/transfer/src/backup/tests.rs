@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use rand::{Rng, SeedableRng};
+use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_stores::directory::{
     Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
@@ -542,4 +543,54 @@ fn walk(folder: &std::path::Path) -> Vec<String> {
         if path.is_dir() { files.extend(walk(&path)) } else { files.push(path.display().to_string()) }
     }
     files
+}
+
+/// A subspace that Sterna does not use.
+const FREE: &str = "0";
+
+fn free_key(number: u32) -> String {
+    format!("{FREE}{number:06}")
+}
+
+async fn free_pairs(db: &Database) -> Vec<(Bytes, Bytes)> {
+    let mut scan = metadata_reader::MetadataReader::open(db).await.expect("opens");
+    scan.seek(KeyRange::prefix(FREE.as_bytes()));
+    scan.next().await.expect("reads")
+}
+
+#[tokio::test]
+async fn backup_reads_only_changes_and_misses_none() {
+    const KEYS: u32 = 10_000;
+    let home = Installation::new().await;
+    let mut tx = home.db.begin();
+    (1..KEYS).for_each(|number| tx.set(free_key(2 * number), "first value"));
+    tx.commit().await.expect("commits");
+    home.back_up().await;
+    let mut random = rand::rngs::StdRng::seed_from_u64(39);
+    for round in 0..8 {
+        let expected = free_pairs(&home.db).await;
+        // This is committed while the backup runs, so it belongs into the next one.
+        let mut tx = home.db.begin();
+        let mut key = || random.random_range(0..2 * KEYS);
+        let cleared = key();
+        tx.clear_range(KeyRange::new(free_key(cleared), free_key(cleared + 300)));
+        tx.clear(free_key(key() & !1));
+        tx.add(free_key(key() | 1), 1);
+        tx.set(free_key([0, 2 * KEYS, key()][round % 3]), format!("round {round}"));
+        let (read, mut has_read) = tokio::sync::watch::channel(0);
+        let progress = |progress| {
+            if let BackupProgress::Keys(keys) = progress {
+                read.send_replace(keys);
+            }
+        };
+        let change = async {
+            has_read.changed().await.expect("reported");
+            tx.commit().await.expect("commits")
+        };
+        let (summary, _) = tokio::join!(home.run_with(KEEP_ALL, &progress), change);
+        assert!(summary.expect("a backup").is_exact);
+        assert!(*read.borrow() < u64::from(KEYS) / 5, "round {round} read {} keys", *read.borrow());
+        let backup = home.target.open(None).await.expect("opens");
+        assert!(free_pairs(&backup.databases.mail).await == expected, "round {round}");
+    }
 }

@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::engine::Version;
-use sterna_storage_kv::lsm::read::FullScan;
+use sterna_storage_kv::lsm::scan::FullScan;
 use sterna_storage_types::{Error, Result};
 
 use super::message::{SnapshotPart, SnapshotTrailer};
