@@ -11,6 +11,7 @@ pub mod certificates;
 pub mod cluster;
 pub mod crash_writer;
 pub mod data_copy;
+pub mod delay_proxy;
 pub mod dns;
 pub mod dovecot;
 pub mod exim;
@@ -46,6 +47,7 @@ pub mod trace_collector;
 pub mod transcript;
 pub mod virtual_network;
 pub mod webmail;
+pub mod wide_cluster;
 pub mod worst_cases;
 
 pub use sterna_require::{require, skips};

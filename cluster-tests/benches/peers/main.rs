@@ -29,7 +29,7 @@ use crate::turns::Turns;
 
 fn main() -> Result<ExitCode> {
     let options = Options::parse(std::env::args().skip(1))?;
-    let missing = missing_packages();
+    let missing = missing_packages(&options.peers);
     if !options.peers.is_empty() && !missing.is_empty() {
         bail!("install these Debian packages, or pass --peers none: {}", missing.join(" "));
     }
@@ -72,9 +72,12 @@ type Start = Box<dyn Fn(&std::path::Path, usize) -> Result<Box<dyn Server>> + Sy
 /// Returns the name and the start function of each server that the options select.
 fn servers(options: &Options) -> Vec<(&'static str, Start)> {
     let mut servers: Vec<(_, Start)> = Vec::new();
-    for (kind, name) in
-        [(PeerKind::Maildir, "maildir"), (PeerKind::Sdbox, "sdbox"), (PeerKind::Hibernating, "hibernating")]
-    {
+    for (kind, name) in [
+        (PeerKind::Maildir, "maildir"),
+        (PeerKind::Sdbox, "sdbox"),
+        (PeerKind::Hibernating, "hibernating"),
+        (PeerKind::Indexing, "indexing"),
+    ] {
         if options.peers.contains(&kind) {
             let start: Start = Box::new(move |folder, users| Ok(Box::new(Peer::start(folder, kind, users)?)));
             servers.push((name, start));

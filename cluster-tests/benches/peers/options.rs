@@ -12,9 +12,10 @@ pub(crate) const USAGE: &str = "\
 cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --rows A,B      groups of figures to measure: disk smtp checks outgoing append fetch store search idle memory
                   cluster config written rss
-                  attack crowd queue folder million directory (default: all but the last six)
+                  attack crowd queue folder million directory growth growth-mail growth-rebuild (default: all before attack)
   --runs N        runs of each figure (default 3)
-  --peers A,B     servers to compare with: none, or maildir sdbox hibernating (default: all three)
+  --peers A,B     servers to compare with: none, or maildir sdbox hibernating indexing
+                  (default: the first three)
   --baseline PATH an earlier Sterna binary to compare with
   --seconds S     duration of each run that is limited by time (default 4)
   --accounts N    number of accounts for --rows directory (default 1000000)
@@ -92,7 +93,8 @@ const QUICK: Sizes = Sizes {
 };
 
 /// Groups that run only if `--rows` names them, because they take long.
-const ON_REQUEST: [&str; 6] = ["attack", "crowd", "queue", "folder", "million", "directory"];
+const ON_REQUEST: [&str; 9] =
+    ["attack", "crowd", "queue", "folder", "million", "directory", "growth", "growth-mail", "growth-rebuild"];
 
 impl Options {
     /// Parses the program's arguments.
@@ -148,6 +150,7 @@ fn peers_named(names: &str) -> Result<Vec<PeerKind>> {
         "maildir" => Ok(PeerKind::Maildir),
         "sdbox" => Ok(PeerKind::Sdbox),
         "hibernating" => Ok(PeerKind::Hibernating),
+        "indexing" => Ok(PeerKind::Indexing),
         _ => bail!("--peers: unknown server {name:?}\n{USAGE}"),
     };
     if names == "none" { Ok(Vec::new()) } else { names.split(',').map(named).collect() }

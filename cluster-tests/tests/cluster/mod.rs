@@ -3,6 +3,7 @@
 mod failover;
 mod formation;
 mod foundationdb;
+mod growth;
 mod maildrop_lock;
 mod membership;
 mod recovery;

@@ -1,13 +1,14 @@
 //! A minimal client for SMTP (RFC 5321) and LMTP (RFC 2033), with pipelining (RFC 2920).
 
 use std::net::Ipv4Addr;
+use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_cluster_tests::server::{PASSWORD, address};
 
-use super::wire::Wire;
+use super::wire::{Wire, trusting};
 
 /// A session after EHLO or LHLO.
 pub(crate) struct Smtp {
@@ -34,6 +35,16 @@ impl Smtp {
         smtp.wire.send(format!("AUTH PLAIN {credentials}\r\n").as_bytes())?;
         smtp.expect(b"235").context("AUTH")?;
         Ok(smtp)
+    }
+
+    /// Connects and starts TLS, trusting the CA certificate in the file `authority`.
+    pub(crate) fn connect_tls(port: u16, authority: &Path) -> Result<Self> {
+        let mut smtp = Self::connect(port)?;
+        smtp.wire.send(b"STARTTLS\r\n")?;
+        smtp.expect(b"220").context("STARTTLS")?;
+        smtp.wire = smtp.wire.start_tls(&trusting(authority)?)?;
+        smtp.wire.send(b"EHLO client.example.org\r\n")?;
+        smtp.expect(b"250").map(|()| smtp)
     }
 
     /// Connects and sends LHLO.
@@ -69,12 +80,22 @@ impl Smtp {
         for recipient in recipients {
             self.expect(b"25").with_context(|| format!("RCPT {recipient}"))?;
         }
+        self.send_content(recipients.len(), message)
+    }
+
+    /// Sends DATA and the message, after [`Self::recipient`].
+    pub(crate) fn data(&mut self, message: &[u8]) -> Result<()> {
+        self.wire.send(b"DATA\r\n")?;
+        self.send_content(1, message)
+    }
+
+    fn send_content(&mut self, recipients: usize, message: &[u8]) -> Result<()> {
         self.expect(b"354").context("DATA")?;
         let mut content = Vec::with_capacity(message.len() + 3);
         content.extend_from_slice(message);
         content.extend_from_slice(b".\r\n");
         self.wire.send(&content)?;
-        let answers = if self.is_lmtp { recipients.len() } else { 1 };
+        let answers = if self.is_lmtp { recipients } else { 1 };
         (0..answers).try_for_each(|_| self.expect(b"250").context("reply to the message"))
     }
 

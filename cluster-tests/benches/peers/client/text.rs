@@ -87,11 +87,16 @@ impl MessageGenerator {
             number / 60 % 60,
             number % 60,
         );
-        let lines = match order.kind {
+        self.write_lines(order.kind, order.octets.saturating_sub(out.len()), random, out);
+    }
+
+    /// Appends whole lines of at most this many octets.
+    pub(super) fn write_lines(&self, kind: Kind, octets: usize, random: &mut SmallRng, out: &mut Vec<u8>) {
+        let lines = match kind {
             Kind::Text => &self.text,
             Kind::Attachment => &self.base64,
         };
-        let mut left = order.octets.saturating_sub(out.len()) / LINE_OCTETS;
+        let mut left = octets / LINE_OCTETS;
         while left > 0 {
             let passage = left.min(PASSAGE_LINES);
             let at = random.random_range(0..LINES - passage) * LINE_OCTETS;

@@ -68,6 +68,12 @@ impl Wire {
         Ok(Self { stream, buffer: vec![0; BUFFER_OCTETS], start: 0, end: 0 })
     }
 
+    /// Does the TLS handshake on a connection in plaintext.
+    pub(crate) fn start_tls(self, tls: &Arc<ClientConfig>) -> Result<Self> {
+        let Stream::Plain(socket) = self.stream else { bail!("TLS is already active") };
+        Self::over(socket, Some(tls))
+    }
+
     pub(crate) fn send(&mut self, octets: &[u8]) -> Result<()> {
         match &mut self.stream {
             Stream::Plain(stream) => stream.write_all(octets)?,

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::{
     Bench, BenchContext, append, attack, checks, cluster, cold, config, crowd, directory, disk, fetch, fill,
-    folder, idle, memory, million, outgoing, queue, search, smtp, store, written,
+    folder, growth, idle, memory, million, outgoing, queue, search, smtp, store, written,
 };
 use crate::server::Server;
 use crate::turns::Turn;
@@ -25,7 +25,7 @@ const SINGLE_SERVERS: &[&str] = &["maildir", "sdbox", "baseline", "sterna"];
 
 /// All groups, in the order in which they are measured. The order matters for `rss`, which measures memory.
 /// Its figure reflects only the groups from `cluster` onwards, because `cluster` restarts the server.
-pub(crate) const GROUPS: [Group; 20] = [
+pub(crate) const GROUPS: [Group; 23] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "baseline", "sterna"], memory::measure),
     Group { needs_mailboxes: true, ..group("fetch", SINGLE_SERVERS, measure_fetch) },
@@ -46,6 +46,9 @@ pub(crate) const GROUPS: [Group; 20] = [
     Group { needs_mailboxes: true, ..group("folder", &["sterna"], folder::measure) },
     group("million", &["baseline", "sterna"], million::measure),
     group("directory", &["sterna"], directory::measure),
+    group("growth", &["sterna"], growth::cluster::measure),
+    group("growth-mail", &["indexing", "cluster", "baseline", "sterna"], growth::mail::measure),
+    group("growth-rebuild", &["sterna"], growth::rebuild::measure),
 ];
 
 const fn group(

@@ -15,6 +15,7 @@ mod fetch;
 mod fill;
 mod folder;
 mod groups;
+mod growth;
 mod idle;
 mod memory;
 mod million;

@@ -10,6 +10,7 @@ use anyhow::Result;
 
 use super::peer::PeerKind;
 use super::target::{PASSWORD, Ports};
+use crate::client::mixed_mail::SCRIPT;
 use sterna_cluster_tests::certificates::Certificates;
 
 /// User id and group id that own the mailboxes. These ids need no entry in `/etc/passwd`.
@@ -30,10 +31,16 @@ pub(super) fn write(
     fs::write(folder.join("passwd"), passwords)?;
     let location = match kind {
         PeerKind::Maildir => "maildir:~/Maildir",
-        PeerKind::Sdbox | PeerKind::Hibernating => "sdbox:~/sdbox",
+        PeerKind::Sdbox | PeerKind::Indexing | PeerKind::Hibernating => "sdbox:~/sdbox",
     };
     let mut text = common(folder, location, ports, certificates);
     text += if kind == PeerKind::Hibernating { HIBERNATING } else { TUNED };
+    if kind == PeerKind::Indexing {
+        // The owner of the mail can write the compiled script into this folder.
+        let script = folder.join("mail/main.sieve");
+        fs::write(&script, SCRIPT)?;
+        write!(text, "{INDEXING}plugin {{\n  sieve_default = {}\n}}\n", script.display())?;
+    }
     fs::write(folder.join("dovecot.conf"), text)?;
     Ok(())
 }
@@ -136,5 +143,17 @@ service imap-hibernate {
     group = dovecot
     mode = 0666
   }
+}
+";
+
+/// Settings for Sieve and for an index of each new message. Like Sterna's, it finds parts of words.
+const INDEXING: &str = "mail_plugins = fts fts_xapian
+protocol lmtp {
+  mail_plugins = fts fts_xapian sieve
+}
+plugin {
+  fts = xapian
+  fts_xapian = partial=3 full=20
+  fts_autoindex = yes
 }
 ";

@@ -9,5 +9,5 @@ mod target;
 
 pub(crate) use cluster::Cluster;
 pub(crate) use peer::{Peer, PeerKind, missing_packages};
-pub(crate) use sterna::{PASSWORD_HASH, SternaServer, create_users, restart};
+pub(crate) use sterna::{PASSWORD_HASH, SternaServer, create_users, default_options, restart};
 pub(crate) use target::{PASSWORD, Server, address};

@@ -29,6 +29,8 @@ pub(crate) enum PeerKind {
     Sdbox,
     /// Like [`PeerKind::Sdbox`], but one process holds all connections in IDLE.
     Hibernating,
+    /// Like [`PeerKind::Sdbox`], with a mail filter and a full-text index in Xapian.
+    Indexing,
 }
 
 /// Required programs, each with its Debian package.
@@ -39,9 +41,21 @@ const NEEDED: [(&str, &str); 4] = [
     ("/usr/lib/dovecot/lmtp", "dovecot-lmtpd"),
 ];
 
+/// Further files that [`PeerKind::Indexing`] needs.
+const FOR_INDEXING: [(&str, &str); 2] = [
+    ("/usr/bin/sievec", "dovecot-sieve"),
+    ("/usr/lib/dovecot/modules/lib21_fts_xapian_plugin.so", "dovecot-fts-xapian"),
+];
+
 /// Returns the required Debian packages that are not installed.
-pub(crate) fn missing_packages() -> Vec<&'static str> {
-    NEEDED.into_iter().filter(|(path, _)| !Path::new(path).exists()).map(|(_, package)| package).collect()
+pub(crate) fn missing_packages(peers: &[PeerKind]) -> Vec<&'static str> {
+    let for_indexing = FOR_INDEXING.into_iter().filter(|_| peers.contains(&PeerKind::Indexing));
+    NEEDED
+        .into_iter()
+        .chain(for_indexing)
+        .filter(|(path, _)| !Path::new(path).exists())
+        .map(|(_, package)| package)
+        .collect()
 }
 
 /// Postfix and Dovecot, running together.
@@ -69,7 +83,7 @@ impl Peer {
         let ports = Ports { smtp: free_port(), lmtp: free_port(), imap: free_port(), imaps: free_port() };
         std::os::unix::fs::chown(folder.join("dovecot/mail"), Some(dovecot::OWNER), Some(dovecot::OWNER))?;
         dovecot::write(&folder.join("dovecot"), kind, ports, &certificates, users)?;
-        postfix::write(&folder.join("postfix"), ports)?;
+        postfix::write(&folder.join("postfix"), ports, &certificates)?;
         let chown = Command::new("chown").arg("postfix").arg(folder.join("postfix/data")).status()?;
         if !chown.success() {
             bail!("cannot chown the Postfix data folder to the user `postfix`");
@@ -134,6 +148,7 @@ fn name(kind: PeerKind) -> &'static str {
         PeerKind::Maildir => "maildir",
         PeerKind::Sdbox => "sdbox",
         PeerKind::Hibernating => "hibernating",
+        PeerKind::Indexing => "indexing",
     }
 }
 

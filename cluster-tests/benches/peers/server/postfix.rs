@@ -5,15 +5,18 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
+use sterna_cluster_tests::certificates::Certificates;
 
 use super::target::Ports;
 
 /// Writes the configuration below `folder`. Pass `folder/etc` to `postfix -c` to use it.
-pub(super) fn write(folder: &Path, ports: Ports) -> Result<()> {
+pub(super) fn write(folder: &Path, ports: Ports, certificates: &Certificates) -> Result<()> {
     fs::create_dir_all(folder.join("etc"))?;
     fs::create_dir_all(folder.join("spool"))?;
     let Ports { smtp, lmtp, .. } = ports;
     let folder_text = folder.display();
+    let key = certificates.key.display();
+    let certificate = certificates.certificate.display();
     let main = format!(
         "compatibility_level = 3.6
 queue_directory = {folder_text}/spool
@@ -49,6 +52,8 @@ anvil_status_update_time = 3600s
 lmtp_destination_concurrency_limit = 20
 lmtp_destination_recipient_limit = 1
 smtpd_relay_restrictions = reject_unauth_destination
+smtpd_tls_security_level = may
+smtpd_tls_chain_files = {key}, {certificate}
 alias_maps =
 alias_database =
 "

@@ -50,7 +50,7 @@ impl SternaServer {
 
 /// Returns the default settings with three changes: one IP address may open many connections, clients on
 /// loopback may log in without TLS, and only warnings are logged.
-pub(super) fn default_options() -> Options {
+pub(crate) fn default_options() -> Options {
     let connections = "connections_per_source = 100000\n".to_owned();
     Options {
         smtp: connections.clone(),

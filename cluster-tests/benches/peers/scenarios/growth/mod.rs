@@ -1,0 +1,7 @@
+//! How an installation grows with its nodes and its data (invariant I10).
+
+pub(super) mod cluster;
+mod frontend;
+mod load;
+pub(super) mod mail;
+pub(super) mod rebuild;
