@@ -90,8 +90,13 @@ impl Indexer {
     /// Brings a mailbox's index up to date. Returns the UIDNEXT that the mailbox had at the start. If
     /// `reason` is `ExpungedText`, also reads all index parts to remove the text of expunged messages.
     pub async fn index_mailbox(&self, mailbox: MailboxKey, reason: IndexReason) -> Result<u32> {
-        let slice =
-            TimeSlice { account: mailbox.account, day: 0, ends: None, documents: DocumentTimes::default() };
+        let slice = TimeSlice {
+            account: mailbox.account,
+            day: 0,
+            ends: None,
+            documents: DocumentTimes::default(),
+            is_continued: false,
+        };
         let indexed = self.index_within(mailbox, reason, &slice).await?;
         indexed.map_err(|_| Error::Overloaded("the daily time for documents is used up".into()))
     }
@@ -111,7 +116,7 @@ impl Indexer {
         }
         for gap in gaps(&self.store.index_parts(mailbox).await?, uid_next) {
             let is_last = gap.end().get() + 1 == uid_next;
-            let least = if is_last { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
+            let least = if is_last && !slice.is_continued { INDEX_DUE_MESSAGES as usize / 2 } else { 1 };
             let records = self.store.records(mailbox.account, mailbox.mailbox, gap.clone());
             let first: Vec<_> = records.take(least).try_collect().await?;
             // Look for documents even if the reason is `ExpungedText`. The original reason may have been

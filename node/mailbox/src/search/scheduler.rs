@@ -168,7 +168,13 @@ impl Scheduler {
 
     fn slice(&self, lane: Lane, due: &DueMailbox) -> TimeSlice {
         let ends = Some(Instant::now() + if lane == Lane::Quick { QUICK_SLICE } else { SLOW_SLICE });
-        TimeSlice { account: due.mailbox.account, day: due.today, ends, documents: self.documents.clone() }
+        TimeSlice {
+            account: due.mailbox.account,
+            day: due.today,
+            ends,
+            documents: self.documents.clone(),
+            is_continued: lane == Lane::Slow,
+        }
     }
 
     /// Indexes a mailbox at the cost of its account. Returns `false` if the time did not suffice.

@@ -44,6 +44,8 @@ pub(super) struct TimeSlice {
     /// `None` if the slice has no end.
     pub(super) ends: Option<Instant>,
     pub(super) documents: DocumentTimes,
+    /// Whether an earlier slice has not sufficed. Its work is finished even if few messages are left.
+    pub(super) is_continued: bool,
 }
 
 impl TimeSlice {
@@ -83,7 +85,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn documents_of_one_account_have_daily_budget() {
         let times = DocumentTimes::default();
-        let slice = |id, day| TimeSlice { account: AccountId(id), day, ends: None, documents: times.clone() };
+        let slice = |id, day| TimeSlice {
+            account: AccountId(id),
+            day,
+            ends: None,
+            documents: times.clone(),
+            is_continued: false,
+        };
         let ann = slice(1, 7);
         let half = DAILY_DOCUMENTS_TIME / 2;
         assert_eq!(ann.read_documents(sleep(half)).await, Some(()));
