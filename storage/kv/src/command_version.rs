@@ -25,7 +25,7 @@ struct Command {
     /// Identifies the database. Transactions of other databases are not affected.
     newest: Arc<NewestVersion>,
     /// The command's transactions must see all commits that were acknowledged before this time.
-    since: Cell<Instant>,
+    since: Cell<Option<Instant>>,
 }
 
 /// The newest version that the transactions of a database have seen.
@@ -41,9 +41,13 @@ pub(crate) struct SeenVersion {
 }
 
 impl NewestVersion {
-    /// Runs `work` as one command.
-    pub(crate) fn command<F: Future>(self: &Arc<Self>, work: F) -> impl Future<Output = F::Output> + use<F> {
-        COMMAND.scope(Command { newest: self.clone(), since: Cell::new(Instant::now()) }, work)
+    /// Runs `work` as one command, which sees all commits before `since`. With `None`, any recent version will do.
+    pub(crate) fn command<F: Future>(
+        self: &Arc<Self>,
+        since: Option<Instant>,
+        work: F,
+    ) -> impl Future<Output = F::Output> + use<F> {
+        COMMAND.scope(Command { newest: self.clone(), since: Cell::new(since) }, work)
     }
 
     /// Records a new read version, or the version of a commit.
@@ -63,7 +67,7 @@ impl NewestVersion {
     pub(crate) fn reusable(self: &Arc<Self>) -> Option<SeenVersion> {
         let since = |command: &Command| Arc::ptr_eq(&command.newest, self).then(|| command.since.get());
         let since = COMMAND.try_with(since).ok()??;
-        self.0.lock().filter(|seen| seen.requested > since && seen.requested.elapsed() < REUSE_TIME)
+        self.0.lock().filter(|seen| Some(seen.requested) > since && seen.requested.elapsed() < REUSE_TIME)
     }
 }
 
@@ -71,7 +75,7 @@ impl NewestVersion {
 /// conflicted with.
 pub(crate) fn renew() {
     // Outside of a command, each transaction gets a new version anyway.
-    let _ = COMMAND.try_with(|command| command.since.set(Instant::now()));
+    let _ = COMMAND.try_with(|command| command.since.set(Some(Instant::now())));
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -118,7 +118,14 @@ impl Database {
     /// that were acknowledged before this call, and all that this handle or a clone has seen or made since.
     /// They may miss what other nodes commit meanwhile, so `work` must not wait for such commits.
     pub fn command<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
-        self.newest.command(work)
+        self.newest.command(Some(Instant::now()), work)
+    }
+
+    /// Like [`Self::command`], but `work` may also miss what other nodes have committed just before this call.
+    /// That cannot be noticed if all its reads add conflicts and its commit succeeds. After any other outcome,
+    /// the caller must repeat the work in the ordinary way.
+    pub fn optimistic<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        self.newest.command(None, work)
     }
 
     /// Returns whether no watch can be lost; see [`Engine::has_change_feed`].

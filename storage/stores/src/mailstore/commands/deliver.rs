@@ -76,7 +76,7 @@ impl MailStore {
     }
 
     async fn deliver_all(&self, key: LaneKey, deliveries: &[Delivery]) -> Vec<Result<Delivered>> {
-        match self.deliver_together(key, deliveries).await {
+        match self.deliver_optimistically(key, deliveries).await {
             Ok(results) => results,
             Err(error) if deliveries.len() == 1 || is_batch_error(&error) => {
                 vec![Err(error); deliveries.len()]
@@ -91,6 +91,24 @@ impl MailStore {
                 results
             }
         }
+    }
+
+    // Tries first without asking the leader for a read version. Usage and special uses are read without
+    // conflicts, so they need a new version.
+    async fn deliver_optimistically(
+        &self,
+        key: LaneKey,
+        deliveries: &[Delivery],
+    ) -> Result<Vec<Result<Delivered>>> {
+        let has_quota = deliveries.iter().any(|delivery| delivery.limits != Quota::default());
+        if !has_quota && !matches!(key.1, MailboxTarget::SpecialUse(_)) {
+            match self.inner.db.optimistic(self.deliver_together(key, deliveries)).await {
+                // The mailbox or a shared body may be newer than the version.
+                Err(Error::NotFound(_) | Error::Invalid(_)) => {}
+                outcome => return outcome,
+            }
+        }
+        self.deliver_together(key, deliveries).await
     }
 
     // Stores all deliveries in one transaction. The outer `Result` reports a failure of the transaction; each

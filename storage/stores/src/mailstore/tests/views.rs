@@ -158,3 +158,19 @@ async fn delivery_follows_inbox_renamed_by_other_node() {
     assert_eq!(fixture.store.status(ACCOUNT, inbox).await.expect("exists").messages, 1);
     fixture.check().await;
 }
+
+#[tokio::test]
+async fn delivery_sees_latest_commits_of_other_node() {
+    let engine = sterna_storage_kv::testing::distant::DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let other = MailStore::new(Database::new(engine), fixture.bodies.clone(), config());
+    let next = async || delivery(fixture.message("text", Flags::default()).await);
+    fixture.deliver("first").await;
+    other.deliver(next().await).await.expect("delivers");
+    assert_eq!(fixture.deliver("third").await.uid, uid(3));
+    let target =
+        MailboxTarget::Mailbox(other.create_mailbox(ACCOUNT, &named("New"), None).await.expect("creates").id);
+    fixture.store.deliver(Delivery { target, ..next().await }).await.expect("finds the new mailbox");
+    other.rename_mailbox(ACCOUNT, &named("INBOX"), &named("Old")).await.expect("renames");
+    assert_ne!(fixture.deliver("last").await.mailbox, fixture.inbox);
+}
