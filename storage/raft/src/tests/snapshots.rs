@@ -273,13 +273,14 @@ async fn snapshot_continues_after_restart_of_receiver() {
     .await;
     cluster.net.set_faults(Duration::from_millis(40), 0);
     cluster.open(NodeId(2)).await.expect("opens");
-    let adding = tokio::spawn(async move { added(&leader, NodeId(2)).await });
-    wait_until(|| cluster.net.parts_octets() > 4_500_000).await;
-    cluster.kill(NodeId(2));
-    cluster.net.set_faults(Duration::ZERO, 0);
-    assert!(cluster.net.parts_octets() < 8_000_000, "the transfer was cut off");
-    cluster.open(NodeId(2)).await.expect("opens");
-    adding.await.expect("joins");
+    let restart = async {
+        wait_until(|| cluster.net.parts_octets() > 4_500_000).await;
+        cluster.kill(NodeId(2));
+        cluster.net.set_faults(Duration::ZERO, 0);
+        assert!(cluster.net.parts_octets() < 8_000_000, "the transfer was cut off");
+        cluster.open(NodeId(2)).await.expect("opens");
+    };
+    tokio::join!(added(&leader, NodeId(2)), restart);
     cluster.assert_equal().await;
     assert_eq!(cluster.net.transfers(), 1);
     assert!(cluster.net.parts_octets() < 11_000_000, "at most two tables are sent again");

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use futures::TryStreamExt;
 use sterna_storage_types::{BodyId, Result};
 
-use crate::bodies::testing::fixture::{Fixture, config, noise, owner, read_whole};
+use crate::bodies::testing::{Fixture, config, noise, owner, read_whole};
 use crate::bodies::{BodyStore, BodyStoreConfig, DiskCacheConfig};
 
 /// Opens the store with an empty cache in memory.

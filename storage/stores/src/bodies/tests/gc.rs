@@ -121,9 +121,9 @@ async fn unreferenced_bodies_are_deleted_everywhere() {
 }
 
 #[tokio::test]
-async fn collector_forgets_deleted_segments() {
+async fn checked_segment_is_not_checked_again() {
     let fixture = Fixture::new().await;
-    let known = async || fixture.bodies.inner.collecting.lock().await.segments.len();
+    let known = async || fixture.bodies.page(&keys::all_waste()).await.expect("reads").len();
     for uid in 0..20 {
         let kept_owner = owner(2 * uid + 1);
         let gone_owner = owner(2 * uid + 2);
@@ -132,7 +132,7 @@ async fn collector_forgets_deleted_segments() {
         fixture.bodies.pack_once().await.expect("packs");
         fixture.drop_reference(gone, gone_owner).await;
         fixture.bodies.run_gc().await.expect("collects");
-        assert_eq!(known().await, 1, "half of the segment is live");
+        assert_eq!(known().await, 0, "half of the segment is live");
         fixture.drop_reference(kept, kept_owner).await;
         fixture.settle().await;
     }
