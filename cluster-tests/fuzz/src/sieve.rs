@@ -24,7 +24,6 @@ pub fn compile_and_run(input: &[u8]) {
         sender: "bob@example.net",
         recipient: "ann+detail@example.org",
         now: Timestamp::from_secs(1_800_000_000),
-        folders: &[Folder { name: "INBOX".into(), special_use: None, id: "F1".into() }],
         spam_percent: Some(40),
         virus_score: None,
         host: "mx.example.org",
@@ -35,6 +34,10 @@ pub fn compile_and_run(input: &[u8]) {
         answers.memory_octets = Some(reserved);
         let Err(pending) = memory::bounded(reserved, || run(&scripts, &facts, &answers)) else { return };
         match pending.question {
+            Question::Folders => {
+                answers.folders =
+                    Some(vec![Folder { name: "INBOX".into(), special_use: None, id: "F1".into() }]);
+            }
             Question::Memory(octets) => {
                 assert!(octets > reserved && octets <= SIEVE_MEMORY_OCTETS, "asks for {octets} octets");
                 reserved = octets.max(4 * reserved).min(SIEVE_MEMORY_OCTETS);

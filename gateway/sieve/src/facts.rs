@@ -21,8 +21,7 @@ pub struct Facts<'a> {
     pub recipient: &'a str,
     /// The current time, by the wall clock.
     pub now: Timestamp,
-    /// The account's folders.
-    pub folders: &'a [Folder],
+
     /// Probability that the message is spam, in percent; `None` if the message was not examined.
     pub spam_percent: Option<u8>,
     /// The score for `virustest`, from 1 (clean) to 5 (certainly malware); `None` if the message was not
@@ -56,6 +55,8 @@ pub enum Question {
         /// The script's name.
         name: String,
     },
+    /// The account's folders.
+    Folders,
     /// Whether a message with this id was seen before (RFC 7352).
     Duplicate(DuplicateKey),
     /// Which of the query's values, if any, is in the address list (RFC 6134).
@@ -72,7 +73,7 @@ impl Question {
             Self::Script { name, .. } => name.len(),
             Self::Duplicate(key) => key.handle.capacity() + key.id.capacity(),
             Self::Listed(query) => query.values.iter().map(|value| 48 + value.len()).sum(),
-            Self::Memory(_) => 0,
+            Self::Folders | Self::Memory(_) => 0,
         };
         1024 + texts
     }
@@ -102,6 +103,8 @@ pub struct ListQuery {
 pub struct Answers {
     /// The included scripts. The value is `None` if no script has that name.
     pub scripts: HashMap<(bool, String), Option<Arc<Script>>>,
+    /// The account's folders.
+    pub folders: Option<Vec<Folder>>,
     /// Whether a message was seen before.
     pub duplicates: HashMap<DuplicateKey, bool>,
     /// For each query, the first value that is in the address list.

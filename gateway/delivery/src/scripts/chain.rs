@@ -1,15 +1,17 @@
 //! Runs the scripts that filter one recipient's mail, and looks up the data that the scripts ask for.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use sterna_gateway_message::address;
+use sterna_gateway_message::{address, mailbox_id};
 use sterna_gateway_net::budget::{Payer, Reservation, compute, on_behalf_of};
 use sterna_gateway_sieve::{
-    Action, AddressList, Answers, ChainOutcome, ChainRun, DuplicateKey, Facts, ListQuery, PendingQuestion,
-    Question, SIEVE_LIST_VALUES, SIEVE_MEMORY_OCTETS, SIEVE_WORK_OCTETS, Script, ScriptError, ScriptResult,
+    Action, AddressList, Answers, ChainOutcome, ChainRun, DuplicateKey, Facts, Folder, ListQuery,
+    PendingQuestion, Question, SIEVE_LIST_VALUES, SIEVE_MEMORY_OCTETS, SIEVE_WORK_OCTETS, Script,
+    ScriptError, ScriptResult,
 };
 use sterna_storage_kv::{Database, idempotency};
 use sterna_storage_stores::directory::{Account, Directory, DomainScripts, FilterScript};
+use sterna_storage_stores::mailstore::{MailStore, Mailbox};
 use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result};
 
 use super::compiling::{Compiled, ScriptCache, reserve};
@@ -152,6 +154,9 @@ pub(super) struct Lookups<'a> {
     pub(super) database: &'a Database,
     pub(super) account: &'a Account,
     pub(super) cache: &'a ScriptCache,
+    pub(super) mail: &'a MailStore,
+    /// The account's mailboxes. They are read only if a script asks for its folders.
+    pub(super) mailboxes: &'a OnceLock<Vec<Mailbox>>,
 }
 
 impl Lookups<'_> {
@@ -170,6 +175,13 @@ impl Lookups<'_> {
             asker = script;
             if let Question::Memory(octets) = question {
                 chain.reserve_for_run(script, octets + octets / 2).await?;
+                continue;
+            }
+            // This is asked at most once, so it does not count against the script's limits.
+            if question == Question::Folders {
+                let mailboxes = self.mail.mailboxes(self.account.id).await?;
+                let mailboxes = self.mailboxes.get_or_init(|| mailboxes).iter();
+                chain.answers.folders = Some(mailboxes.map(|one| folder(self.account.id, one)).collect());
                 continue;
             }
             let costs = &mut chain.costs[script];
@@ -212,7 +224,7 @@ impl Lookups<'_> {
         costs: &mut Costs,
     ) -> Result<std::result::Result<(), ScriptError>> {
         match question {
-            Question::Memory(_) => {}
+            Question::Folders | Question::Memory(_) => {}
             Question::Duplicate(key) => {
                 let known = self.is_known(duplicate(self.account.id, &key)).await?;
                 answers.duplicates.insert(key, known);
@@ -278,6 +290,12 @@ impl Lookups<'_> {
             Err(error) => Err(error),
         }
     }
+}
+
+fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
+    let special_use = mailbox.special_use.map(|special_use| format!("\\{special_use:?}"));
+    let id = mailbox_id(account, mailbox.uid_validity);
+    Folder { name: mailbox.name.as_str().to_owned(), special_use, id }
 }
 
 /// Returns the id under which a message is remembered for `duplicate` tests. The string literal in this

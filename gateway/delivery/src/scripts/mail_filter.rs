@@ -1,15 +1,16 @@
 //! Runs the scripts of a message's local recipients, and changes its envelope accordingly.
 
 use std::collections::{HashSet, VecDeque};
+use std::sync::OnceLock;
 
 use sterna_gateway_checks::VirusScan;
-use sterna_gateway_message::mailbox_id;
-use sterna_gateway_sieve::{Action, Facts, Folder, Outcome, ScriptError, ScriptResult, summary};
+
+use sterna_gateway_sieve::{Action, Facts, Outcome, ScriptError, ScriptResult, summary};
 use sterna_gateway_smtp::codec::{EnhancedCode, MailDomain, Reply, SmtpAddress};
 use sterna_storage_kv::idempotency;
 use sterna_storage_stores::directory::{Account, Directory};
-use sterna_storage_stores::mailstore::{MailStore, Mailbox, SpecialUse};
-use sterna_storage_types::{AccountId, DomainId, DomainName, Error, QueueId, Result};
+use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
+use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result};
 
 use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};
 use super::compiling::ScriptCache;
@@ -149,8 +150,7 @@ impl MailFilter {
         let Some(account) = self.directory.account(id).await? else { return Ok(None) };
         let envelope = &message.envelope;
         let recipient = &message.envelope.recipients[at];
-        let mailboxes = self.mail.mailboxes(id).await?;
-        let folders: Vec<Folder> = mailboxes.iter().map(|mailbox| folder(id, mailbox)).collect();
+        let mailboxes = OnceLock::new();
         let sender = envelope.sender.as_ref().map(ToString::to_string);
         let address = recipient.address.to_string();
         let verdict = envelope.verdict_for(account.domain);
@@ -161,7 +161,6 @@ impl MailFilter {
             sender: sender.as_deref().unwrap_or_default(),
             recipient: &address,
             now: envelope.origin.received,
-            folders: &folders,
             spam_percent: verdict.map(|verdict| verdict.score_tenths.min(100) as u8),
             virus_score: verdict.and_then(|verdict| virus_score(verdict.virus_scan)),
             host: self.host.as_str(),
@@ -172,6 +171,8 @@ impl MailFilter {
             database: self.deliverer.database(),
             account: &account,
             cache: &self.cache,
+            mail: &self.mail,
+            mailboxes: &mailboxes,
         };
         let plan = Plan {
             directory: &self.directory,
@@ -321,12 +322,6 @@ fn virus_score(scan: VirusScan) -> Option<u8> {
         VirusScan::Suspicious => Some(4),
         VirusScan::Infected => Some(5),
     }
-}
-
-fn folder(account: AccountId, mailbox: &Mailbox) -> Folder {
-    let special_use = mailbox.special_use.map(|special_use| format!("\\{special_use:?}"));
-    let id = mailbox_id(account, mailbox.uid_validity);
-    Folder { name: mailbox.name.as_str().to_owned(), special_use, id }
 }
 
 /// Returns the text on one line of at most 400 octets, for an SMTP reply.

@@ -1,6 +1,6 @@
 //! Turns the actions of scripts into copies to file in mailboxes and recipients to forward to.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use sterna_gateway_message::{header, received};
 use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome};
@@ -44,7 +44,8 @@ pub(super) struct Plan<'a> {
     pub(super) message: &'a PreparedMessage,
     pub(super) recipient: &'a Recipient,
     pub(super) account: &'a Account,
-    pub(super) mailboxes: &'a [Mailbox],
+    /// The mailboxes that the scripts have seen.
+    pub(super) mailboxes: &'a OnceLock<Vec<Mailbox>>,
     pub(super) deliverer: &'a Deliverer,
     /// Octets of recipients that redirects may add to the envelope.
     pub(super) redirect_octets: usize,
@@ -106,7 +107,8 @@ impl Plan<'_> {
         let name = match destination {
             Destination::Keep => return Ok(Ok(None)),
             Destination::Folder(name) => {
-                let found = self.mailboxes.iter().find(|mailbox| mailbox.name.as_str() == name);
+                let mut mailboxes = self.mailboxes.get().into_iter().flatten();
+                let found = mailboxes.find(|mailbox| mailbox.name.as_str() == name);
                 return Ok(Ok(found.map(|mailbox| mailbox.id)));
             }
             Destination::NewFolder(name) => name,

@@ -145,15 +145,16 @@ impl State<'_> {
 
     fn file_into(&mut self, file_into: &FileInto) -> Step<()> {
         let wanted = self.expand(&file_into.folder)?;
-        folders::charge(self.facts.folders, &wanted, &self.meter)?;
+        let all = self.folders()?;
+        folders::charge(all, &wanted, &self.meter)?;
         let special_use = self.expand_some(file_into.special_use.as_ref())?;
         let by_use = special_use.and_then(|wanted| {
             let has = |one: &String| one.eq_ignore_ascii_case(&wanted);
-            self.facts.folders.iter().find(|folder| folder.special_use.as_ref().is_some_and(has))
+            all.iter().find(|folder| folder.special_use.as_ref().is_some_and(has))
         });
         let id = self.expand_some(file_into.mailbox_id.as_ref())?;
-        let by_id = id.and_then(|id| self.facts.folders.iter().find(|folder| folder.id == id));
-        let found = by_use.or(by_id).or_else(|| folders::find(self.facts.folders, &wanted));
+        let by_id = id.and_then(|id| all.iter().find(|folder| folder.id == id));
+        let found = by_use.or(by_id).or_else(|| folders::find(all, &wanted));
         let destination = match found {
             Some(folder) => Destination::Folder(folder.name.clone()),
             None if file_into.create => Destination::NewFolder(folders::new_name(&wanted)),

@@ -55,8 +55,8 @@ impl State<'_> {
             }
             Test::Exists { names, source } => self.all(names, |name| self.has_field(*source, name)),
             Test::MailboxIdExists(ids) => self.all(ids, |id| {
-                self.meter.work(2 * self.facts.folders.len())?;
-                Ok(self.facts.folders.iter().any(|folder| folder.id == id))
+                self.meter.work(2 * self.folders()?.len())?;
+                Ok(self.folders()?.iter().any(|folder| folder.id == id))
             }),
             Test::ValidList(names) => self.all(names, |name| Ok(self.address_list(name)?.is_some())),
             Test::MailboxExists(names) => self.all(names, |name| Ok(self.folder(name)?.is_some())),
@@ -79,9 +79,13 @@ impl State<'_> {
         Ok(true)
     }
 
+    pub(super) fn folders(&self) -> Step<&[Folder]> {
+        self.answers.folders.as_deref().ok_or(Stop::Asks(Question::Folders))
+    }
+
     fn folder(&self, name: &str) -> Step<Option<&Folder>> {
-        folders::charge(self.facts.folders, name, &self.meter)?;
-        Ok(folders::find(self.facts.folders, name))
+        folders::charge(self.folders()?, name, &self.meter)?;
+        Ok(folders::find(self.folders()?, name))
     }
 
     /// Evaluates a test that compares values with keys.
@@ -206,13 +210,13 @@ impl State<'_> {
     fn special_use_exists(&self, mailbox: Option<&Template>, uses: &[Template]) -> Step<bool> {
         let mailbox = self.expand_some(mailbox)?.map(|name| self.folder(&name)).transpose()?;
         self.all(uses, |wanted| {
-            self.meter.work(2 * self.facts.folders.len())?;
+            self.meter.work(2 * self.folders()?.len())?;
             let has = |folder: &Folder| {
                 folder.special_use.as_ref().is_some_and(|one| one.eq_ignore_ascii_case(wanted))
             };
             Ok(match mailbox {
                 Some(folder) => folder.is_some_and(has),
-                None => self.facts.folders.iter().any(has),
+                None => self.folders()?.iter().any(has),
             })
         })
     }

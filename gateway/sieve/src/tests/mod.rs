@@ -26,7 +26,6 @@ struct Case {
     message: String,
     sender: &'static str,
     recipient: &'static str,
-    folders: Vec<Folder>,
     now: i64,
     answers: Answers,
 }
@@ -40,10 +39,16 @@ impl Case {
             message: format!("{header}\r\n\r\nHello\r\n"),
             sender: "bob@example.net",
             recipient: "ann@example.org",
-            folders: folders.into_iter().map(folder).chain([junk]).collect(),
             now: 1_800_000_000,
-            answers: Answers::default(),
+            answers: Answers {
+                folders: Some(folders.into_iter().map(folder).chain([junk]).collect()),
+                ..Answers::default()
+            },
         }
+    }
+
+    fn folders(&mut self) -> &mut Vec<Folder> {
+        self.answers.folders.get_or_insert_default()
     }
 
     fn to(self, recipient: &'static str) -> Self {
@@ -72,7 +77,6 @@ impl Case {
             sender: self.sender,
             recipient: self.recipient,
             now: Timestamp::from_secs(self.now),
-            folders: &self.folders,
             spam_percent: Some(40),
             virus_score: None,
             host: "mx.example.org",
@@ -108,4 +112,12 @@ impl Case {
         });
         shown.collect::<Vec<_>>().join(", ")
     }
+}
+
+#[test]
+fn folders_are_read_only_when_needed() {
+    let script = r#"require "fileinto"; if exists "list-id" { fileinto "Bulk"; }"#;
+    let unanswered = |header| Case { answers: Answers::default(), ..Case::new(header) }.run(script);
+    assert_eq!(unanswered("Subject: x"), "keep");
+    assert_eq!(unanswered("List-Id: x"), "asks Folders");
 }

@@ -88,7 +88,7 @@ fn actions_of_examples_are_taken() {
     let script =
         r#"require "fileinto"; if header :contains ["from"] "coyote" { fileinto "INBOX.harassment"; }"#;
     let mut case = message_a();
-    case.folders.push(Folder { name: "INBOX/harassment".into(), special_use: None, id: String::new() });
+    case.folders().push(Folder { name: "INBOX/harassment".into(), special_use: None, id: String::new() });
     assert_eq!((case.run(script), message_b().run(script)), ("file INBOX/harassment".into(), "keep".into()));
     assert_eq!(message_a().run(r#"redirect "bart@example.com";"#), "redirect bart@example.com");
     let idiot = r#"header :contains ["from"] ["idiot@example.com"]"#;
@@ -135,7 +135,7 @@ fn extended_example_of_rfc_5228_files_as_described() {
         { fileinto "spam"; } else { fileinto "personal"; }"#;
     let run = |header: &str| {
         let mut case = Case::new(header);
-        case.folders = ["filter", "spam", "personal"]
+        *case.folders() = ["filter", "spam", "personal"]
             .map(|name| Folder { name: name.into(), special_use: None, id: String::new() })
             .to_vec();
         case.run(script)

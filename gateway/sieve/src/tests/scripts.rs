@@ -104,7 +104,7 @@ fn foreign_folder_names_are_understood() {
     let script = "require \"fileinto\";\nfileinto \"Trips/&ANY-l\";";
     let mut case = Case::new("Subject: x");
     assert_eq!(case.run(script), "file Trips/Öl");
-    case.folders.truncate(1);
+    case.folders().truncate(1);
     assert_eq!(case.run(script), "error in line 2: fileinto: there is no folder \"Trips/&ANY-l\"");
 }
 
@@ -270,7 +270,7 @@ fn negated_ihave_guards_later_commands() {
         (r#"if ihave ["fileinto", "variables"] { } fileinto "A${a}";"#, "file A${a}"),
     ];
     let mut case = Case::new("A: b");
-    case.folders.push(Folder { name: "A${a}".into(), special_use: None, id: String::new() });
+    case.folders().push(Folder { name: "A${a}".into(), special_use: None, id: String::new() });
     for (script, expected) in scripts {
         assert_eq!(case.run(&format!(r#"require "ihave"; {script}"#)), expected, "{script}");
     }

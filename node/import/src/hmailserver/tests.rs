@@ -50,14 +50,14 @@ fn result(rules: &[String], header: &str) -> String {
         sender: "bob@b.example",
         recipient: "ann@a.example",
         now: Timestamp::from_secs(1_800_000_000),
-        folders: &[],
         spam_percent: None,
         virus_score: None,
         host: "mx.a.example",
         remote_ip: "192.0.2.1",
     };
     let script = Script::parse(&translation.script.expect("a script"));
-    let Ok(done) = run(&[script], &facts, &Answers::default()) else { panic!("unexpected lookup") };
+    let answers = Answers { folders: Some(Vec::new()), ..Answers::default() };
+    let Ok(done) = run(&[script], &facts, &answers) else { panic!("unexpected lookup") };
     assert!(matches!(done.results[..], [ScriptResult::Finished(_)]), "{:?}", done.results);
     summary(&done.outcome.actions)
 }
