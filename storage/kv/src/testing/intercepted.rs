@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use sterna_storage_types::Result;
 
-use crate::engine::{Chunk, ChunkLimit, CommitRequest};
+use crate::engine::{Chunk, ChunkLimit, CommitRequest, Distance};
 use crate::key::subspace;
 use crate::{Committed, Engine, KeyRange, LocalReplica, MemoryEngine, Version, Watch};
 
@@ -35,6 +35,7 @@ pub struct InterceptedEngine {
     guard: Box<Guard>,
     copy: Mutex<Option<Arc<FrozenReplica>>>,
     watches: AtomicUsize,
+    distance: Mutex<Distance>,
 }
 
 /// A frozen state of the store.
@@ -51,7 +52,13 @@ impl InterceptedEngine {
             guard: Box::new(guard),
             copy: Mutex::default(),
             watches: AtomicUsize::new(0),
+            distance: Mutex::new(Distance::Local),
         })
+    }
+
+    /// Sets what [`Engine::distance`] reports. The delay itself comes from the hook.
+    pub fn set_distance(&self, distance: Distance) {
+        *self.distance.lock() = distance;
     }
 
     /// Returns the total number of watches that have been set.
@@ -120,6 +127,10 @@ impl Engine for InterceptedEngine {
     fn watch(&self, key: Bytes, at: Version) -> Watch {
         self.watches.fetch_add(1, Ordering::Relaxed);
         self.engine.watch(key, at)
+    }
+
+    fn distance(&self) -> Distance {
+        *self.distance.lock()
     }
 
     fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {

@@ -62,11 +62,16 @@ impl MailStore {
             let octets =
                 usage.and_then(|value| value.first_chunk().map(|octets| i64::from_le_bytes(*octets)));
             add_usage(tx, account, record.domain, -octets.unwrap_or(0), 0);
-            tx.clear_range(keys::all_of_account(subspace::COUNTERS, account));
+            let mailboxes =
+                mailboxes.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()?;
+            // The subspace can have more keys than one transaction may clear. The task clears the others.
+            for &mailbox in &mailboxes {
+                tx.clear(keys::counters(MailboxKey { account, mailbox }));
+            }
             tx.clear_range(keys::all_of_account(subspace::MAILBOX_NAME, account));
             set_indexed(tx, account, false).await?;
             tx.set(DeferredTask::Erase { account }.key(), Bytes::new());
-            mailboxes.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()
+            Ok(mailboxes)
         };
         let mailboxes = self.run_exactly_once(delete).await?;
         mailboxes

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
-use sterna_storage_kv::engine::TRANSACTION_LIFETIME;
+use sterna_storage_kv::engine::{Distance, TRANSACTION_LIFETIME};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_types::{Error, ModSeq, OperationId};
 use tokio::time::Instant;
@@ -53,6 +53,7 @@ async fn distant_node_changes_and_copies_scattered_messages() {
             if since.lock().elapsed() > TRANSACTION_LIFETIME { Err(Error::TooOld) } else { Ok(()) }
         })
     });
+    engine.set_distance(Distance::Remote);
     let fixture = Fixture::over(Database::new(engine), config()).await;
     fixture.append(fixture.inbox, MESSAGES as usize, &Flags::default()).await;
     let scattered: UidSet = (1..=MESSAGES).step_by(2).map(uid).collect();

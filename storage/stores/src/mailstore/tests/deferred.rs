@@ -374,3 +374,15 @@ async fn outbox_is_written_only_for_a_reader() {
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert_eq!(fixture.keys_in(b'X').await, 3, "only the reader deletes outbox keys");
 }
+
+#[tokio::test]
+async fn account_with_very_many_annotations_is_deleted() {
+    let fixture = Fixture::on_disk().await;
+    let mut tx = fixture.db.begin();
+    for mailbox in 0..=sterna_storage_kv::CLEAR_RANGE_KEYS as u64 {
+        tx.set(keys::metadata(mailbox_key(MailboxId(mailbox))).finish(), "");
+    }
+    tx.commit().await.expect("commits");
+    fixture.store.delete_account(ACCOUNT).await.expect("deletes");
+    assert!(fixture.store.status(ACCOUNT, fixture.inbox).await.is_err());
+}
