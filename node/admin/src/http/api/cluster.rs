@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
+
 use sterna_node_api::{ClusterView, Empty, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
 use sterna_node_cluster::pki::certificate::public_key_fingerprint;
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
@@ -148,8 +149,13 @@ pub(in crate::http) async fn add_voter(state: Context, id: ApiPath<u64>) -> ApiR
     let groups = membership.groups();
     // Continues even if the client disconnects.
     let adding = tokio::spawn(async move {
-        let added = futures::future::join_all(groups.iter().map(|group| group.add_voter(node))).await;
-        added.into_iter().collect::<Result<(), _>>()?;
+        // The copy of `mail` can take hours. Meanwhile no majority may depend on the node.
+        for group in &groups {
+            group.add_learner(node).await?;
+        }
+        for group in groups.iter().rev() {
+            group.add_voter(node).await?;
+        }
         tracing::info!(%node, "node is a voter now");
         Ok(Json(Empty {}))
     });
