@@ -14,6 +14,8 @@ use super::service::{BackupService, is_interval_over};
 
 /// How often each node checks whether a backup is due.
 const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// How often a voter checks whether a frontend has asked for a backup.
+const REQUEST_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node waits after a failed backup before it makes another one.
 const BACKUP_RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -35,7 +37,20 @@ pub fn spawn(backups: BackupService, shards: Shards, tasks: &TaskTracker, stop: 
     if !backups.is_configured() {
         return;
     }
-    tasks.spawn(async move { stop.run_until_cancelled(run(&backups, &shards)).await });
+    let work = async move { tokio::join!(run(&backups, &shards), serve_requests(&backups, &shards)) };
+    tasks.spawn(async move { stop.run_until_cancelled(Box::pin(work)).await });
+}
+
+/// The node that makes the scheduled backups is the first to take a request.
+async fn serve_requests(backups: &BackupService, shards: &Shards) {
+    loop {
+        tokio::time::sleep(REQUEST_CHECK_INTERVAL).await;
+        let is_owner = shards.owned().contains(Shard::of_job("backup"));
+        let delay = if is_owner { Duration::ZERO } else { 2 * REQUEST_CHECK_INTERVAL };
+        if let Err(error) = backups.serve_request(delay).await {
+            tracing::debug!(%error, "serving a request for a backup failed");
+        }
+    }
 }
 
 /// The same node makes all scheduled backups, because it knows what has changed since its last one. After a

@@ -6,12 +6,12 @@ use std::time::Duration;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
 use sterna_storage_transfer::backup::{
-    AccountRestore, BackupLease, BackupProgress, BackupRun, BackupSource, BackupState, BackupSummary,
-    BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
+    AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
+    BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{Error, Result, Secret, Timestamp};
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::{Mutex, OnceCell, watch};
 
 use super::target::open_target;
 
@@ -100,6 +100,12 @@ impl BackupService {
         let Ok(_running) = running.try_lock() else {
             return Err(Error::Overloaded("a backup is already running on this node".into()));
         };
+        if let Some(node) = node_id.filter(|_| !self.is_near_metadata())
+            && let Some(summary) =
+                BackupRequest::submit(&stores.mail_db, node, is_new_target, progress).await?
+        {
+            return Ok(Some(summary));
+        }
         let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
         let databases =
             InstallationDatabases { mail: stores.mail_db.clone(), config: stores.directory_db.clone() };
@@ -126,6 +132,20 @@ impl BackupService {
             }
         }
         outcome
+    }
+
+    /// Makes the backup that a node without a replica has asked for, if there is one. Other voters can take
+    /// the request during `delay`.
+    pub(super) async fn serve_request(&self, delay: Duration) -> Result<()> {
+        let Some(request) = BackupRequest::waiting(&self.0.stores.mail_db).await? else { return Ok(()) };
+        tokio::time::sleep(delay).await;
+        let (report, progress) = watch::channel(BackupProgress::Keys(0));
+        let on_progress = |reached| {
+            report.send_replace(reached);
+        };
+        let backup =
+            async { self.run(request.is_new_target, None, &on_progress).await?.ok_or(Error::Closed) };
+        request.serve(progress, Box::pin(backup)).await
     }
 
     /// Returns the name of the target and all complete backups, oldest first.

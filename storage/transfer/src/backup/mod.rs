@@ -8,7 +8,7 @@
 //! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with
 //! `metadata_copier`, `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
 //! backup like a database), `foreign_message`, `missing` and `restore` (accounts), `restore_objects` (a whole
-//! installation); `state` and `lease` (shared by the nodes).
+//! installation); `state`, `lease` and `request` (shared by the nodes).
 
 mod contents;
 mod copied_objects;
@@ -25,6 +25,7 @@ mod metadata_reader;
 mod missing;
 mod recorded_copier;
 mod records;
+mod request;
 mod restore;
 mod restore_objects;
 mod run;
@@ -42,6 +43,7 @@ pub use lease::BackupLease;
 pub(crate) use recorded_copier::RecordedCopier;
 pub use records::BackupSummary;
 pub(crate) use records::CopiedObject;
+pub use request::BackupRequest;
 pub use restore::{AccountRestore, HeaderFilter, RestoreSelection, RestoreTotals, RestoredFolder};
 pub use run::{BackupProgress, BackupRun, BackupSource};
 pub use state::{BackupState, FailedBackup};

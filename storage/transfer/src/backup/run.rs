@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use serde::{Deserialize, Serialize};
 use sterna_storage_kv::DataFormat;
 use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_stores::bodies::ObjectName;
@@ -39,7 +40,7 @@ pub struct BackupSource {
 }
 
 /// Progress of a backup.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupProgress {
     /// Number of metadata keys read so far.
     Keys(u64),

@@ -3,6 +3,7 @@
 //! | --- | --- |
 //! | `k s` | [`BackupState`] |
 //! | `k h` | lease of the node that makes a backup |
+//! | `k r node` | the node's request for a backup |
 //! | `k m object` | id of a multipart upload to the target |
 //! | `k o object` | on a standby, in its own database: an object that it has copied |
 
@@ -22,6 +23,14 @@ fn writer(kind: u8) -> KeyWriter {
 
 pub(super) fn lease() -> Bytes {
     writer(b'h').finish()
+}
+
+pub(super) fn request(node: u64) -> Bytes {
+    writer(b'r').u64(node).finish()
+}
+
+pub(super) fn requests() -> KeyRange {
+    KeyRange::prefix(&writer(b'r').finish())
 }
 
 pub(super) fn upload_prefix() -> KeyWriter {
