@@ -1,11 +1,12 @@
 //! Work spreads over the nodes, and the bucket is not asked twice (invariant I10).
 
 use std::fs;
+use std::time::Duration;
 
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{Options, PASSWORD, address};
+use sterna_cluster_tests::server::{Options, PASSWORD, TestServer, address};
 use sterna_cluster_tests::wide_cluster::{VOTERS, WideCluster};
 use sterna_storage_stores::bodies::RequestKind;
 
@@ -55,4 +56,45 @@ fn five_nodes_share_work_and_cache_bodies() {
     frontend.run();
     cluster.s3.plan().set_away(true);
     assert_eq!(mail::messages(frontend, "user7"), messages);
+}
+
+#[test]
+fn voter_makes_backup_for_frontend() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let target = folder.path().join("backup");
+    let settings = format!("[backup]\nstore = \"folder\"\nfolder = {target:?}\ninterval_seconds = 0\n");
+    let cluster = WideCluster::start(1, &Options { settings, ..Options::default() });
+    let frontend = &cluster.nodes[VOTERS];
+    let made = |node: &TestServer| node.log().matches("backup complete").count();
+    frontend.cli(&["backup", "run"]);
+    wait_for("one backup", || (cluster.nodes.iter().map(made).sum::<usize>() == 1).then_some(()));
+    assert_eq!(made(frontend), 0);
+
+    std::fs::remove_dir_all(&target).expect("removed");
+    std::fs::create_dir(&target).expect("created");
+    let refused = frontend.command(&["backup", "run"]).output().expect("runs");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("--new-target"), "{refused:?}");
+    frontend.cli(&["backup", "run", "--new-target"]);
+    frontend.cli(&["backup", "verify"]);
+}
+
+#[test]
+fn fetch_and_search_see_changes_of_other_nodes() {
+    let cluster = WideCluster::start(1, &Options::default());
+    let account = json!({ "address": address("ann"), "password": PASSWORD });
+    ApiCaller::token(&cluster.nodes[0]).ok("POST", "/accounts", &account);
+    mail::deliver(&cluster.nodes[0], "ann", "one");
+    let [mut writer, mut reader] = [0, VOTERS].map(|place| mail::log_in(&cluster.nodes[place], "ann"));
+    mail::command(&mut writer, "SELECT INBOX");
+    mail::command(&mut reader, "SELECT INBOX");
+    cluster.delay.set(Duration::from_millis(20));
+    for round in 0..5 {
+        mail::command(&mut writer, &format!("STORE 1 FLAGS (\\Seen round{round})"));
+        let found = mail::command(&mut reader, &format!("SEARCH KEYWORD round{round}")).concat();
+        assert!(found.contains("* SEARCH 1"), "{found}");
+        mail::command(&mut writer, "STORE 1 FLAGS ()");
+        mail::command(&mut reader, "FETCH 1 RFC822.TEXT");
+        let found = mail::command(&mut writer, "SEARCH SEEN").concat();
+        assert!(found.contains("* SEARCH 1"), "{found}");
+    }
 }

@@ -99,6 +99,15 @@ impl<'c> CommandContext<'c> {
         }
     }
 
+    /// Makes a command that answers from the view see what other nodes have acknowledged. If the store is
+    /// unavailable, the command answers from the last known state.
+    pub(crate) async fn refresh_before_reading(&mut self) -> CommandResult<()> {
+        if let Err(error) = self.session.selected().view.clone().refresh().await {
+            tracing::debug!(%error, "mailbox refresh failed, answering from the view");
+        }
+        self.send_updates(Expunges::Defer).await
+    }
+
     async fn refresh_and_send_with(&mut self, expunges: Expunges, with_flags: bool) -> CommandResult<()> {
         let Some(selected) = &self.session.selected else { return Ok(()) };
         let newer = match selected.view.clone().refresh().await {

@@ -93,7 +93,7 @@ pub(super) async fn run(context: &mut CommandContext<'_>, fetch: &Fetch) -> Comm
     if fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq) {
         context.enable_condstore();
     }
-    context.send_updates(Expunges::Defer).await?;
+    context.refresh_before_reading().await?;
     let mut uids = context.session.selected().resolve_set(&fetch.set, fetch.uid)?;
     let _held = context.hold_for(&uids).await?;
     if fetch.vanished {

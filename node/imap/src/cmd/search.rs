@@ -15,7 +15,6 @@ use super::search_key;
 use crate::codec::command::{Search, SearchKey, SearchReturn};
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
-use crate::session::selected::Expunges;
 
 /// Maximum number of keys in one SEARCH, including nested keys. Each key is matched against every message.
 const IMAP_SEARCH_KEYS: usize = 1_000;
@@ -66,7 +65,7 @@ pub(super) async fn matching_or_reset(
     context: &mut CommandContext<'_>,
     search: &Search,
 ) -> CommandResult<UidSet> {
-    context.send_updates(Expunges::Defer).await?;
+    context.refresh_before_reading().await?;
     let found = matching(context, search).await;
     if found.is_err() && search.returns.is_some_and(|returns| returns.save) {
         context.session.selected().saved_result = Arc::default();
