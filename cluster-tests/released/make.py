@@ -135,6 +135,13 @@ def sort():
     client.expunge()
     client.append("Drafts", r"(\Draft)", None, message(35, 400))
     client.logout()
+    client = imaplib.IMAP4("127.0.0.1", IMAP)
+    client.login(BOB, PASSWORD)
+    client.select("INBOX")
+    # So many neighbours get their flags as one range. One of them then changes again.
+    client.uid("STORE", "11:210", "+FLAGS.SILENT", r"(\Seen $Work)")
+    client.uid("STORE", "100", "-FLAGS", r"(\Seen)")
+    client.logout()
 
 
 def make(sterna, target, engine, bodies):

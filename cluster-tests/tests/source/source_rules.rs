@@ -141,7 +141,7 @@ fn todo_comments_name_their_issue() {
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
 /// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 67] = [
+const WALL_CLOCK: [(&str, &str); 68] = [
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
     ("storage/kv/src/clock_sync.rs", "starts the store's clock"),
@@ -171,6 +171,7 @@ const WALL_CLOCK: [(&str, &str); 67] = [
         "storage/stores/src/bodies/objects/capabilities.rs",
         "age of a bucket check's leftover objects, by the bucket's timestamps; never for mail",
     ),
+    ("storage/stores/src/bodies/disk_cache.rs", "file times, for the order of eviction"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/transfer/src/backup/state.rs", "when a backup failed, for display"),
     ("node/admin/src/backups/service.rs", "the age of the last backup, by the wall clock"),

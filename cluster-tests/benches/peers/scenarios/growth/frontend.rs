@@ -58,6 +58,8 @@ fn shortest_times(
             ("trips-select", "SELECT INBOX"),
             ("trips-fetch", "FETCH 1:50 BODY.PEEK[]"),
             ("trips-store", "STORE 7 +FLAGS (\\Seen)"),
+            ("trips-store", "STORE 8 +FLAGS (\\Seen)"),
+            ("trips-store", "STORE 9 +FLAGS (\\Seen)"),
         ] {
             let began = Instant::now();
             session.command(command)?;
