@@ -20,6 +20,7 @@ image:
 
 # The pods. Each serves all protocols.
 nodes:
+  # With FoundationDB it may be 0, so that only frontends run.
   count: 3
   # Number of nodes that store the metadata and vote: 1, 3 or 5. Default: 3, or 1 with fewer than three nodes.
   # Reduce `voters` before you reduce `count`.
@@ -40,6 +41,25 @@ frontends:
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
+
+# Where accounts, mailboxes and the queue are stored.
+metadata:
+  # local, raft or foundationdb. Default: raft with a bucket, else local.
+  engine: ""
+  # foundationdb or raft: prepares the pods for `sterna move start` (docs/start/kubernetes.md#foundationdb).
+  moveTo: ""
+
+# The database, if metadata.engine or metadata.moveTo is foundationdb.
+foundationdb:
+  # ConfigMap with the cluster file. The FoundationDB operator publishes it as NAME-config.
+  configMap: ""
+  # Key of the cluster file in the ConfigMap. Default: cluster-file.
+  key: ""
+  # Images with `cp` and /usr/lib/libfdb_c.so, such as [foundationdb/foundationdb:7.3.79]. For an upgrade of the
+  # database, list one image for each version.
+  clientImages: []
+  # Key prefix. Installations that share a database need different ones. Default: sterna.
+  prefix: ""
 
 # Storage for message bodies: a bucket that only this installation uses (docs/operate/bucket.md). A single node can run without
 # a bucket.
@@ -147,6 +167,8 @@ region:
   # In a backup region: the DNS names and ports of the voters in the primary region, such as
   # [sterna-0.south.example.org:8426].
   primary: []
+  # In a backup region on FoundationDB, which has no voters: the name of the primary region.
+  primaryName: ""
   # In a backup region with one node: whether that node keeps a copy of all metadata, so that the region can take over
   # permanently. The node's own bucket is set in `config.standby.bodies`.
   standby: false

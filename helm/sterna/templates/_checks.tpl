@@ -1,6 +1,9 @@
 {{/* Finds conflicting values, which the schema cannot detect. Fails with one message for each conflict. */}}
 {{- define "sterna.checks" -}}
-{{- $wrong := concat (include "sterna.nodeChecks" . | fromJsonArray) (include "sterna.bodiesChecks" . | fromJsonArray) (include "sterna.mailChecks" . | fromJsonArray) (include "sterna.regionChecks" . | fromJsonArray) (include "sterna.configChecks" . | fromJsonArray) -}}
+{{- $wrong := list -}}
+{{- range list "node" "metadata" "bodies" "mail" "region" "config" -}}
+{{- $wrong = concat $wrong (include (printf "sterna.%sChecks" .) $ | fromJsonArray) -}}
+{{- end -}}
 {{- if $wrong -}}
 {{- fail (printf "\n\n  %s\n" (join "\n  " $wrong)) -}}
 {{- end -}}
@@ -14,7 +17,7 @@
 {{- else if not (contains "." .Values.hostName) -}}
 {{- $wrong = append $wrong (printf "hostName is %q: it must be a full name, such as mail.example.org." .Values.hostName) -}}
 {{- end -}}
-{{- if gt (int (include "sterna.voters" .)) $count -}}
+{{- if and $count (include "sterna.usesRaft" .) (gt (int (include "sterna.voters" .)) $count) -}}
 {{- $wrong = append $wrong (printf "nodes.voters is %s, but there are only %d nodes: increase nodes.count, or remove nodes.voters." (include "sterna.voters" .) $count) -}}
 {{- end -}}
 {{- if and (gt $count 1) (eq (include "sterna.engine" .) "local") -}}
@@ -37,10 +40,10 @@
 {{- end -}}
 {{- $frontends := .Values.frontends -}}
 {{- if or $frontends.count $frontends.autoscaling.enabled -}}
-{{- if ne (include "sterna.engine" .) "raft" -}}
+{{- if not (include "sterna.isCluster" .) -}}
 {{- $wrong = append $wrong "frontends need bodies.bucket: they store nothing themselves." -}}
 {{- end -}}
-{{- if .Values.region.primary -}}
+{{- if include "sterna.isBackupRegion" . -}}
 {{- $wrong = append $wrong "frontends cannot hold mail for another region: remove frontends or region.primary." -}}
 {{- end -}}
 {{- end -}}
@@ -59,6 +62,47 @@
 {{- $wrong = append $wrong (printf "recovery.acceptLossOn is %q: name the pod whose volume is left, such as %s-0." . $name) -}}
 {{- else if ge (int (regexFind "[0-9]+$" .)) $count -}}
 {{- $wrong = append $wrong (printf "recovery.acceptLossOn is %q, but there are only %d nodes." . $count) -}}
+{{- end -}}
+{{- end -}}
+{{- $wrong | toJson -}}
+{{- end -}}
+
+{{- define "sterna.metadataChecks" -}}
+{{- $wrong := list -}}
+{{- $engine := include "sterna.engine" . -}}
+{{- $moveTo := include "sterna.moveTo" . -}}
+{{- $database := .Values.foundationdb | default dict -}}
+{{- $isChosen := has "foundationdb" (values (.Values.metadata | default dict)) -}}
+{{- if ne ((.Values.metadata).engine | default $engine) $engine -}}
+{{- $wrong = append $wrong "metadata.engine and config.metadata.engine differ: remove config.metadata.engine." -}}
+{{- end -}}
+{{- if and (or $moveTo (ne $engine "local")) (not (or .Values.bodies.bucket (.Values.config.bodies).folder)) -}}
+{{- $wrong = append $wrong (printf "The engine %s needs bodies.bucket." ($moveTo | default $engine)) -}}
+{{- end -}}
+{{- if and $isChosen (not (or $database.configMap (.Values.config.metadata).cluster_file)) -}}
+{{- $wrong = append $wrong "foundationdb.configMap is missing: name the ConfigMap with the cluster file, such as example-config." -}}
+{{- end -}}
+{{- if and $isChosen (not (or $database.clientImages (.Values.config.metadata).client_library)) -}}
+{{- $wrong = append $wrong "foundationdb.clientImages is missing: list an image of the database's version, such as foundationdb/foundationdb:7.3.79." -}}
+{{- end -}}
+{{- if and (or $database.configMap $database.clientImages $database.prefix) (not (include "sterna.usesFoundationdb" .)) -}}
+{{- $wrong = append $wrong "The values below foundationdb have no effect: set metadata.engine or metadata.moveTo to foundationdb, or remove them." -}}
+{{- end -}}
+{{- if and (eq $engine $moveTo) (not (.Values.config.metadata).new_prefix) -}}
+{{- $wrong = append $wrong (printf "metadata.moveTo is %s, which is the engine already: remove metadata.moveTo." $moveTo) -}}
+{{- end -}}
+{{- if and (eq $engine "local") (eq $moveTo "raft") -}}
+{{- $wrong = append $wrong "metadata.moveTo moves only to or from foundationdb." -}}
+{{- end -}}
+{{- if and (eq $engine "foundationdb") .Values.recovery.acceptLossOn -}}
+{{- $wrong = append $wrong "recovery.acceptLossOn is for Raft: with FoundationDB, no metadata is lost with a volume." -}}
+{{- end -}}
+{{- if not .Values.nodes.count -}}
+{{- if or (ne $engine "foundationdb") (include "sterna.usesRaft" .) .Values.recovery.restoreBackup -}}
+{{- $wrong = append $wrong "nodes.count is 0, which needs metadata.engine: foundationdb. A move to Raft and a restore need pods with volumes too." -}}
+{{- end -}}
+{{- if not (or .Values.frontends.count .Values.frontends.autoscaling.enabled) -}}
+{{- $wrong = append $wrong "nodes.count is 0, so no pod would run: set frontends.count or frontends.autoscaling.enabled." -}}
 {{- end -}}
 {{- end -}}
 {{- $wrong | toJson -}}
@@ -127,14 +171,23 @@
 {{- if and $region.name (not $region.domain) -}}
 {{- $wrong = append $wrong "region.domain is missing: the nodes of the other region need names for the pods." -}}
 {{- end -}}
-{{- if and (not $region.name) (or $region.domain $region.primary $region.standby $region.service.type) -}}
+{{- if and (not $region.name) (or $region.domain $region.primary $region.primaryName $region.standby $region.service.type) -}}
 {{- $wrong = append $wrong "region.name is missing: name this region, such as south." -}}
 {{- end -}}
-{{- if and $region.name (ne (include "sterna.engine" .) "raft") -}}
+{{- if and $region.name (not (include "sterna.isCluster" .)) -}}
 {{- $wrong = append $wrong "region.name needs bodies.bucket: both regions read message bodies there." -}}
 {{- end -}}
-{{- if and $region.standby (not $region.primary) -}}
-{{- $wrong = append $wrong "region.standby is for a backup region: set region.primary to the nodes of the primary region." -}}
+{{- if and $region.standby (not (include "sterna.isBackupRegion" .)) -}}
+{{- $wrong = append $wrong "region.standby is for a backup region: set region.primary to the nodes of the primary region or, with FoundationDB, region.primaryName." -}}
+{{- end -}}
+{{- if and $region.primary (not $region.primaryName) (include "sterna.usesFoundationdb" .) -}}
+{{- $wrong = append $wrong "region.primaryName is missing: with FoundationDB, a backup region needs the name of the primary region." -}}
+{{- end -}}
+{{- if and (include "sterna.isBackupRegion" .) (not $region.primary) (include "sterna.usesRaft" .) -}}
+{{- $wrong = append $wrong "region.primary is missing: with Raft, a backup region needs the voters of the primary region." -}}
+{{- end -}}
+{{- if and $region.standby (include "sterna.moveTo" .) -}}
+{{- $wrong = append $wrong "region.standby must be false during a move." -}}
 {{- end -}}
 {{- if and $region.standby (gt (int .Values.nodes.count) 1) -}}
 {{- $wrong = append $wrong (printf "region.standby needs nodes.count: 1, but it is %v: each node would copy everything." .Values.nodes.count) -}}

@@ -1,7 +1,50 @@
-{{/* The metadata engine: "raft" if the storage for bodies is shared, so that nodes can be added, else "local". */}}
+{{/* The metadata engine. The default is "raft" if the storage for bodies is shared, so that nodes can be added. */}}
 {{- define "sterna.engine" -}}
 {{- $shared := or .Values.bodies.bucket (dig "bodies" "folder" "" .Values.config) -}}
-{{- dig "metadata" "engine" (ternary "raft" "local" (not (empty $shared))) .Values.config -}}
+{{- dig "metadata" "engine" ((.Values.metadata).engine | default (ternary "raft" "local" (not (empty $shared)))) .Values.config -}}
+{{- end -}}
+
+{{- define "sterna.moveTo" -}}
+{{- dig "metadata" "move_to" (.Values.metadata).moveTo .Values.config | default "" -}}
+{{- end -}}
+
+{{/* Conditions: each is "true" or empty. */}}
+{{- define "sterna.isCluster" -}}
+{{- if ne (include "sterna.engine" .) "local" }}true{{ end -}}
+{{- end -}}
+
+{{- define "sterna.usesRaft" -}}
+{{- if eq "raft" (include "sterna.engine" .) (include "sterna.moveTo" .) }}true{{ end -}}
+{{- end -}}
+
+{{- define "sterna.usesFoundationdb" -}}
+{{- if eq "foundationdb" (include "sterna.engine" .) (include "sterna.moveTo" .) }}true{{ end -}}
+{{- end -}}
+
+{{- define "sterna.isBackupRegion" -}}
+{{- $region := .Values.region -}}
+{{- if or $region.primary (ne ($region.primaryName | default $region.name) $region.name) }}true{{ end -}}
+{{- end -}}
+
+{{- define "sterna.metadataConfig" -}}
+engine: {{ include "sterna.engine" . }}
+{{- with include "sterna.moveTo" . }}
+move_to: {{ . }}
+{{- end }}
+{{- with .Values.foundationdb }}
+{{- if .configMap }}
+cluster_file: /run/sterna/fdb-cluster/fdb.cluster
+{{- end }}
+{{- with .clientImages }}
+client_library: /run/sterna/fdb-client/libfdb_c_0.so
+{{- if rest . }}
+client_library_folder: /run/sterna/fdb-other-clients
+{{- end }}
+{{- end }}
+{{- with .prefix }}
+prefix: {{ . | quote }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/*
@@ -84,16 +127,21 @@ listen: ["[::]:8426"]
 secret_file: /run/sterna/join/secret
 {{- with .Values.region.name }}
 region: {{ . | quote }}
+{{- if include "sterna.usesFoundationdb" $ }}
+primary_region: {{ $.Values.region.primaryName | default . | quote }}
+{{- end }}
 {{- end }}
 {{- if .Values.region.standby }}
 standby: true
 {{- end }}
+{{- if include "sterna.usesRaft" . }}
 voters:
 {{- with .Values.region.primary }}
   {{- toYaml . | nindent 2 }}
 {{- else }}
 {{- range $index := until (int (include "sterna.voters" $)) }}
   - {{ include "sterna.fullname" $ }}-{{ $index }}.{{ include "sterna.nodeDomain" $ }}:8426
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}
@@ -132,10 +180,10 @@ route:
 {{- define "sterna.config" -}}
 {{- $config := include "sterna.listenConfig" . | fromYaml -}}
 {{- $_ := set $config "server" (include "sterna.serverConfig" . | fromYaml) -}}
-{{- $_ := set $config "metadata" (dict "engine" (include "sterna.engine" .)) -}}
+{{- $_ := set $config "metadata" (include "sterna.metadataConfig" . | fromYaml) -}}
 {{- $_ := set $config "monitoring" (dict "listen" (list "[::]:8427")) -}}
 {{- $_ := set $config "bodies" (include "sterna.bodiesConfig" . | fromYaml) -}}
-{{- if eq (include "sterna.engine" .) "raft" -}}
+{{- if include "sterna.isCluster" . -}}
 {{- $_ := set $config "cluster" (include "sterna.clusterConfig" . | fromYaml) -}}
 {{- end -}}
 {{- if include "sterna.tlsSecret" . -}}

@@ -3,7 +3,8 @@ The pod template for nodes and for frontends. The argument is the root context w
 */}}
 {{- define "sterna.pod" -}}
 {{- $config := include "sterna.config" . | fromYaml }}
-{{- $engine := include "sterna.engine" . }}
+{{- $clientImages := (.Values.foundationdb).clientImages }}
+{{- $resources := ternary .Values.frontends.resources .Values.nodes.resources .isFrontend }}
 {{- $credentials := .Values.bodies.credentials }}
 {{- $selector := ternary "sterna.frontendSelector" "sterna.selector" .isFrontend }}
 {{- $podSelector := ternary "sterna.frontendPods" "sterna.nodePods" .isFrontend }}
@@ -47,8 +48,17 @@ spec:
   {{- else if .Values.recovery.restoreBackup }}
   {{- $recovery = list "backup" "restore" "--all" "--cluster-key" "/run/sterna/recovery/cluster.key" }}
   {{- end }}
-  {{- if or $recovery .Values.initContainers }}
+  {{- if or $recovery $clientImages .Values.initContainers }}
   initContainers:
+    {{- range $index, $image := $clientImages }}
+    - name: fdb-client-{{ $index }}
+      image: {{ $image | quote }}
+      command: [cp, -f, /usr/lib/libfdb_c.so, /client/libfdb_c_{{ $index }}.so]
+      resources: {{ toJson $resources }}
+      securityContext: {{ $unprivileged }}
+      volumeMounts:
+        - {name: {{ ternary "fdb-client" "fdb-other-clients" (eq $index 0) }}, mountPath: /client}
+    {{- end }}
     {{- with .Values.initContainers }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -102,7 +112,7 @@ spec:
         {{- end }}
         {{- end }}
         {{- end }}
-        {{- if eq $engine "raft" }}
+        {{- if include "sterna.isCluster" . }}
         - name: cluster
           containerPort: 8426
         {{- end }}
@@ -121,7 +131,7 @@ spec:
         timeoutSeconds: 5
         failureThreshold: 2
       resources:
-        {{- toYaml (ternary .Values.frontends.resources .Values.nodes.resources .isFrontend) | nindent 8 }}
+        {{- toYaml $resources | nindent 8 }}
       securityContext: {{ $unprivileged }}
       volumeMounts:
         {{- include "sterna.volumeMounts" . | nindent 8 }}
@@ -132,9 +142,21 @@ spec:
     {{- end }}
     - name: config
       configMap: {name: {{ include "sterna.configMap" . }}}
-    {{- if eq $engine "raft" }}
+    {{- if include "sterna.isCluster" . }}
     - name: join
       secret: {secretName: {{ include "sterna.joinSecret" . }}, defaultMode: 0440}
+    {{- end }}
+    {{- with (.Values.foundationdb).configMap }}
+    # Not a writable copy, which would go stale. The client follows new coordinators in memory, and reads the file
+    # again if it reaches none.
+    - name: fdb-cluster
+      configMap:
+        name: {{ . }}
+        items: [{key: {{ $.Values.foundationdb.key | default "cluster-file" }}, path: fdb.cluster}]
+    {{- end }}
+    {{- if $clientImages }}
+    - {name: fdb-client, emptyDir: {}}
+    - {name: fdb-other-clients, emptyDir: {}}
     {{- end }}
     {{- with include "sterna.tlsSecret" . }}
     - name: tls
@@ -196,7 +218,7 @@ spec:
   value: "[$(POD_IP)]:8426"
 - name: STERNA_CLUSTER_FRONTEND
   value: "true"
-{{- else if eq (include "sterna.engine" .) "raft" }}
+{{- else if include "sterna.isCluster" . }}
 - name: STERNA_CLUSTER_ADDRESS
   value: $(POD_NAME).{{ include "sterna.nodeDomain" . }}:8426
 {{- end }}
@@ -214,8 +236,15 @@ envFrom:
 {{- define "sterna.volumeMounts" -}}
 - {name: data, mountPath: /var/lib/sterna}
 - {name: config, mountPath: /etc/sterna, readOnly: true}
-{{- if eq (include "sterna.engine" .) "raft" }}
+{{- if include "sterna.isCluster" . }}
 - {name: join, mountPath: /run/sterna/join, readOnly: true}
+{{- end }}
+{{- if (.Values.foundationdb).configMap }}
+- {name: fdb-cluster, mountPath: /run/sterna/fdb-cluster, readOnly: true}
+{{- end }}
+{{- if (.Values.foundationdb).clientImages }}
+- {name: fdb-client, mountPath: /run/sterna/fdb-client, readOnly: true}
+- {name: fdb-other-clients, mountPath: /run/sterna/fdb-other-clients, readOnly: true}
 {{- end }}
 {{- if include "sterna.tlsSecret" . }}
 - {name: tls, mountPath: /run/sterna/tls, readOnly: true}

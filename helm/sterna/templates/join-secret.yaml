@@ -1,10 +1,15 @@
-{{- if and (eq (include "sterna.engine" .) "raft") (not .Values.join.existingSecret) }}
+{{- if and (include "sterna.isCluster" .) (not .Values.join.existingSecret) }}
 {{- $name := include "sterna.joinSecret" . }}
 {{- $present := dig "data" "secret" "" (lookup "v1" "Secret" .Release.Namespace $name) }}
+{{- $annotations := dict }}
+{{- if include "sterna.usesFoundationdb" . }}
+{{- $annotations = dict "helm.sh/resource-policy" "keep" }}
+# This secret decrypts the cluster key in FoundationDB, so it must outlive the release.
+{{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "sterna.metadata" (list . "-join" dict) | nindent 2 }}
+  {{- include "sterna.metadata" (list . "-join" $annotations) | nindent 2 }}
 data:
   secret: {{ $present | default (randAlphaNum 40 | b64enc) }}
 {{- end }}

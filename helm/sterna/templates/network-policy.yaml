@@ -19,7 +19,7 @@ spec:
         {{- end }}
         {{- end }}
         {{- end }}
-    {{- if eq (include "sterna.engine" .) "raft" }}
+    {{- if include "sterna.isCluster" . }}
     # The cluster's own traffic, from its nodes.
     - from:
         - podSelector:

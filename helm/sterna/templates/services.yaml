@@ -40,7 +40,7 @@ spec:
   selector:
     {{- include "sterna.selector" . | nindent 4 }}
   ports:
-    {{- if eq (include "sterna.engine" .) "raft" }}
+    {{- if include "sterna.isCluster" . }}
     - {name: cluster, port: 8426, targetPort: cluster}
     {{- end }}
     - {name: monitoring, port: 8427, targetPort: monitoring}

@@ -34,6 +34,8 @@ spec:
         - --submissions={{ $name }}{{ if eq .Values.mail.clientAddress "Proxy" }}-internal{{ end }}:{{ .Values.mail.ports.submissions }}
         {{- range $index := until (int .Values.nodes.count) }}
         - --imaps={{ $name }}-{{ $index }}.{{ $name }}-nodes:2993
+        {{- else }}
+        - --imaps={{ $name }}-nodes:2993
         {{- end }}
       env:
         - name: ADDRESS
