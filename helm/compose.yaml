@@ -20,6 +20,8 @@
 services:
   sterna:
     image: sterna:0.1.0
+    # Build or load the image first. This project does not own the name in any public registry.
+    pull_policy: never
     restart: always
     stop_grace_period: 60s
     read_only: true

@@ -91,3 +91,75 @@ tests:
         exp_alerts:
           - exp_labels: {job: north, instance: a, severity: warning}
             exp_annotations: {summary: The primary region has not reached a for 2m 0s}
+
+  - name: a node is healthy for five minutes, and then has every other fault
+    interval: 1m
+    input_series:
+      - {series: 'sterna_ready{job="mail"}', values: 1x5 0x200}
+      - {series: 'sterna_mx_open{job="mail"}', values: 1x5 0x200}
+      - {series: 'process_start_time_seconds{job="mail"}', values: 0x5 1+1x200}
+      - {series: 'sterna_build_info{job="mail"}', values: 1x205}
+      - {series: 'sterna_data_free_bytes{job="mail"}', values: 50x5 5x200}
+      - {series: 'sterna_data_size_bytes{job="mail"}', values: 100x205}
+      - {series: 'sterna_commit_duration_seconds_count{result="error", job="mail"}', values: 0x5 0+60x200}
+      - {series: 'sterna_commit_duration_seconds_bucket{result="ok", le="1", job="mail"}', values: 0x5 0+60x200}
+      - {series: 'sterna_commit_duration_seconds_bucket{result="ok", le="+Inf", job="mail"}', values: 0x5 0+60x200}
+      - {series: 'sterna_raft_has_leader{job="mail"}', values: 1x5 0x200}
+      - {series: 'sterna_raft_voters{group="mail", job="mail"}', values: 3x205}
+      - {series: 'sterna_raft_role{group="mail", role="leader", zone="z", job="mail"}', values: 1x205}
+      - {series: 'sterna_raft_role{group="mail", role="follower", zone="z", job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_raft_role{role="stopped", job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_raft_lag_entries{job="mail"}', values: 9x5 20000x200}
+      - {series: 'sterna_raft_term{job="mail"}', values: 1x5 1+1x200}
+      - {series: 'sterna_bucket_unavailable{job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_queue_oldest_age_seconds{job="mail"}', values: 600x5 30000x200}
+      - {series: 'sterna_queue_messages{job="mail"}', values: 5x5 5+50x200}
+      - {series: 'sterna_held_oldest_age_seconds{job="mail"}', values: 2x5 4000x200}
+      - {series: 'sterna_held_refused_messages{job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_standby_copy_age_seconds{job="mail"}', values: 2x5 400x200}
+      - {series: 'sterna_standby_bodies_age_seconds{job="mail"}', values: 2x5 400x200}
+      - {series: 'sterna_backup_last_success_timestamp_seconds{job="mail"}', values: -85000x205}
+      - {series: 'sterna_backup_enabled{job="mail"}', values: 1x205}
+      - {series: 'sterna_doctor_alerts{job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_spam_suspensions_total{job="mail"}', values: 0x150 1x55}
+      - {series: 'sterna_background_oldest_task_age_seconds{job="mail"}', values: 60x5 8000x200}
+      - {series: 'sterna_dns_lists_off{job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_deliveries_total{destination="remote", result="delivered", job="mail"}', values: 0+1x205}
+      - {series: 'sterna_deliveries_total{destination="remote", result="deferred", job="mail"}', values: 0x5 0+5x200}
+      - {series: 'sterna_logins_total{result="unavailable", job="mail"}', values: 0x5 0+1x200}
+      - {series: 'sterna_logins_total{result="refused", job="mail"}', values: 0+1x5 6+600x200}
+      - {series: 'sterna_certificate_expiry_timestamp_seconds{job="mail"}', values: 1211400x205}
+      - {series: 'sterna_certificate_lifetime_seconds{job="mail"}', values: 7776000x205}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 5m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 200m
+        exp_samples:
+          - {labels: '{alertname="SternaNoNodeReady"}', value: 1}
+          - {labels: '{alertname="SternaNodeNotReady"}', value: 1}
+          - {labels: '{alertname="SternaMxClosed"}', value: 1}
+          - {labels: '{alertname="SternaRestarts"}', value: 1}
+          - {labels: '{alertname="SternaDiskFull"}', value: 1}
+          - {labels: '{alertname="SternaCommitsFail"}', value: 1}
+          - {labels: '{alertname="SternaCommitsSlow"}', value: 1}
+          - {labels: '{alertname="SternaRaftWithoutLeader"}', value: 1}
+          - {labels: '{alertname="SternaVotersShareZone"}', value: 1}
+          - {labels: '{alertname="SternaRaftStopped"}', value: 1}
+          - {labels: '{alertname="SternaRaftLag"}', value: 1}
+          - {labels: '{alertname="SternaRaftElections"}', value: 1}
+          - {labels: '{alertname="SternaBucketUnavailable"}', value: 1}
+          - {labels: '{alertname="SternaQueueOld"}', value: 1}
+          - {labels: '{alertname="SternaQueueGrows"}', value: 1}
+          - {labels: '{alertname="SternaHeldMail"}', value: 1}
+          - {labels: '{alertname="SternaHeldMailRefused"}', value: 1}
+          - {labels: '{alertname="SternaStandbyBehind"}', value: 1}
+          - {labels: '{alertname="SternaStandbyBodiesBehind"}', value: 1}
+          - {labels: '{alertname="SternaBackupOld"}', value: 1}
+          - {labels: '{alertname="SternaDoctorFindings"}', value: 1}
+          - {labels: '{alertname="SternaAccountSendsSpam"}', value: 1}
+          - {labels: '{alertname="SternaBackgroundWorkBehind"}', value: 1}
+          - {labels: '{alertname="SternaDnsListOff"}', value: 1}
+          - {labels: '{alertname="SternaDeliveryFails"}', value: 1}
+          - {labels: '{alertname="SternaLoginsUnavailable"}', value: 1}
+          - {labels: '{alertname="SternaPasswordGuessing"}', value: 1}
+          - {labels: '{alertname="SternaCertificateExpires"}', value: 1}

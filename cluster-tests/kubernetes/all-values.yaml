@@ -14,6 +14,7 @@ bodies:
   store: gcs
   bucket: mail
   prefix: eu
+  caSecret: authority
   credentials: {existingSecret: bucket, file: key.json}
 tls:
   certManager: {issuer: letsencrypt, kind: Issuer}
@@ -24,6 +25,7 @@ mail:
   clientAddress: Proxy
   trustedBalancers: [10.0.0.0/8, "fd00::/8"]
   ipFamilyPolicy: SingleStack
+  externalIPs: [192.0.2.1]
   annotations: {example.org/a: b}
 outbound:
   relay: {host: relay.example.org, port: 465, login: mail, existingSecret: relay}
@@ -33,7 +35,14 @@ config:
   log: {level: "info,sterna_gateway=debug"}
   limits: {session_octets: 1073741824}
   queue: {lifetime_seconds: 172800}
-monitoring: {serviceMonitor: true, rules: true, dashboard: true, labels: {release: prometheus}}
+monitoring:
+  serviceMonitor: true
+  rules: true
+  dashboard: true
+  labels: {release: prometheus}
+  relabelings: [{targetLabel: site, replacement: south}]
+  metricRelabelings: [{action: labeldrop, regex: pod}]
+  runbookUrl: https://wiki.example.org/sterna
 test: {existingSecret: test}
 serviceAccount: {name: mail, annotations: {example.org/role: mail}}
 fullnameOverride: post
@@ -50,6 +59,23 @@ extraEnv: [{name: RUST_BACKTRACE, value: "1"}]
 extraVolumes: [{name: extra, emptyDir: {}}]
 extraVolumeMounts: [{name: extra, mountPath: /extra}]
 initContainers: [{name: first, image: "first:1"}]
+sidecars: [{name: beside, image: "beside:1"}]
+backup: {bucket: copy, region: eu-north-1, caSecret: authority, intervalSeconds: 7200000, credentials: {existingSecret: copy, file: keys}}
+adminApi: {existingSecret: admin}
+jobs:
+  import:
+    args: [import, maildir, ann@example.org, /old]
+    volumes: [{name: old, persistentVolumeClaim: {claimName: old}}]
+    volumeMounts: [{name: old, mountPath: /old}]
+ingress: {host: console.example.org, className: nginx, tlsSecret: console, annotations: {example.org/a: b}}
+namespaceOverride: post
+dnsPolicy: None
+dnsConfig: {nameservers: [192.0.2.53]}
+hostAliases: [{ip: 192.0.2.9, hostnames: [relay.example.org]}]
+probes: {startup: {failureThreshold: 600}}
+podSecurityContext: {runAsUser: 1000660000}
+securityContext: {readOnlyRootFilesystem: false}
+updateStrategy: {type: OnDelete}
 extraObjects:
   - apiVersion: v1
     kind: ConfigMap

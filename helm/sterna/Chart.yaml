@@ -6,5 +6,7 @@ version: 0.1.0
 appVersion: "0.1.0"
 kubeVersion: ">=1.29.0-0"
 keywords: [mail, smtp, imap, pop3]
+maintainers:
+  - name: The Sterna developers
 annotations:
   licenses: Apache-2.0

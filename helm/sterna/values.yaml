@@ -1,5 +1,5 @@
-# All values with their defaults. Required: hostName and, for more than one node, a bucket. helm/values has complete
-# sets for several platforms, docs/start/kubernetes.md explains how to use them.
+# All values with their defaults. Required: hostName, image.registry and, for more than one node, a bucket.
+# helm/values has complete sets for several platforms, docs/start/kubernetes.md explains how to use them.
 
 # Public name of the mail server: for greetings, the certificate and MX records. Its IP addresses need PTR
 # records that resolve to this name.
@@ -7,7 +7,10 @@ hostName: ""
 # Names in MX records. Mail programs use the first one. Default: hostName.
 publicNames: []
 
+# The image of Sterna. None is published: build it, and push it to a registry of your own.
 image:
+  # Default: global.imageRegistry, else the registry to which helm/release has pushed this chart. Without a registry, the
+  # image `sterna` is never pulled: it must be on the machines.
   registry: ""
   repository: sterna
   # Default: the chart's appVersion.
@@ -25,6 +28,8 @@ nodes:
   # Number of nodes that store the metadata and vote: 1, 3 or 5. Default: 3, or 1 with fewer than three nodes.
   # Reduce `voters` before you reduce `count`.
   voters: null
+  # Allows several voters on one machine, for trials. Losing that machine can then stop the cluster.
+  shareMachines: false
   volume:
     size: 20Gi
     # StorageClass. Default: the cluster's default class. Use one that syncs fast: each message waits for a sync.
@@ -81,6 +86,8 @@ bodies:
   # Disk space in GiB that each pod uses to cache the bucket: on its volume or, on a frontend, in ephemeral storage.
   # 0 switches the cache off. Default: 1.
   diskCacheGiB: null
+  # Secret whose key `ca.crt` holds the private CA of the endpoint.
+  caSecret: ""
   credentials:
     # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN.
     # Default: the identity that the cloud provider gives to the service account.
@@ -88,6 +95,47 @@ bodies:
     # Key in existingSecret that holds a credentials file. The file has name=value lines or, on Google Cloud,
     # the JSON of a service account. It is reread every minute, so new credentials need no restart.
     file: ""
+
+# A bucket for backups (docs/operate/backup.md), with the same values as `bodies`. `config.backup` says how many are kept.
+backup:
+  store: s3
+  bucket: ""
+  prefix: ""
+  region: ""
+  endpoint: ""
+  plainHttp: false
+  account: ""
+  caSecret: ""
+  # A Secret, and its key with a credentials file. Default: the credentials of `bodies`.
+  credentials: {existingSecret: "", file: ""}
+  # Time between two backups. Default: 3600. With 0, only `sterna backup run` makes them.
+  intervalSeconds: null
+
+# Access to the admin API for the Jobs of `directory` and `jobs`.
+adminApi:
+  # Secret with the key `token`: at least 16 random characters. The pods then serve the API on port 8425, without TLS.
+  # The network policy admits only the Jobs.
+  existingSecret: ""
+
+# Domains, accounts, administrators, aliases and groups (docs/admin/directory-files.md). A Job applies them after a change.
+directory:
+  # Such as {domains: {example.org: {}}}.
+  content: {}
+  # Secret whose key `directory.toml` has further entries, such as accounts with a password_hash.
+  existingSecret: ""
+
+# Commands of `sterna` to run as Jobs, such as {backup: {args: [backup, run]}}. Each may have `volumes` and `volumeMounts`.
+# Remove an entry when it is done, because it runs again when the image or another setting of its pod changes.
+jobs: {}
+
+# An Ingress for the console and JMAP. It switches `public.console` on, which also serves them on mail.ports.https.
+ingress:
+  host: ""
+  className: ""
+  # Secret with the certificate for the host.
+  tlsSecret: ""
+  # The controller must connect to the pods by HTTPS. The annotation for ingress-nginx is set already.
+  annotations: {}
 
 # Certificate for hostName and publicNames. Default: a self-signed certificate, about which mail programs warn.
 tls:
@@ -130,7 +178,7 @@ mail:
   # - Local: from the connection (externalTrafficPolicy: Local).
   # - Proxy: from the PROXY protocol, which the balancer must send. Annotations of the balancer are in helm/values.
   # - Hidden: not at all. All clients seem to come from the cluster's own network, so the server limits neither
-  #   connections nor failed logins by source.
+  #   connections nor failed logins by source. SPF, DMARC and block lists cannot recognize junk.
   clientAddress: Local
   # Proxy: networks of the balancers. Connections from there must begin with a PROXY header.
   # Hidden: networks from which all clients seem to come. Default: the private networks.
@@ -138,6 +186,12 @@ mail:
   ipFamilyPolicy: PreferDualStack
   annotations: {}
   loadBalancerClass: null
+  # Address to request for the balancer.
+  loadBalancerIP: ""
+  # Networks that the balancer admits, on all ports. Default: all.
+  sourceRanges: []
+  # Addresses of machines on which the Service is reachable too.
+  externalIPs: []
 
 # Outgoing mail.
 outbound:
@@ -191,20 +245,37 @@ monitoring:
   dashboard: false
   # Labels by which Prometheus and Grafana select these objects, such as {release: prometheus}.
   labels: {}
+  # Added to the ServiceMonitor.
+  relabelings: []
+  metricRelabelings: []
+  # URL of your copy of docs/operate/monitoring.md#alerts, for the annotation runbook_url of each alert.
+  runbookUrl: ""
 
-# `helm test` sends a message and reads it on each node.
+# With an account, `helm test` sends a message and reads it on each node. Without one, it checks readiness, voters, port 25
+# and the bucket.
 test:
+  # BusyBox, for the test without an account. Default: busybox:1.37, from global.imageRegistry if that is set.
+  image: ""
   # Secret with `address` and `password` of an account.
   existingSecret: ""
 
-# After the loss of most volumes, set acceptLossOn to a pod with a surviving volume, such as sterna-0. Only
-# this pod then runs, and becomes the whole cluster. Data that only the other pods had is lost. Remove the
-# value afterwards, so that the other pods join again.
-# After the loss of all volumes, set restoreBackup to a Secret with a copy of cluster.key. The first pod
-# then runs alone, restores the latest backup from config.backup, and serves. Remove the value afterwards.
+# Operations for which one pod runs alone (docs/operate/kubernetes-recovery.md). Remove the value afterwards, so that the
+# other pods join.
 recovery:
+  # After the loss of most volumes: a pod with a surviving volume, such as sterna-0. It becomes the whole cluster. Data
+  # that only the other pods had is lost.
   acceptLossOn: ""
+  # After the loss of all volumes: a Secret with a copy of cluster.key. The first pod restores a backup.
   restoreBackup: ""
+  # Restores the last backup made at or before this time, such as 2027-01-31T14:00 (UTC). Default: the latest.
+  restoreAt: ""
+  # Makes this standby the primary region. Data that it has not copied is lost.
+  promote: false
+  # Migrates a single pod without a bucket to `bodies` and Raft, so that pods can be added.
+  migrateToBucket: false
+
+# Allows an upgrade that the chart would refuse after comparing it with the installed release.
+skipUpgradeChecks: false
 
 networkPolicy:
   enabled: true
@@ -221,6 +292,7 @@ serviceAccount:
 
 nameOverride: ""
 fullnameOverride: ""
+namespaceOverride: ""
 # For all objects.
 labels: {}
 annotations: {}
@@ -230,12 +302,25 @@ podAnnotations: {}
 nodeSelector: {}
 affinity: {}
 tolerations: []
-# Default: spread over machines and, where possible, over zones.
+# Default: spread over machines and, where possible, over zones. A constraint of your own for kubernetes.io/hostname
+# replaces the one that keeps the voters apart.
 topologySpreadConstraints: []
 priorityClassName: ""
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 initContainers: []
+sidecars: []
+dnsPolicy: ""
+dnsConfig: {}
+hostAliases: []
+# Fields that replace those of the chart's probes, such as {startup: {failureThreshold: 600}}.
+probes: {startup: {}, liveness: {}, readiness: {}}
+# Fields that replace those of the pods' security context.
+podSecurityContext: {}
+# Fields that replace those of the containers' security context.
+securityContext: {}
+# Update strategy of the StatefulSet, such as {type: OnDelete}.
+updateStrategy: {}
 # Further manifests. Templates in them are evaluated.
 extraObjects: []

@@ -84,6 +84,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} voters run on the machine {{ $labels.node }}"
+      - alert: SternaVotersShareZone
+        expr: |
+          count by (job, namespace, zone) (sterna_raft_role{group="mail", role=~"leader|follower|candidate", zone!=""} == 1)
+          > on (job, namespace) group_left () (max by (job, namespace) (sterna_raft_voters{group="mail"} > 1) / 2)
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "A majority of the voters runs in the zone {{ $labels.zone }}"
       - alert: SternaRaftStopped
         expr: sterna_raft_role{role="stopped"} == 1
         for: 5m

@@ -1,7 +1,7 @@
 {{/* Finds conflicting values, which the schema cannot detect. Fails with one message for each conflict. */}}
 {{- define "sterna.checks" -}}
 {{- $wrong := list -}}
-{{- range list "node" "metadata" "bodies" "mail" "region" "config" -}}
+{{- range list "node" "metadata" "bucket" "mail" "region" "recovery" "config" "upgrade" -}}
 {{- $wrong = concat $wrong (include (printf "sterna.%sChecks" .) $ | fromJsonArray) -}}
 {{- end -}}
 {{- if $wrong -}}
@@ -50,19 +50,14 @@
 {{- if gt (int $frontends.autoscaling.min) (int $frontends.autoscaling.max) -}}
 {{- $wrong = append $wrong (printf "frontends.autoscaling.min is %v, which is more than max, %v." $frontends.autoscaling.min $frontends.autoscaling.max) -}}
 {{- end -}}
-{{- if and .Values.recovery.restoreBackup .Values.recovery.acceptLossOn -}}
-{{- $wrong = append $wrong "recovery: acceptLossOn needs a surviving volume, and restoreBackup needs an empty volume. Set only one of them." -}}
+{{- if and .Release.IsInstall (hasPrefix "sterna:" (include "sterna.image" .)) (not .Values.image.tag) (ne .Values.image.pullPolicy "Never") -}}
+{{- $wrong = append $wrong "image.registry is required, since no image is published: build one and push it there (docs/start/kubernetes.md). If the machines have the image already, set image.pullPolicy to Never." -}}
 {{- end -}}
-{{- if and .Values.recovery.restoreBackup (not (dig "backup" "store" "" .Values.config)) -}}
-{{- $wrong = append $wrong "recovery.restoreBackup needs config.backup, which says where the backups are." -}}
+{{- if and (include "sterna.jobs" . | fromYaml) (not (.Values.adminApi).existingSecret) -}}
+{{- $wrong = append $wrong "directory and jobs need adminApi.existingSecret: a Secret with a random admin token under the key `token`." -}}
 {{- end -}}
-{{- with .Values.recovery.acceptLossOn -}}
-{{- $name := include "sterna.fullname" $ -}}
-{{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) -}}
-{{- $wrong = append $wrong (printf "recovery.acceptLossOn is %q: name the pod whose volume is left, such as %s-0." . $name) -}}
-{{- else if ge (int (regexFind "[0-9]+$" .)) $count -}}
-{{- $wrong = append $wrong (printf "recovery.acceptLossOn is %q, but there are only %d nodes." . $count) -}}
-{{- end -}}
+{{- if and (.Values.ingress).host (not .Values.mail.ports.https) -}}
+{{- $wrong = append $wrong "ingress.host needs mail.ports.https, to which the Ingress forwards." -}}
 {{- end -}}
 {{- $wrong | toJson -}}
 {{- end -}}
@@ -108,26 +103,28 @@
 {{- $wrong | toJson -}}
 {{- end -}}
 
-{{- define "sterna.bodiesChecks" -}}
+{{- define "sterna.bucketChecks" -}}
 {{- $wrong := list -}}
-{{- $bodies := .Values.bodies -}}
-{{- if and $bodies.endpoint (not (regexMatch "^https?://." $bodies.endpoint)) -}}
-{{- $wrong = append $wrong (printf "bodies.endpoint is %q: write a URL, such as https://s3.example.org." $bodies.endpoint) -}}
+{{- range $name := list "bodies" "backup" -}}
+{{- $bucket := merge (deepCopy (get $.Values $name | default dict)) (dict "store" "s3" "endpoint" "" "credentials" dict) -}}
+{{- if and $bucket.endpoint (not (regexMatch "^https?://." $bucket.endpoint)) -}}
+{{- $wrong = append $wrong (printf "%s.endpoint is %q: write a URL, such as https://s3.example.org." $name $bucket.endpoint) -}}
 {{- end -}}
-{{- if and (hasPrefix "http://" $bodies.endpoint) (not $bodies.plainHttp) -}}
-{{- $wrong = append $wrong "bodies.endpoint is not encrypted: use https://, or set bodies.plainHttp to true." -}}
+{{- if and (hasPrefix "http://" $bucket.endpoint) (not $bucket.plainHttp) -}}
+{{- $wrong = append $wrong (printf "%[1]s.endpoint is not encrypted: use https://, or set %[1]s.plainHttp to true." $name) -}}
 {{- end -}}
-{{- if and (not $bodies.bucket) (or $bodies.endpoint $bodies.credentials.existingSecret) -}}
-{{- $wrong = append $wrong "bodies.bucket is missing: name the bucket that bodies.endpoint and bodies.credentials belong to." -}}
+{{- if and (not $bucket.bucket) (or $bucket.endpoint $bucket.credentials.existingSecret) -}}
+{{- $wrong = append $wrong (printf "%[1]s.bucket is missing: name the bucket that %[1]s.endpoint and %[1]s.credentials belong to." $name) -}}
 {{- end -}}
-{{- if and $bodies.bucket (eq $bodies.store "azure") (not $bodies.account) -}}
-{{- $wrong = append $wrong "bodies.account is missing: Azure needs the name of the storage account." -}}
+{{- if and $bucket.bucket (eq $bucket.store "azure") (not $bucket.account) -}}
+{{- $wrong = append $wrong (printf "%[1]s.account is missing: Azure needs the name of the storage account." $name) -}}
 {{- end -}}
-{{- if and (eq $bodies.store "gcs") $bodies.credentials.existingSecret (not $bodies.credentials.file) -}}
-{{- $wrong = append $wrong "bodies.credentials.file is missing: name the key of the Secret that contains the service account's JSON." -}}
+{{- if and (or (eq $name "backup") (eq $bucket.store "gcs")) $bucket.credentials.existingSecret (not $bucket.credentials.file) -}}
+{{- $wrong = append $wrong (printf "%[1]s.credentials.file is missing: name the key of the Secret that contains the credentials file or the service account's JSON." $name) -}}
 {{- end -}}
-{{- if and $bodies.credentials.file (not $bodies.credentials.existingSecret) -}}
-{{- $wrong = append $wrong "bodies.credentials.file is a key of a Secret: set bodies.credentials.existingSecret too." -}}
+{{- if and $bucket.credentials.file (not $bucket.credentials.existingSecret) -}}
+{{- $wrong = append $wrong (printf "%[1]s.credentials.file is a key of a Secret: set %[1]s.credentials.existingSecret too." $name) -}}
+{{- end -}}
 {{- end -}}
 {{- $wrong | toJson -}}
 {{- end -}}
@@ -210,7 +207,7 @@
 {{- $wrong = append $wrong (printf "config.%s is set by the chart and cannot be changed." $name) -}}
 {{- end -}}
 {{- end -}}
-{{- else -}}
+{{- else if not (kindIs "invalid" $settings) -}}
 {{- $wrong = append $wrong (printf "config.%s must be a section of sterna.toml, with settings below it." $section) -}}
 {{- end -}}
 {{- end -}}

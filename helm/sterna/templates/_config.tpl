@@ -70,31 +70,49 @@ pods does not change the voters.
 {{- end -}}
 {{- end -}}
 
-{{- define "sterna.bodiesConfig" -}}
-{{- $bodies := .Values.bodies -}}
-{{- if $bodies.bucket -}}
-store: {{ $bodies.store }}
-bucket: {{ $bodies.bucket | quote }}
-{{- range $key := list "prefix" "region" "endpoint" "account" }}
-{{- with get $bodies $key }}
+{{/* Settings of a bucket: (list $ "bodies") or (list $ "backup"). */}}
+{{- define "sterna.bucketConfig" -}}
+{{- $values := (first .).Values -}}
+{{- $bucket := get $values (last .) -}}
+{{- $shared := $values.bodies.credentials -}}
+store: {{ $bucket.store | default "s3" }}
+{{- range $key := list "bucket" "prefix" "region" "endpoint" "account" }}
+{{- with get $bucket $key }}
 {{ $key }}: {{ . | quote }}
 {{- end }}
 {{- end }}
-{{- if not (kindIs "invalid" $bodies.diskCacheGiB) }}
-disk_cache_octets: {{ mul $bodies.diskCacheGiB 1073741824 }}
+{{- if not (kindIs "invalid" $bucket.diskCacheGiB) }}
+disk_cache_octets: {{ mul $bucket.diskCacheGiB 1073741824 }}
 {{- end }}
-{{- if $bodies.plainHttp }}
+{{- if not (kindIs "invalid" $bucket.intervalSeconds) }}
+interval_seconds: {{ int64 $bucket.intervalSeconds }}
+{{- end }}
+{{- if $bucket.plainHttp }}
 plain_http: true
 {{- end }}
-{{- if $bodies.credentials.file }}
-credentials: file
-credentials_file: /run/sterna/bucket/{{ $bodies.credentials.file }}
-{{- else }}
-credentials: {{ ternary "environment" "instance" (ne $bodies.credentials.existingSecret "") }}
+{{- if $bucket.caSecret }}
+authority: /run/sterna/{{ last . }}-authority/ca.crt
 {{- end }}
-{{- else -}}
-store: folder
+{{- if and (eq (last .) "backup") ($bucket.credentials).file }}
+credentials: file
+credentials_file: /run/sterna/backup-credentials/{{ $bucket.credentials.file }}
+{{- else if $shared.file }}
+credentials: file
+credentials_file: /run/sterna/bucket/{{ $shared.file }}
+{{- else }}
+credentials: {{ ternary "environment" "instance" (ne $shared.existingSecret "") }}
+{{- end }}
 {{- end -}}
+
+{{/*
+Checks of incoming mail if all clients have the balancer's address. By default, private addresses are trusted and not
+checked. SPF fails for every sender, so a failed DMARC must not decide alone. A limit for one client would stop all.
+*/}}
+{{- define "sterna.hiddenPolicy" -}}
+unchecked_networks: ["127.0.0.0/8", "::1"]
+dmarc_fail: accept
+own_domain_unauthenticated: accept
+unknown_recipients: 0
 {{- end -}}
 
 {{/* Listen addresses of the mail services, and the ports that expect a PROXY header. */}}
@@ -118,6 +136,7 @@ store: folder
 {{- else if eq .Values.mail.clientAddress "Hidden" -}}
 {{- $private := list "10.0.0.0/8" "172.16.0.0/12" "192.168.0.0/16" "100.64.0.0/10" "fc00::/7" -}}
 {{- $_ := set $config "login" (dict "shared_sources" (.Values.mail.trustedBalancers | default $private)) -}}
+{{- $_ := set $config "policy" (include "sterna.hiddenPolicy" . | fromYaml) -}}
 {{- end -}}
 {{- toYaml $config -}}
 {{- end -}}
@@ -128,7 +147,7 @@ secret_file: /run/sterna/join/secret
 {{- with .Values.region.name }}
 region: {{ . | quote }}
 {{- if include "sterna.usesFoundationdb" $ }}
-primary_region: {{ $.Values.region.primaryName | default . | quote }}
+primary_region: {{ and (not $.Values.recovery.promote) $.Values.region.primaryName | default . | quote }}
 {{- end }}
 {{- end }}
 {{- if .Values.region.standby }}
@@ -148,7 +167,7 @@ voters:
 
 {{/* Domain below which the other nodes find each pod. */}}
 {{- define "sterna.nodeDomain" -}}
-{{- default (printf "%s-nodes.%s.svc" (include "sterna.fullname" .) .Release.Namespace) .Values.region.domain -}}
+{{- default (printf "%s-nodes.%s.svc" (include "sterna.fullname" .) (include "sterna.namespace" .)) .Values.region.domain -}}
 {{- end -}}
 
 {{- define "sterna.serverConfig" -}}
@@ -182,7 +201,18 @@ route:
 {{- $_ := set $config "server" (include "sterna.serverConfig" . | fromYaml) -}}
 {{- $_ := set $config "metadata" (include "sterna.metadataConfig" . | fromYaml) -}}
 {{- $_ := set $config "monitoring" (dict "listen" (list "[::]:8427")) -}}
-{{- $_ := set $config "bodies" (include "sterna.bodiesConfig" . | fromYaml) -}}
+{{- $_ := set $config "bodies" (dict "store" "folder") -}}
+{{- range $section := list "bodies" "backup" -}}
+{{- if (index $.Values $section).bucket -}}
+{{- $_ := set $config $section (include "sterna.bucketConfig" (list $ $section) | fromYaml) -}}
+{{- end -}}
+{{- end -}}
+{{- if (.Values.adminApi).existingSecret -}}
+{{- $_ := set $config "http" (dict "listen" (list "[::]:8425") "token_file" "/run/sterna/admin-api/token") -}}
+{{- end -}}
+{{- if (.Values.ingress).host -}}
+{{- $_ := set $config.public "console" true -}}
+{{- end -}}
 {{- if include "sterna.isCluster" . -}}
 {{- $_ := set $config "cluster" (include "sterna.clusterConfig" . | fromYaml) -}}
 {{- end -}}
@@ -212,6 +242,15 @@ route:
 {{- end }}
 {{ end -}}
 
+{{/* The installation from which recovery.migrateToBucket copies. */}}
+{{- define "sterna.localToml" -}}
+{{- if .Values.recovery.migrateToBucket -}}
+[server]
+host_name = {{ .Values.hostName | quote }}
+data = {{ (include "sterna.serverConfig" . | fromYaml).data | quote }}
+{{- end -}}
+{{- end -}}
+
 {{- define "sterna.configMap" -}}
-{{ include "sterna.fullname" . }}-{{ include "sterna.toml" . | sha256sum | trunc 10 }}
+{{ include "sterna.fullname" . }}-{{ print (include "sterna.toml" .) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
 {{- end -}}

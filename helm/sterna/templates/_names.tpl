@@ -9,6 +9,10 @@
 {{- default $own .Values.fullnameOverride | trunc 40 | trimSuffix "-" -}}
 {{- end -}}
 
+{{- define "sterna.namespace" -}}
+{{- .Values.namespaceOverride | default .Release.Namespace -}}
+{{- end -}}
+
 {{/* The only labels that selectors and volume claims use, because neither can be changed later. */}}
 {{- define "sterna.selector" -}}
 app.kubernetes.io/name: {{ include "sterna.name" . }}
@@ -47,7 +51,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "sterna.metadata" -}}
 {{- $root := index . 0 -}}
 name: {{ include "sterna.fullname" $root }}{{ index . 1 }}
-namespace: {{ $root.Release.Namespace }}
+namespace: {{ include "sterna.namespace" $root }}
 labels:
   {{- include "sterna.labels" $root | nindent 2 }}
 {{- with merge (dict) (index . 2) $root.Values.annotations }}
@@ -58,8 +62,27 @@ annotations:
 
 {{- define "sterna.image" -}}
 {{- $image := .Values.image -}}
-{{- with $image.registry }}{{ . }}/{{ end }}{{ $image.repository }}
+{{- $global := and (not (regexMatch "^[^/]*[.:][^/]*/" $image.repository)) (.Values.global).imageRegistry -}}
+{{- /* helm/release adds this annotation. */ -}}
+{{- $released := and (eq $image.repository "sterna") .Chart.Annotations.imageRegistry -}}
+{{- with or $image.registry $global $released }}{{ . }}/{{ end }}{{ $image.repository }}
 {{- if $image.digest }}@{{ $image.digest }}{{ else }}:{{ default .Chart.AppVersion $image.tag }}{{ end -}}
+{{- end -}}
+
+{{/* The bare name would be pulled from a public registry in which this project does not own it. */}}
+{{- define "sterna.pullPolicy" -}}
+{{- ternary "Never" .Values.image.pullPolicy (hasPrefix "sterna:" (include "sterna.image" .)) -}}
+{{- end -}}
+
+{{/* Labels of the Jobs' pods. Their name differs, so that no Service selects them. */}}
+{{- define "sterna.jobSelector" -}}
+app.kubernetes.io/name: {{ include "sterna.name" . }}-job
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end -}}
+
+{{/* The Service for clients in the Kubernetes cluster, which send no PROXY header. */}}
+{{- define "sterna.internalService" -}}
+{{ include "sterna.fullname" . }}{{ if eq .Values.mail.clientAddress "Proxy" }}-internal{{ end }}
 {{- end -}}
 
 {{- define "sterna.serviceAccount" -}}

@@ -5,10 +5,8 @@ The pod template for nodes and for frontends. The argument is the root context w
 {{- $config := include "sterna.config" . | fromYaml }}
 {{- $clientImages := (.Values.foundationdb).clientImages }}
 {{- $resources := ternary .Values.frontends.resources .Values.nodes.resources .isFrontend }}
-{{- $credentials := .Values.bodies.credentials }}
 {{- $selector := ternary "sterna.frontendSelector" "sterna.selector" .isFrontend }}
-{{- $podSelector := ternary "sterna.frontendPods" "sterna.nodePods" .isFrontend }}
-{{- $unprivileged := "{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}" -}}
+{{- $unprivileged := include "sterna.securityContext" . -}}
 metadata:
   labels:
     {{- merge (include $selector . | fromYaml) .Values.podLabels | toYaml | nindent 4 }}
@@ -18,36 +16,9 @@ metadata:
   {{- end }}
 spec:
   serviceAccountName: {{ include "sterna.serviceAccount" . }}
-  automountServiceAccountToken: false
-  # Service links would set variables such as STERNA_PORT, which look like settings of the server but are not.
-  enableServiceLinks: false
+  {{- include "sterna.podSettings" . | nindent 2 }}
   terminationGracePeriodSeconds: {{ add $config.server.closing_delay_seconds $config.server.shutdown_grace_seconds 20 }}
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets:
-    {{- range . }}
-    - name: {{ . }}
-    {{- end }}
-  {{- end }}
-  {{- with .Values.priorityClassName }}
-  priorityClassName: {{ . }}
-  {{- end }}
-  securityContext:
-    runAsNonRoot: true
-    seccompProfile: {type: RuntimeDefault}
-    {{- if not .Values.openshift }}
-    runAsUser: 10001
-    runAsGroup: 10001
-    fsGroup: 10001
-    {{- end }}
-    # With the default policy, each start would make the keys in the data folder readable by the group.
-    fsGroupChangePolicy: OnRootMismatch
-  {{- $recovery := list }}
-  {{- if .isFrontend }}
-  {{- else if .Values.recovery.acceptLossOn }}
-  {{- $recovery = list "cluster" "recover" "--accept-loss" }}
-  {{- else if .Values.recovery.restoreBackup }}
-  {{- $recovery = list "backup" "restore" "--all" "--cluster-key" "/run/sterna/recovery/cluster.key" }}
-  {{- end }}
+  {{- $recovery := and (not .isFrontend) (include "sterna.recovery" .) }}
   {{- if or $recovery $clientImages .Values.initContainers }}
   initContainers:
     {{- range $index, $image := $clientImages }}
@@ -66,8 +37,9 @@ spec:
     # Makes this node the whole cluster. No other node runs while `recovery` is set.
     - name: recover
       image: {{ include "sterna.image" $ }}
-      imagePullPolicy: {{ $.Values.image.pullPolicy }}
-      args: {{ toJson . }}
+      imagePullPolicy: {{ include "sterna.pullPolicy" $ }}
+      args: {{ . }}
+      resources: {{ toJson $resources }}
       env:
         {{- include "sterna.clusterEnv" $ | nindent 8 }}
         {{- with $.Values.extraEnv }}
@@ -85,7 +57,7 @@ spec:
   containers:
     - name: sterna
       image: {{ include "sterna.image" . }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      imagePullPolicy: {{ include "sterna.pullPolicy" . }}
       args: [serve]
       env:
         {{- include "sterna.clusterEnv" . | nindent 8 }}
@@ -118,23 +90,17 @@ spec:
         {{- end }}
         - name: monitoring
           containerPort: 8427
-      # "live" means that the process runs. A node that waits for the others is live, but not ready.
-      livenessProbe:
-        httpGet: {path: /health/live, port: monitoring}
-        initialDelaySeconds: 5
-        periodSeconds: 10
-        timeoutSeconds: 5
-        failureThreshold: 6
-      readinessProbe:
-        httpGet: {path: /health/ready, port: monitoring}
-        periodSeconds: 2
-        timeoutSeconds: 5
-        failureThreshold: 2
+      {{- range $name, $probe := include "sterna.probes" . | fromYaml }}
+      {{ $name }}Probe: {{ mergeOverwrite $probe (dig $name dict ($.Values.probes | default dict)) | toJson }}
+      {{- end }}
       resources:
         {{- toYaml $resources | nindent 8 }}
       securityContext: {{ $unprivileged }}
       volumeMounts:
         {{- include "sterna.volumeMounts" . | nindent 8 }}
+    {{- with .Values.sidecars }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   volumes:
     {{- if .isFrontend }}
     - name: data
@@ -142,10 +108,6 @@ spec:
     {{- end }}
     - name: config
       configMap: {name: {{ include "sterna.configMap" . }}}
-    {{- if include "sterna.isCluster" . }}
-    - name: join
-      secret: {secretName: {{ include "sterna.joinSecret" . }}, defaultMode: 0440}
-    {{- end }}
     {{- with (.Values.foundationdb).configMap }}
     # Not a writable copy, which would go stale. The client follows new coordinators in memory, and reads the file
     # again if it reaches none.
@@ -158,17 +120,11 @@ spec:
     - {name: fdb-client, emptyDir: {}}
     - {name: fdb-other-clients, emptyDir: {}}
     {{- end }}
-    {{- with include "sterna.tlsSecret" . }}
-    - name: tls
-      secret: {secretName: {{ . }}, defaultMode: 0440}
+    {{- range $name, $secret := include "sterna.secrets" . | fromYaml }}
+    {{- if $secret }}
+    - name: {{ $name }}
+      secret: {secretName: {{ $secret }}, defaultMode: 0440}
     {{- end }}
-    {{- if $credentials.file }}
-    - name: bucket
-      secret: {secretName: {{ $credentials.existingSecret }}, defaultMode: 0440}
-    {{- end }}
-    {{- with .Values.outbound.relay.existingSecret }}
-    - name: relay
-      secret: {secretName: {{ . }}, defaultMode: 0440}
     {{- end }}
     {{- with .Values.recovery.restoreBackup }}
     - name: recovery
@@ -177,34 +133,60 @@ spec:
     {{- with .Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  {{- with .Values.nodeSelector }}
-  nodeSelector:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
   {{- with .Values.affinity }}
   affinity:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with .Values.tolerations }}
-  tolerations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
   topologySpreadConstraints:
-    {{- if .Values.topologySpreadConstraints }}
-    {{- toYaml .Values.topologySpreadConstraints | nindent 4 }}
-    {{- else }}
-    - topologyKey: kubernetes.io/hostname
-      maxSkew: 1
-      whenUnsatisfiable: {{ ternary "ScheduleAnyway" "DoNotSchedule" .isFrontend }}
-      # The spread constraint ignores machines with taints, such as lost machines. Their pods can therefore
-      # move to other machines.
-      nodeTaintsPolicy: Honor
-      labelSelector: {{ include $podSelector . | fromYaml | toJson }}
-    - topologyKey: topology.kubernetes.io/zone
-      maxSkew: 1
-      whenUnsatisfiable: ScheduleAnyway
-      labelSelector: {{ include $podSelector . | fromYaml | toJson }}
-    {{- end }}
+    {{- include "sterna.spread" . | trim | nindent 4 }}
+{{- end -}}
+
+{{/* What the pods of servers, Jobs and tests have in common. */}}
+{{- define "sterna.podSettings" -}}
+automountServiceAccountToken: false
+# Service links would set variables such as STERNA_PORT, which look like settings of the server but are not.
+enableServiceLinks: false
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ . }}
+  {{- end }}
+{{- end }}
+{{- range $key := list "priorityClassName" "nodeSelector" "tolerations" "dnsPolicy" "dnsConfig" "hostAliases" }}
+{{- with get $.Values $key }}
+{{ $key }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- /* With the default fsGroupChangePolicy, each start would make the keys in the data folder readable by the group. */}}
+{{- $context := fromYaml "{runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}, fsGroupChangePolicy: OnRootMismatch}" }}
+{{- if not .Values.openshift }}
+{{- $context = merge $context (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
+{{- end }}
+securityContext: {{ mergeOverwrite $context (.Values.podSecurityContext | default dict) | toJson }}
+{{- end -}}
+
+{{- define "sterna.securityContext" -}}
+{{- $context := fromYaml "{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}" -}}
+{{- mergeOverwrite $context (.Values.securityContext | default dict) | toJson -}}
+{{- end -}}
+
+{{/* "live" means that the process runs. A node that waits for the others is live, but not ready. */}}
+{{- define "sterna.probes" -}}
+startup: {httpGet: {path: /health/live, port: monitoring}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 300}
+liveness: {httpGet: {path: /health/live, port: monitoring}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+readiness: {httpGet: {path: /health/ready, port: monitoring}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 2}
+{{- end -}}
+
+{{/* Folders below /run/sterna, each with the Secret that is mounted there, if any. */}}
+{{- define "sterna.secrets" -}}
+join: {{ and (include "sterna.isCluster" .) (include "sterna.joinSecret" .) | quote }}
+tls: {{ include "sterna.tlsSecret" . | quote }}
+bucket: {{ and .Values.bodies.credentials.file .Values.bodies.credentials.existingSecret | quote }}
+bodies-authority: {{ .Values.bodies.caSecret | quote }}
+backup-credentials: {{ ((.Values.backup).credentials).existingSecret | quote }}
+backup-authority: {{ (.Values.backup).caSecret | quote }}
+relay: {{ .Values.outbound.relay.existingSecret | quote }}
+admin-api: {{ (.Values.adminApi).existingSecret | quote }}
 {{- end -}}
 
 {{/* The address at which other nodes reach a pod. A frontend has no DNS name, so it uses its IP address. */}}
@@ -236,9 +218,6 @@ envFrom:
 {{- define "sterna.volumeMounts" -}}
 - {name: data, mountPath: /var/lib/sterna}
 - {name: config, mountPath: /etc/sterna, readOnly: true}
-{{- if include "sterna.isCluster" . }}
-- {name: join, mountPath: /run/sterna/join, readOnly: true}
-{{- end }}
 {{- if (.Values.foundationdb).configMap }}
 - {name: fdb-cluster, mountPath: /run/sterna/fdb-cluster, readOnly: true}
 {{- end }}
@@ -246,14 +225,10 @@ envFrom:
 - {name: fdb-client, mountPath: /run/sterna/fdb-client, readOnly: true}
 - {name: fdb-other-clients, mountPath: /run/sterna/fdb-other-clients, readOnly: true}
 {{- end }}
-{{- if include "sterna.tlsSecret" . }}
-- {name: tls, mountPath: /run/sterna/tls, readOnly: true}
+{{- range $name, $secret := include "sterna.secrets" . | fromYaml }}
+{{- if $secret }}
+- {name: {{ $name }}, mountPath: /run/sterna/{{ $name }}, readOnly: true}
 {{- end }}
-{{- if .Values.bodies.credentials.file }}
-- {name: bucket, mountPath: /run/sterna/bucket, readOnly: true}
-{{- end }}
-{{- if .Values.outbound.relay.existingSecret }}
-- {name: relay, mountPath: /run/sterna/relay, readOnly: true}
 {{- end }}
 {{- with .Values.extraVolumeMounts }}
 {{ toYaml . }}

@@ -9,3 +9,7 @@ immutable: true
 data:
   sterna.toml: |
     {{- include "sterna.toml" . | nindent 4 }}
+  {{- with include "sterna.localToml" . }}
+  local.toml: |
+    {{- . | nindent 4 }}
+  {{- end }}

@@ -1,6 +1,6 @@
 {{- $frontends := .Values.frontends }}
 {{- $scales := $frontends.autoscaling.enabled }}
-{{- if or $scales $frontends.count }}
+{{- if and (or $scales $frontends.count) (not (include "sterna.recovery" .)) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,6 +1,6 @@
 {{- if and (include "sterna.isCluster" .) (not .Values.join.existingSecret) }}
 {{- $name := include "sterna.joinSecret" . }}
-{{- $present := dig "data" "secret" "" (lookup "v1" "Secret" .Release.Namespace $name) }}
+{{- $present := dig "data" "secret" "" (lookup "v1" "Secret" (include "sterna.namespace" .) $name) }}
 {{- $annotations := dict }}
 {{- if include "sterna.usesFoundationdb" . }}
 {{- $annotations = dict "helm.sh/resource-policy" "keep" }}

@@ -15,6 +15,13 @@ spec:
       # The alert SternaVotersShareMachine needs the name of each pod's machine.
       relabelings:
         - {action: replace, sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: node}
+        - {action: replace, sourceLabels: [__meta_kubernetes_pod_label_topology_kubernetes_io_zone], targetLabel: zone}
+        {{- with .Values.monitoring.relabelings }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with .Values.monitoring.metricRelabelings }}
+      metricRelabelings: {{ toJson . }}
+      {{- end }}
 {{- end }}
 {{- if and .Values.monitoring.rules (.Files.Get "files/alerts.yaml") }}
 ---
@@ -24,7 +31,18 @@ metadata:
   {{- $metadata := include "sterna.metadata" (list . "" dict) | fromYaml }}
   {{- set $metadata "labels" (merge $metadata.labels $labels) | toYaml | nindent 2 }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | fromYaml | toYaml | nindent 2 }}
+  {{- $alerts := .Files.Get "files/alerts.yaml" | fromYaml }}
+  {{- $namespace := include "sterna.namespace" . }}
+  {{- range $rule := (first $alerts.groups).rules }}
+  {{- /* Limits each metric to the namespace, so that a healthy installation elsewhere hides no alert. */}}
+  {{- $limited := regexReplaceAll `\b(sterna_\w+|process_\w+|up)\b` $rule.expr (printf `${1}{namespace=%q}` $namespace) }}
+  {{- $_ := set $rule "expr" (replace "}{" ", " $limited) }}
+  {{- $_ := set $rule.labels "namespace" $namespace }}
+  {{- with $.Values.monitoring.runbookUrl }}
+  {{- $_ := set $rule.annotations "runbook_url" . }}
+  {{- end }}
+  {{- end }}
+  {{- $alerts | toYaml | nindent 2 }}
 {{- end }}
 {{- if and .Values.monitoring.dashboard (.Files.Get "files/dashboard.json") }}
 ---

@@ -39,6 +39,15 @@ spec:
       {{- end }}
     {{- end }}
     {{- end }}
+    {{- if (.Values.adminApi).existingSecret }}
+    # The admin API, from the Jobs.
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "sterna.jobSelector" . | nindent 14 }}
+      ports:
+        - {protocol: TCP, port: 8425}
+    {{- end }}
     # Health checks and metrics, from all pods of the Kubernetes cluster.
     - from:
         - namespaceSelector: {}

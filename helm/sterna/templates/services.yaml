@@ -9,11 +9,22 @@ metadata:
 spec:
   type: {{ ternary "ClusterIP" .Values.mail.type $isClusterIP }}
   ipFamilyPolicy: {{ .Values.mail.ipFamilyPolicy }}
-  {{- if not $isClusterIP }}
+  {{- if or (not $isClusterIP) .Values.mail.externalIPs }}
   externalTrafficPolicy: {{ ternary "Cluster" "Local" (eq .Values.mail.clientAddress "Hidden") }}
   {{- end }}
   {{- if and .Values.mail.loadBalancerClass (eq .Values.mail.type "LoadBalancer") }}
   loadBalancerClass: {{ .Values.mail.loadBalancerClass }}
+  {{- end }}
+  {{- if eq .Values.mail.type "LoadBalancer" }}
+  {{- with .Values.mail.loadBalancerIP }}
+  loadBalancerIP: {{ quote . }}
+  {{- end }}
+  {{- with .Values.mail.sourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  {{- end }}
+  {{- with .Values.mail.externalIPs }}
+  externalIPs: {{ toJson . }}
   {{- end }}
   selector:
     {{- include "sterna.selector" . | nindent 4 }}
@@ -60,6 +71,20 @@ spec:
     - {name: {{ $name }}, port: {{ . }}, targetPort: {{ $name }}}
     {{- end }}
     {{- end }}
+{{- end }}
+{{- if (.Values.adminApi).existingSecret }}
+---
+# The admin API, for the Jobs.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "sterna.metadata" (list . "-admin" dict) | nindent 2 }}
+spec:
+  sessionAffinity: ClientIP
+  selector:
+    {{- include "sterna.selector" . | nindent 4 }}
+  ports:
+    - {name: admin, port: 8425}
 {{- end }}
 {{- if .Values.region.service.type }}
 {{- range $index := until (int .Values.nodes.count) }}

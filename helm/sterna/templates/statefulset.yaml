@@ -1,6 +1,6 @@
 {{- include "sterna.checks" . }}
 {{- $survivor := .Values.recovery.acceptLossOn }}
-{{- if .Values.recovery.restoreBackup }}
+{{- if and (include "sterna.recovery" .) (not $survivor) }}
 {{- $survivor = printf "%s-0" (include "sterna.fullname" .) }}
 {{- end }}
 apiVersion: apps/v1
@@ -18,6 +18,9 @@ spec:
   # The nodes create the cluster together. If pods started one by one, the first would never become ready.
   podManagementPolicy: Parallel
   minReadySeconds: 5
+  {{- with .Values.updateStrategy }}
+  updateStrategy: {{ toJson . }}
+  {{- end }}
   revisionHistoryLimit: 3
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:

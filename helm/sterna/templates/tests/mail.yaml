@@ -1,7 +1,5 @@
-{{- if and .Values.test.existingSecret .Values.mail.ports.submissions .Values.mail.ports.imaps }}
 {{- $name := include "sterna.fullname" . }}
 {{- $annotations := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
-# `helm test` sends a message through the Service and reads it on each node.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -10,28 +8,17 @@ metadata:
   {{- set $metadata "labels" (omit $metadata.labels "app.kubernetes.io/name") | toYaml | nindent 2 }}
 spec:
   restartPolicy: Never
-  automountServiceAccountToken: false
-  enableServiceLinks: false
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets:
-    {{- range . }}
-    - name: {{ . }}
-    {{- end }}
-  {{- end }}
-  securityContext:
-    runAsNonRoot: true
-    seccompProfile: {type: RuntimeDefault}
-    {{- if not .Values.openshift }}
-    runAsUser: 10001
-    {{- end }}
+  {{- include "sterna.podSettings" . | nindent 2 }}
   containers:
+    {{- if and .Values.test.existingSecret .Values.mail.ports.submissions .Values.mail.ports.imaps }}
+    # Sends a message through the Service and reads it on each node.
     - name: probe
       image: {{ include "sterna.image" . }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      imagePullPolicy: {{ include "sterna.pullPolicy" . }}
       args:
         - probe
         - $(ADDRESS)
-        - --submissions={{ $name }}{{ if eq .Values.mail.clientAddress "Proxy" }}-internal{{ end }}:{{ .Values.mail.ports.submissions }}
+        - --submissions={{ include "sterna.internalService" . }}:{{ .Values.mail.ports.submissions }}
         {{- range $index := until (int .Values.nodes.count) }}
         - --imaps={{ $name }}-{{ $index }}.{{ $name }}-nodes:2993
         {{- else }}
@@ -42,8 +29,19 @@ spec:
           valueFrom: {secretKeyRef: {name: {{ .Values.test.existingSecret }}, key: address}}
         - name: STERNA_PROBE_PASSWORD
           valueFrom: {secretKeyRef: {name: {{ .Values.test.existingSecret }}, key: password}}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-{{- end }}
+    {{- else }}
+    - name: health
+      image: {{ .Values.test.image | default (list (.Values.global).imageRegistry "busybox:1.37" | compact | join "/") }}
+      command: [sh, -c, {{ .Files.Get "files/health.sh" | toJson }}, health]
+      args:
+        {{- range $index := until (int .Values.nodes.count) }}
+        - {{ $name }}-{{ $index }}.{{ $name }}-nodes
+        {{- else }}
+        - {{ $name }}-nodes
+        {{- end }}
+      env:
+        - {name: VOTERS, value: "{{ ternary (len (include "sterna.voterPods" . | fromYamlArray)) 0 (empty (include "sterna.moveTo" .)) }}"}
+        - {name: SMTP_HOST, value: {{ include "sterna.internalService" . }}}
+        - {name: SMTP_PORT, value: {{ .Values.mail.ports.smtp | default "" | quote }}}
+    {{- end }}
+      securityContext: {{ include "sterna.securityContext" . }}

@@ -1,0 +1,25 @@
+{{/*
+What is installed, as JSON: the StatefulSet's `spec`, its sterna.toml (`toml`), whether a pod is ready (`isServing`), and
+the `machines` of the voters. Empty at the first installation, and in `helm template`, which asks no cluster.
+*/}}
+{{- define "sterna.installed" -}}
+{{- $installed := dict -}}
+{{- $namespace := include "sterna.namespace" . -}}
+{{- $name := include "sterna.fullname" . -}}
+{{- with lookup "apps/v1" "StatefulSet" $namespace $name -}}
+{{- $frontends := lookup "apps/v1" "Deployment" $namespace (printf "%s-frontend" $name) -}}
+{{- $installed = dict "spec" .spec "isServing" (or (.status).readyReplicas ($frontends.status).readyReplicas) -}}
+{{- range .spec.template.spec.volumes -}}
+{{- if eq .name "config" -}}
+{{- $_ := set $installed "toml" (lookup "v1" "ConfigMap" $namespace .configMap.name | dig "data" "sterna.toml" "") -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $machines := list -}}
+{{- range include "sterna.voterPods" . | fromYamlArray -}}
+{{- with lookup "v1" "Pod" $namespace . | dig "spec" "nodeName" "" -}}
+{{- $machines = append $machines . -}}
+{{- end -}}
+{{- end -}}
+{{- set $installed "machines" $machines | toJson -}}
+{{- end -}}
