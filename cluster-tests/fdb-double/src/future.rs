@@ -3,9 +3,10 @@
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use sterna_fdb_server::errors::{self, Code};
+use sterna_fdb_server::protocol::Reply;
 
 use crate::c::types::RawPair;
-use crate::errors::{self, Code};
 use crate::network;
 
 /// A result. The C functions return pointers into it, which are valid until the future is destroyed.
@@ -18,12 +19,19 @@ pub(crate) enum Output {
     Pairs { raw: Vec<RawPair>, _pairs: Vec<(Vec<u8>, Vec<u8>)>, more: bool },
 }
 
-impl Output {
-    /// Creates the result of a range read.
-    pub(crate) fn pairs(pairs: Vec<(Vec<u8>, Vec<u8>)>, more: bool) -> Self {
-        // Moving the outer vector does not move the octets that `raw` points to.
-        let raw = pairs.iter().map(|(key, value)| RawPair::new(key, value)).collect();
-        Self::Pairs { raw, _pairs: pairs, more }
+impl From<Reply> for Output {
+    fn from(reply: Reply) -> Self {
+        match reply {
+            Reply::Void => Self::Void,
+            Reply::Number(number) => Self::Number(number),
+            Reply::Key(key) => Self::Key(key),
+            Reply::Value(value) => Self::Value(value),
+            Reply::Pairs(pairs, more) => {
+                // Moving the outer vector does not move the octets that `raw` points to.
+                let raw = pairs.iter().map(|(key, value)| RawPair::new(key, value)).collect();
+                Self::Pairs { raw, _pairs: pairs, more }
+            }
+        }
     }
 }
 
@@ -34,6 +42,7 @@ type Callback = Box<dyn FnOnce() + Send>;
 pub(crate) struct Future {
     result: OnceLock<Result<Output, Code>>,
     callback: Mutex<Option<Callback>>,
+    on_cancel: Mutex<Option<Callback>>,
 }
 
 impl Future {
@@ -78,9 +87,16 @@ impl Future {
         callback();
     }
 
+    /// Sets the function that withdraws the future's request.
+    pub(crate) fn on_cancel(&self, withdraw: Callback) {
+        *self.on_cancel.lock() = Some(withdraw);
+    }
+
     /// Cancels the future. The future then fails, unless it already has a result.
     pub(crate) fn cancel(self: Arc<Self>) {
         if self.result.get().is_none() {
+            let withdraw = self.on_cancel.lock().take();
+            withdraw.into_iter().for_each(|withdraw| withdraw());
             network::spawn(move || self.complete(Err(errors::OPERATION_CANCELLED)));
         }
     }

@@ -1,25 +1,14 @@
-//! Test double of FoundationDB's client library: it implements the C functions that the Rust bindings call,
-//! and keeps the data in memory. The double follows our understanding of FoundationDB, and has not been
-//! compared with a real cluster (`docs/operate/foundationdb.md`).
+//! Test double of FoundationDB's client library: it implements the C functions that the Rust bindings call, and
+//! sends their requests to the server in `cluster-tests/fdb-server`. Tests load it in place of the real library.
 //!
-//! Tests load the double by its path, in place of the real library. A cluster file names its database as
-//! `description:id`, and each such name is a separate database. All connections of the process share that
-//! database, and it is lost when the process ends. A comment in the cluster file configures faults
-//! (`control`); real clients ignore that comment. A test may change the file at any time.
+//! What Sterna does not use fails with `unsupported_operation`: reading a transaction's own writes, key selectors
+//! with an offset, and the library's retry loop.
 //!
-//! Reading order: `history` (versions, conflicts) with `atomic`, `overlay` and `view` (what a
-//! transaction reads), `cluster` (commits, watches), `transaction`, `network` and `future`
-//! (scheduling), `c` (the C functions). The double shares no code with the engine that it tests.
+//! Reading order: `network` and `future` (scheduling), `database` (the connection), `transaction`, `c` (the C
+//! functions).
 
-mod atomic;
 mod c;
-mod cluster;
-mod control;
-mod errors;
+mod database;
 mod future;
-mod history;
 mod network;
-mod options;
-mod overlay;
 mod transaction;
-mod view;

@@ -1,19 +1,15 @@
-//! The network thread, which executes all of a client's operations in the order of the calls.
+//! The network thread, which completes the futures.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
-use std::time::{Duration, Instant};
+use std::collections::VecDeque;
 
 use parking_lot::{Condvar, Mutex};
-
-use crate::errors::{self, Code};
+use sterna_fdb_server::errors::{self, Code};
 
 type Task = Box<dyn FnOnce() + Send>;
 
 struct Network {
     stage: Stage,
-    next: u64,
-    tasks: BinaryHeap<Due>,
+    tasks: VecDeque<Task>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,48 +20,16 @@ enum Stage {
     Over,
 }
 
-struct Due {
-    at: Reverse<(Instant, u64)>,
-    task: Task,
-}
-
-impl PartialEq for Due {
-    fn eq(&self, other: &Self) -> bool {
-        self.at == other.at
-    }
-}
-
-impl Eq for Due {}
-
-impl PartialOrd for Due {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Due {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.at.cmp(&other.at)
-    }
-}
-
-static NETWORK: Mutex<Network> = Mutex::new(Network { stage: Stage::New, next: 0, tasks: BinaryHeap::new() });
+static NETWORK: Mutex<Network> = Mutex::new(Network { stage: Stage::New, tasks: VecDeque::new() });
 static CHANGED: Condvar = Condvar::new();
 
 /// Runs the task on the network thread, after all earlier ones.
 pub(crate) fn spawn(task: impl FnOnce() + Send + 'static) {
-    spawn_after(Duration::ZERO, task);
-}
-
-/// Runs the task on the network thread after a delay.
-pub(crate) fn spawn_after(delay: Duration, task: impl FnOnce() + Send + 'static) {
     let mut network = NETWORK.lock();
     if network.stage == Stage::Over {
         return;
     }
-    network.next += 1;
-    let at = Reverse((Instant::now() + delay, network.next));
-    network.tasks.push(Due { at, task: Box::new(task) });
+    network.tasks.push_back(Box::new(task));
     CHANGED.notify_one();
 }
 
@@ -87,14 +51,9 @@ pub(crate) fn run() -> Result<(), Code> {
         return Err(errors::NETWORK_NOT_SETUP);
     }
     while network.stage == Stage::Ready {
-        let now = Instant::now();
-        match network.tasks.peek().map(|due| due.at.0.0) {
+        match network.tasks.pop_front() {
             None => CHANGED.wait(&mut network),
-            Some(at) if at > now => drop(CHANGED.wait_until(&mut network, at)),
-            Some(_) => {
-                let due = network.tasks.pop().expect("`peek` returned a task");
-                parking_lot::MutexGuard::unlocked(&mut network, || (due.task)());
-            }
+            Some(task) => parking_lot::MutexGuard::unlocked(&mut network, task),
         }
     }
     network.stage = Stage::Over;

@@ -8,6 +8,7 @@ use std::sync::{Mutex, Once, PoisonError};
 
 use foundationdb::FdbError;
 use foundationdb::api::{FdbApiBuilder, NetworkAutoStop};
+use foundationdb::options::NetworkOption;
 
 use crate::ffi::LoadedLibrary;
 
@@ -65,8 +66,8 @@ enum State {
 }
 
 /// Loads the client library and starts its network thread, unless an earlier call has done so. `None` selects
-/// the system's library. [`stop`] ends the thread.
-pub fn start(library: Option<&Path>) -> Result<(), StartError> {
+/// the system's library. `folder` has libraries of other versions. [`stop`] ends the thread.
+pub fn start(library: Option<&Path>, folder: Option<&Path>) -> Result<(), StartError> {
     let library = library.unwrap_or(Path::new(LIBRARY));
     let mut state = STATE.lock().unwrap_or_else(PoisonError::into_inner);
     match &*state {
@@ -85,7 +86,7 @@ pub fn start(library: Option<&Path>) -> Result<(), StartError> {
         return Err(StartError::TooOld { library: library.display().to_string(), offered });
     }
     loaded.install();
-    match boot() {
+    match boot(folder) {
         Ok(network) => *state = State::Running { library: library.to_owned(), _network: network },
         Err(error) => {
             let reason = format!("{error} ({})", error.code());
@@ -104,8 +105,11 @@ fn missing(library: &Path, error: &libloading::Error) -> StartError {
     StartError::Missing { looked_for, reason: format!("{error}{cause}") }
 }
 
-fn boot() -> Result<NetworkAutoStop, FdbError> {
-    let network = FdbApiBuilder::default().set_runtime_version(API_VERSION).build()?;
+fn boot(folder: Option<&Path>) -> Result<NetworkAutoStop, FdbError> {
+    let mut network = FdbApiBuilder::default().set_runtime_version(API_VERSION).build()?;
+    if let Some(folder) = folder {
+        network = network.set_option(NetworkOption::ExternalClientDirectory(folder.display().to_string()))?;
+    }
     // SAFETY: the network must be stopped before the process exits. The exit handler `stop_at_exit` stops the
     // network if it is still running. That handler is registered before the network thread starts.
     unsafe {
@@ -156,12 +160,12 @@ mod tests {
     fn missing_client_library_error_names_package() {
         let folder = tempfile::tempdir().expect("a folder");
         let nowhere = folder.path().join("libfdb_c.so");
-        let said = start(Some(&nowhere)).expect_err("the file does not exist").to_string();
+        let said = start(Some(&nowhere), None).expect_err("the file does not exist").to_string();
         for word in [nowhere.to_str().expect("a name"), "foundationdb-clients", "7.3", "cannot open"] {
             assert!(said.contains(word), "{word} is not in: {said}");
         }
         std::fs::write(&nowhere, "no library").expect("written");
-        let said = start(Some(&nowhere)).expect_err("the file is not a library").to_string();
+        let said = start(Some(&nowhere), None).expect_err("the file is not a library").to_string();
         assert!(said.contains("foundationdb-clients"), "{said}");
         let said = missing(Path::new(LIBRARY), &libloading::Error::DlOpenUnknown).to_string();
         assert!(said.contains("libfdb_c.so where the system keeps libraries"), "{said}");

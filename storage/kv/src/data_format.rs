@@ -89,8 +89,7 @@ impl CommonFormat {
         Self::new(DataFormat::FIRST, DataFormat::FIRST)
     }
 
-    /// Like [`Self::of_cluster`], for a database without a node list, as with FoundationDB. Only running
-    /// nodes count.
+    /// Like [`Self::of_cluster`], for a database without a node list. Only running nodes count.
     pub fn without_node_list() -> Self {
         Self::new(DataFormat::CURRENT, DataFormat::FIRST)
     }

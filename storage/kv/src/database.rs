@@ -15,9 +15,11 @@ use super::clock::reading::LazyClock;
 use super::command_version::{self, NewestVersion};
 use super::commit_activity::CommitActivity;
 use super::data_format::CommonFormat;
-use super::engine::{Committed, Engine, LocalReplica, PairScan};
+use super::engine::{Committed, Engine, LocalReplica, PairScan, batch_limit};
 use super::idempotency;
+use super::journal::Journal;
 use super::key::{KeyWriter, subspace};
+use super::latest_state::LatestState;
 use super::range::{KeyRange, RangeOptions, key_after};
 use super::retry::{COMMIT_UNKNOWN_TIMEOUT, RetryPolicy};
 use super::transaction::Transaction;
@@ -126,6 +128,26 @@ impl Database {
     /// the caller must repeat the work in the ordinary way.
     pub fn optimistic<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
         self.newest.command(None, work)
+    }
+
+    /// See [`Engine::is_external`].
+    pub fn is_external(&self) -> bool {
+        self.engine.is_external()
+    }
+
+    /// See [`Transaction::batch_limit`].
+    pub fn batch_limit(&self, usual: usize) -> usize {
+        batch_limit(&*self.engine, usual)
+    }
+
+    /// Returns the journal of all commits, if the engine keeps one.
+    pub async fn journal(&self) -> Result<Option<Journal>> {
+        Ok(self.engine.journaled().await?.map(Journal::of_engine))
+    }
+
+    /// Returns a reader without a time limit. Each of its reads sees the latest state.
+    pub fn as_replica(&self) -> Arc<dyn LocalReplica> {
+        Arc::new(LatestState(self.engine.clone()))
     }
 
     /// Returns whether no watch can be lost; see [`Engine::has_change_feed`].

@@ -31,6 +31,17 @@ pub const CONCURRENT_READS: usize = 64;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Version(pub u64);
 
+impl Version {
+    /// Added to the versions of the database that an installation has moved to while this process ran.
+    pub(crate) const MOVED: u64 = 1 << 62;
+
+    /// Returns whether this is a version of the new database ([`crate::moving`]). Its versionstamps cannot be
+    /// compared with those of the old one.
+    pub fn is_after_move(self) -> bool {
+        self.0 & Self::MOVED != 0
+    }
+}
+
 /// Versionstamp of a commit: the version, then two octets that order the commits of one version. Ten octets,
 /// big-endian, as in FoundationDB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -153,6 +164,9 @@ pub struct ChunkLimit {
 }
 
 impl ChunkLimit {
+    /// The largest step, in ascending order.
+    pub const FULL: Self = Self { pairs: RANGE_CHUNK_PAIRS, octets: RANGE_CHUNK_OCTETS, reverse: false };
+
     /// Caps the limits at the values that this node uses for its own range reads. Used for requests from
     /// other nodes.
     pub fn bounded(self) -> Self {
@@ -238,6 +252,11 @@ pub trait Scan: Iterator<Item = Result<(Bytes, Bytes)>> + Send {
 
     /// Returns the tracker of all writes after the scan's version.
     fn later_writes(&self) -> Arc<WriteTracker>;
+
+    /// Returns whether all pairs so far were those of the scan's version. Otherwise some were newer.
+    fn is_exact(&self) -> bool {
+        true
+    }
 }
 
 /// Completes once the key may have changed since the watch's version. This is only a hint, so callers must
@@ -284,6 +303,17 @@ pub trait Engine: Send + Sync + 'static {
         false
     }
 
+    /// Whether the engine is a database that the operator runs beside Sterna. It gets only
+    /// small transactions and small bodies.
+    fn is_external(&self) -> bool {
+        false
+    }
+
+    /// Returns the engine that records all commits to this one in a journal ([`crate::journal`]), if any.
+    async fn journaled(&self) -> Result<Option<Arc<dyn Engine>>> {
+        Ok(None)
+    }
+
     /// Commits durably. When the call returns, the commit is visible to reads at the returned version. If the
     /// call fails with `Conflict`, `TooOld`, `Overloaded`, `DiskFull` or `Unavailable`, nothing was changed.
     /// If it fails with `CommitUnknown`, the commit may have been applied.
@@ -302,6 +332,9 @@ pub trait Engine: Send + Sync + 'static {
     fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
         None
     }
+
+    /// Gives an external engine a copy on this node's disk as its local replica. Other engines ignore it.
+    fn set_replica(&self, _replica: Arc<dyn LocalReplica>) {}
 
     /// Scans all pairs at a version that includes every commit acknowledged before this call. Returns `None`
     /// if this engine or node cannot keep a version for the duration of a scan. The caller must then read the
@@ -339,4 +372,10 @@ async fn read_one<E: Engine + ?Sized>(engine: &E, at: Version, read: &Read) -> R
         Read::Key(key) => engine.get(at, key).await.map(Answer::Value),
         Read::Range(range, limit) => engine.range(at, range.clone(), *limit).await.map(Answer::Chunk),
     }
+}
+
+/// Reduces the size of a batch for an external engine. FoundationDB counts a short key about six times as high
+/// as Sterna does, and its transactions should stay below 1 MB.
+pub(crate) fn batch_limit(engine: &dyn Engine, usual: usize) -> usize {
+    if engine.is_external() { usual.div_ceil(8) } else { usual }
 }

@@ -14,6 +14,7 @@
 //! 8. [`shards`] divides background work among the nodes, and [`lease`] elects a node for undivided work.
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
+//! 11. [`journal`] lists written keys, and [`moving`] changes the engine of a running node.
 
 pub mod clock_sync;
 pub mod key;
@@ -47,10 +48,14 @@ pub mod foundationdb;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod idempotency;
+pub mod journal;
+mod latest_state;
 pub mod lease;
 pub mod local;
 pub mod memory;
 pub mod metrics;
+pub mod moving;
+pub mod priority;
 pub mod range_reader;
 pub mod shards;
 pub mod transaction;
@@ -75,6 +80,7 @@ pub use lsm::commit_queue::WRITE_BATCH_OCTETS;
 pub use lsm::read::CLEAR_RANGE_KEYS;
 pub use lsm::store::VALUE_SEPARATION_OCTETS;
 pub use memory::MemoryEngine;
+pub use priority::in_background;
 pub use range::{KeyRange, RangeOptions};
 pub use range_reader::RangeReader;
 pub use replica_database::read_replica;

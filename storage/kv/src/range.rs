@@ -54,6 +54,13 @@ impl KeyRange {
         self.begin < other.end && other.begin < self.end && !self.is_empty() && !other.is_empty()
     }
 
+    /// Returns the keys that both ranges contain, if there are any.
+    pub fn intersection(&self, other: &Self) -> Option<Self> {
+        let common =
+            || Self::new((&self.begin).max(&other.begin).clone(), (&self.end).min(&other.end).clone());
+        self.overlaps(other).then(common)
+    }
+
     /// Total length of both bounds, in octets.
     pub fn octets(&self) -> usize {
         self.begin.len() + self.end.len()

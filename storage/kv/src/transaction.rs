@@ -16,6 +16,7 @@ use super::commit_activity::CommitActivity;
 use super::data_format::{CommonFormat, DataFormat};
 use super::engine::{
     Answer, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Mutation, Read, Version, Watch,
+    batch_limit,
 };
 use super::overlay::{Entry, Overlay};
 use super::range::KeyRange;
@@ -75,8 +76,8 @@ impl Transaction {
     /// releases can read. Once this function has returned true, no node can be downgraded to a release that
     /// cannot read the format.
     ///
-    /// Each node reports the format that it can read, both in the node list and in its heartbeats. With
-    /// FoundationDB, which has no node list, only running nodes count.
+    /// Each node reports the format that it can read, both in the node list and in its heartbeats. Where
+    /// there is no node list, only running nodes count.
     pub fn may_write(&self, format: DataFormat) -> bool {
         self.formats.includes(format)
     }
@@ -222,6 +223,11 @@ impl Transaction {
     /// batches. The limit is `TRANSACTION_OCTETS`.
     pub fn written_octets(&self) -> usize {
         self.octets
+    }
+
+    /// Adapts the limit of a batch, in octets or items, to the engine.
+    pub fn batch_limit(&self, usual: usize) -> usize {
+        batch_limit(&*self.engine, usual)
     }
 
     /// Commits the transaction. If the call fails with `TooLarge`, `Invalid`, `TooOld`, `Conflict`,

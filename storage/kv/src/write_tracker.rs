@@ -88,6 +88,12 @@ impl WriteTrackers {
         Self { store: rand::random(), trackers: Vec::new() }
     }
 
+    /// Returns whether a tracker is in use.
+    #[cfg(feature = "foundationdb")]
+    pub(crate) fn is_tracking(&self) -> bool {
+        self.trackers.iter().any(|tracker| tracker.strong_count() > 0)
+    }
+
     /// Starts a tracker with one cell for each subspace.
     pub(crate) fn start(&mut self) -> Arc<WriteTracker> {
         let cells = Cells::new((0..=u8::MAX).map(|subspace| vec![subspace].into()));

@@ -4,12 +4,13 @@ use std::ffi::{CStr, OsStr, c_char, c_int};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+
+use sterna_fdb_server::errors::{self, Code};
+use sterna_fdb_server::protocol::Request;
 
 use super::future::future_handle;
-use super::types::{Handle, code, copied, into_handle, lend, put, take_back};
-use crate::cluster::Database;
-use crate::errors::{self, Code};
+use super::types::{Handle, into_handle, lend, put, take_back};
+use crate::database::Database;
 use crate::future::Future;
 use crate::transaction::Transaction;
 
@@ -35,31 +36,20 @@ unsafe extern "C" fn fdb_create_database(cluster_file: *const c_char, out: *mut 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn fdb_database_destroy(database: Handle) {
     // SAFETY: a database's handle, which is not used afterwards.
-    drop(unsafe { take_back::<Database>(database) });
+    unsafe { take_back::<Database>(database) }.close();
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_database_set_option(
-    database: Handle,
-    option: u32,
-    value: *const u8,
-    length: c_int,
-) -> Code {
-    // SAFETY: a database's handle, and a valid pointer with its length.
-    let (database, value) = unsafe { (lend::<Database>(database), copied(value, length)) };
-    code(database.options.lock().set_default(option, &value))
+extern "C" fn fdb_database_set_option(_: Handle, option: u32, _: *const u8, _: c_int) -> Code {
+    const MAX_WATCHES: u32 = 20;
+    if option == MAX_WATCHES { 0 } else { errors::UNSUPPORTED_OPERATION }
 }
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn fdb_database_create_transaction(database: Handle, out: *mut Handle) -> Code {
     // SAFETY: a database's handle.
     let database: Arc<Database> = unsafe { lend(database) };
-    if database.transactions.fetch_add(1, Ordering::Relaxed)
-        >= database.control(|control| control.transactions)
-    {
-        database.transactions.fetch_sub(1, Ordering::Relaxed);
-        return errors::OPERATION_FAILED;
-    }
+
     // SAFETY: C passes a pointer for the result.
     unsafe { put(out, into_handle(Transaction::new(database))) };
     0
@@ -71,6 +61,9 @@ extern "C" fn fdb_database_get_main_thread_busyness(_: Handle) -> f64 {
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn fdb_database_get_client_status(_: Handle) -> Handle {
-    future_handle(Future::failing(errors::UNSUPPORTED_OPERATION))
+unsafe extern "C" fn fdb_database_get_client_status(database: Handle) -> Handle {
+    let future = Future::new();
+    // SAFETY: a database's handle.
+    unsafe { lend::<Database>(database) }.ask(&Request::Status, &future);
+    future_handle(future)
 }

@@ -3,8 +3,9 @@
 use std::ffi::{c_char, c_int, c_void};
 use std::sync::Arc;
 
+use sterna_fdb_server::errors::{self, Code};
+
 use super::types::{Handle, RawPair, into_handle, lend, put, take_back};
-use crate::errors::{self, Code};
 use crate::future::{Future, Output};
 
 type Callback = Option<unsafe extern "C" fn(Handle, *mut c_void)>;

@@ -3,8 +3,9 @@
 use std::ffi::{c_char, c_int};
 use std::sync::atomic::{AtomicI32, Ordering};
 
+use sterna_fdb_server::errors::{self, Code};
+
 use super::types::code;
-use crate::errors::{self, Code};
 use crate::network;
 
 /// API version of FoundationDB 7.3.

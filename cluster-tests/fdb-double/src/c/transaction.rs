@@ -2,14 +2,14 @@
 
 use std::ffi::c_int;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+
+use sterna_fdb_server::errors::{self, Code};
+use sterna_fdb_server::protocol::{Limits, Mutation};
 
 use super::future::future_handle;
-use super::types::{Handle, code, copied, lend, put, take_back};
-use crate::errors::{self, Code};
+use super::types::{Handle, code, copied, lend, take_back};
 use crate::future::Future;
 use crate::transaction::Transaction;
-use crate::view::{Limits, Selector};
 
 /// # Safety
 /// `handle` must be a transaction's handle.
@@ -28,33 +28,13 @@ unsafe fn pair(one: (*const u8, c_int), other: (*const u8, c_int)) -> (Vec<u8>, 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn fdb_transaction_destroy(tr: Handle) {
     // SAFETY: a transaction's handle, which is not used afterwards.
-    let transaction = unsafe { take_back::<Transaction>(tr) };
-    transaction.database.transactions.fetch_sub(1, Ordering::Relaxed);
-    transaction.reset();
+    unsafe { take_back::<Transaction>(tr) }.destroy();
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_cancel(tr: Handle) {
+unsafe extern "C" fn fdb_transaction_set_option(tr: Handle, option: u32, _: *const u8, _: c_int) -> Code {
     // SAFETY: a transaction's handle.
-    unsafe { transaction(tr) }.cancel();
-}
-
-#[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_reset(tr: Handle) {
-    // SAFETY: a transaction's handle.
-    unsafe { transaction(tr) }.reset();
-}
-
-#[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_set_option(
-    tr: Handle,
-    option: u32,
-    value: *const u8,
-    length: c_int,
-) -> Code {
-    // SAFETY: a transaction's handle, and valid pointers with their lengths.
-    let (transaction, value) = unsafe { (transaction(tr), copied(value, length)) };
-    code(transaction.set_option(option, &value))
+    code(unsafe { transaction(tr) }.set_option(option))
 }
 
 #[unsafe(no_mangle)]
@@ -82,20 +62,6 @@ unsafe extern "C" fn fdb_transaction_get(
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_get_key(
-    tr: Handle,
-    key: *const u8,
-    length: c_int,
-    or_equal: c_int,
-    offset: c_int,
-    snapshot: c_int,
-) -> Handle {
-    // SAFETY: a transaction's handle, and valid pointers with their lengths.
-    let (transaction, key) = unsafe { (transaction(tr), copied(key, length)) };
-    future_handle(transaction.get_key(Selector { key, or_equal: or_equal != 0, offset }, snapshot != 0))
-}
-
-#[unsafe(no_mangle)]
 unsafe extern "C" fn fdb_transaction_get_range(
     tr: Handle,
     begin: *const u8,
@@ -109,7 +75,7 @@ unsafe extern "C" fn fdb_transaction_get_range(
     limit: c_int,
     target_octets: c_int,
     mode: c_int,
-    iteration: c_int,
+    _iteration: c_int,
     snapshot: c_int,
     reverse: c_int,
 ) -> Handle {
@@ -117,12 +83,15 @@ unsafe extern "C" fn fdb_transaction_get_range(
     let transaction = unsafe { transaction(tr) };
     // SAFETY: valid pointers with their lengths.
     let (begin, end) = unsafe { pair((begin, begin_length), (end, end_length)) };
-    let begin = Selector { key: begin, or_equal: begin_or_equal != 0, offset: begin_offset };
-    let end = Selector { key: end, or_equal: end_or_equal != 0, offset: end_offset };
-    future_handle(match Limits::new(limit, target_octets, mode, iteration) {
-        Ok(limits) => transaction.get_range((begin, end), limits, (snapshot != 0, reverse != 0)),
-        Err(code) => Future::failing(code),
-    })
+    if [begin_or_equal, begin_offset, end_or_equal, end_offset] != [0, 1, 0, 1] {
+        return unsupported();
+    }
+    if mode == 0 && limit == 0 {
+        return future_handle(Future::failing(errors::EXACT_MODE_WITHOUT_LIMITS));
+    }
+    let or_any = |limit: c_int| if limit > 0 { limit as usize } else { usize::MAX };
+    let limits = Limits { pairs: or_any(limit), octets: or_any(target_octets), reverse: reverse != 0 };
+    future_handle(transaction.get_range((begin, end), limits, snapshot != 0))
 }
 
 #[unsafe(no_mangle)]
@@ -136,7 +105,7 @@ unsafe extern "C" fn fdb_transaction_set(
     // SAFETY: a transaction's handle, and valid pointers with their lengths.
     let (transaction, (key, value)) =
         unsafe { (transaction(tr), pair((key, key_length), (value, value_length))) };
-    transaction.set(key, value);
+    transaction.write(Mutation::Set(key, value));
 }
 
 #[unsafe(no_mangle)]
@@ -158,7 +127,7 @@ unsafe extern "C" fn fdb_transaction_atomic_op(
 unsafe extern "C" fn fdb_transaction_clear(tr: Handle, key: *const u8, length: c_int) {
     // SAFETY: a transaction's handle, and valid pointers with their lengths.
     let (transaction, key) = unsafe { (transaction(tr), copied(key, length)) };
-    transaction.clear(key);
+    transaction.write(Mutation::Clear(key));
 }
 
 #[unsafe(no_mangle)]
@@ -171,7 +140,7 @@ unsafe extern "C" fn fdb_transaction_clear_range(
 ) {
     // SAFETY: a transaction's handle, and valid pointers with their lengths.
     let (transaction, range) = unsafe { (transaction(tr), pair((begin, begin_length), (end, end_length))) };
-    transaction.clear_range(range);
+    transaction.write(Mutation::ClearRange(range));
 }
 
 #[unsafe(no_mangle)]
@@ -209,32 +178,13 @@ unsafe extern "C" fn fdb_transaction_commit(tr: Handle) -> Handle {
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_get_committed_version(tr: Handle, out: *mut i64) -> Code {
-    // SAFETY: a transaction's handle, and a pointer for the result.
-    unsafe { put(out, transaction(tr).committed_version()) };
-    0
-}
-
-#[unsafe(no_mangle)]
 unsafe extern "C" fn fdb_transaction_get_versionstamp(tr: Handle) -> Handle {
     // SAFETY: a transaction's handle.
     future_handle(unsafe { transaction(tr) }.versionstamp())
 }
 
-#[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_get_approximate_size(tr: Handle) -> Handle {
-    // SAFETY: a transaction's handle.
-    future_handle(unsafe { transaction(tr) }.approximate_size())
-}
-
-#[unsafe(no_mangle)]
-unsafe extern "C" fn fdb_transaction_on_error(tr: Handle, code: Code) -> Handle {
-    // SAFETY: a transaction's handle.
-    future_handle(unsafe { transaction(tr) }.on_error(code))
-}
-
 // The bindings link to the following functions, but Sterna does not call them. They all fail with
-// `unsupported_operation`.
+// `unsupported_operation`, or abort if they return nothing.
 
 fn unsupported() -> Handle {
     future_handle(Future::failing(errors::UNSUPPORTED_OPERATION))
@@ -289,4 +239,41 @@ extern "C" fn fdb_transaction_get_mapped_range(
     _: c_int,
 ) -> Handle {
     unsupported()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn fdb_transaction_get_key(
+    _: Handle,
+    _: *const u8,
+    _: c_int,
+    _: c_int,
+    _: c_int,
+    _: c_int,
+) -> Handle {
+    unsupported()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn fdb_transaction_get_approximate_size(_: Handle) -> Handle {
+    unsupported()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn fdb_transaction_on_error(_: Handle, _: Code) -> Handle {
+    unsupported()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn fdb_transaction_get_committed_version(_: Handle, _: *mut i64) -> Code {
+    errors::UNSUPPORTED_OPERATION
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn fdb_transaction_cancel(_: Handle) {
+    std::process::abort()
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn fdb_transaction_reset(_: Handle) {
+    std::process::abort()
 }

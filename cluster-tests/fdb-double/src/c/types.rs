@@ -3,7 +3,7 @@
 use std::ffi::{c_int, c_void};
 use std::sync::Arc;
 
-use crate::errors::Code;
+use sterna_fdb_server::errors::Code;
 
 /// A handle: an `Arc` as a raw pointer.
 pub(super) type Handle = *mut c_void;

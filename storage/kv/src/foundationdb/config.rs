@@ -17,13 +17,20 @@ pub struct FoundationDbConfig {
     pub cluster_file: Option<PathBuf>,
     /// Client library. `None`: the system's `libfdb_c.so`. A process can load only one client library.
     pub client_library: Option<PathBuf>,
+    /// Folder with client libraries of other versions. The one that fits the cluster is used.
+    pub client_library_folder: Option<PathBuf>,
     /// Key prefix that separates the keys of this Sterna cluster from other keys in the same database.
     pub prefix: String,
 }
 
 impl Default for FoundationDbConfig {
     fn default() -> Self {
-        Self { cluster_file: None, client_library: None, prefix: "sterna".to_owned() }
+        Self {
+            cluster_file: None,
+            client_library: None,
+            client_library_folder: None,
+            prefix: "sterna".to_owned(),
+        }
     }
 }
 

@@ -1,12 +1,10 @@
 //! The engine. It holds one connection, and runs Sterna's reads and commits as FoundationDB's own ("native")
 //! transactions.
 
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock, Weak};
 
-use ::foundationdb::options::{
-    ConflictRangeType, DatabaseOption, MutationType, StreamingMode, TransactionOption,
-};
+use ::foundationdb::options::{DatabaseOption, StreamingMode, TransactionOption};
 use ::foundationdb::{Database, FdbError, FdbResult, KeySelector, RangeOption, Transaction};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -19,16 +17,29 @@ use tokio_util::task::TaskTracker;
 use super::config::FoundationDbConfig;
 use super::errors::{self, map_error};
 use super::key_prefix::KeyPrefix;
+use super::layout::Layout;
+use super::long_scan::LongScans;
 use super::shared_watch::{SharedWatches, WATCHED_KEYS};
+use super::{merged_range, versions};
 use crate::engine::{
-    Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Mutation, Version, Versionstamp, Watch,
+    Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan, Version,
+    Versionstamp, Watch,
 };
+use crate::journal;
+use crate::key::subspace;
+use crate::priority::is_background;
 use crate::range::KeyRange;
 
 /// The engine. Dropping it without [`Engine::close`] loses no acknowledged commit.
 pub struct FoundationDbEngine {
     database: Arc<Database>,
+    this: Weak<Self>,
+    cluster_file: Option<PathBuf>,
     prefix: KeyPrefix,
+    /// Known once the cluster has answered.
+    layout: OnceLock<Layout>,
+    scans: LongScans,
+    replica: OnceLock<Arc<dyn LocalReplica>>,
     watched: Arc<SharedWatches>,
     commits: TaskTracker,
     stop: CancellationToken,
@@ -38,13 +49,21 @@ impl FoundationDbEngine {
     /// Loads the client library and connects. Fails with `Unavailable` if the library is missing or the
     /// cluster does not respond, and with `Invalid` if the configuration is wrong.
     pub async fn open(config: FoundationDbConfig) -> Result<Arc<Self>> {
+        let engine = Self::connect(config).await?;
+        engine.layout().await?;
+        Ok(engine)
+    }
+
+    /// Like [`Self::open`], but does not wait for the cluster.
+    pub async fn connect(config: FoundationDbConfig) -> Result<Arc<Self>> {
         let prefix = KeyPrefix::new(&config.prefix)?;
         let has_nul = |path: &PathBuf| path.as_os_str().as_encoded_bytes().contains(&0);
         if config.cluster_file.as_ref().is_some_and(has_nul) {
             return Err(Error::Invalid("path of the cluster file contains a NUL octet".into()));
         }
         let library = config.client_library.clone();
-        let load = move || sterna_fdb_client::start(library.as_deref());
+        let folder = config.client_library_folder.clone();
+        let load = move || sterna_fdb_client::start(library.as_deref(), folder.as_deref());
         let started = tokio::task::spawn_blocking(load).await;
         let started = started.map_err(|error| unavailable(format!("loading the client library: {error}")))?;
         started.map_err(|error| unavailable(error.to_string()))?;
@@ -54,18 +73,44 @@ impl FoundationDbEngine {
             database.set_option(DatabaseOption::MaxWatches(WATCHED_KEYS as i32))?;
             Ok(database)
         };
-        let of_file = |error: Error| match (error, &config.cluster_file) {
-            (error, Some(file)) => unavailable(format!("cluster file {}: {error}", file.display())),
-            (error, None) => error,
-        };
-        let database = connect().map_err(|error| of_file(map_error(error)))?;
-        let watched = Arc::default();
-        let commits = TaskTracker::new();
-        let stop = CancellationToken::new();
-        let engine = Arc::new(Self { database: Arc::new(database), prefix, watched, commits, stop });
-        engine.read_version().await.map_err(of_file)?;
+        let database =
+            connect().map_err(|error| of_file(config.cluster_file.as_deref(), map_error(error)))?;
+        Ok(Arc::new_cyclic(|this| Self {
+            database: Arc::new(database),
+            this: this.clone(),
+            cluster_file: config.cluster_file,
+            prefix,
+            layout: OnceLock::new(),
+            scans: LongScans::default(),
+            replica: OnceLock::new(),
+            watched: Arc::default(),
+            commits: TaskTracker::new(),
+            stop: CancellationToken::new(),
+        }))
+    }
+
+    async fn layout(&self) -> Result<&Layout> {
+        if let Some(layout) = self.layout.get() {
+            return Ok(layout);
+        }
+        let find = || async { Ok(Layout::find(self.begin()?, &self.prefix).await) };
+        let found = self.explain(errors::retry(FdbError::is_retryable, find).await).await;
+
+        let found = found.map_err(|error| of_file(self.cluster_file.as_deref(), error))?;
         sterna_fdb_client::stop_before_exit_functions_of_library();
-        Ok(engine)
+        let found =
+            found.ok_or_else(|| Error::Corrupt("a later release has written this database".into()))?;
+        Ok(self.layout.get_or_init(|| found))
+    }
+
+    /// Replaces a timeout by its cause, if that is the version of the client library.
+    async fn explain<T>(&self, outcome: Result<T>) -> Result<T> {
+        match outcome {
+            Err(error @ Error::Unavailable(_)) => {
+                Err(versions::mismatch(&self.database).await.map_or(error, unavailable))
+            }
+            outcome => outcome,
+        }
     }
 
     /// Begins a native transaction with read-your-writes disabled, since Sterna's own transaction already
@@ -77,6 +122,9 @@ impl FoundationDbEngine {
         let begin = || {
             let transaction = self.database.create_trx()?;
             transaction.set_option(TransactionOption::ReadYourWritesDisable)?;
+            if is_background() {
+                transaction.set_option(TransactionOption::PriorityBatch)?;
+            }
             Ok(transaction)
         };
         begin().map_err(map_error)
@@ -88,55 +136,64 @@ impl FoundationDbEngine {
         Ok(transaction)
     }
 
-    /// Translates a commit into a native transaction.
-    fn transaction(&self, commit: &CommitRequest) -> Result<Transaction> {
+    async fn read_stripe(
+        &self,
+        at: Version,
+        prefix: &KeyPrefix,
+        range: KeyRange,
+        limit: ChunkLimit,
+    ) -> Result<Chunk> {
+        if range.is_empty() {
+            return Ok(Chunk::default());
+        }
+        let (begin, end) = prefix.range(&range);
+        let option = RangeOption {
+            // This mode respects both the row limit and the size limit, and does not prefetch.
+            mode: StreamingMode::Exact,
+            limit: Some(limit.pairs.max(1)),
+            target_bytes: limit.octets,
+            reverse: limit.reverse,
+            ..RangeOption::from((
+                KeySelector::first_greater_or_equal(begin),
+                KeySelector::first_greater_or_equal(end),
+            ))
+        };
+        let read =
+            errors::read(|| async { Ok(self.begin_at(at)?.get_range(&option, 1, true).await) }).await?;
+        if read.is_empty() && read.more() {
+            return Err(unavailable("FoundationDB returned no pairs but reported more to read".into()));
+        }
+        let pair = |pair: &::foundationdb::future::FdbKeyValue| {
+            Ok((prefix.strip(pair.key())?, Bytes::copy_from_slice(pair.value())))
+        };
+        Ok(Chunk { pairs: read.iter().map(pair).collect::<Result<_>>()?, more: read.more() })
+    }
+
+    async fn commit_once(&self, layout: &Layout, commit: &CommitRequest) -> Result<Committed> {
         let transaction = match commit.read_version {
             Some(at) => self.begin_at(at)?,
             None => self.begin()?,
         };
-        let conflicts = [
-            (&commit.read_conflicts, ConflictRangeType::Read),
-            (&commit.write_conflicts, ConflictRangeType::Write),
-        ];
-        for (ranges, kind) in conflicts {
-            for (begin, end) in ranges.iter().map(|range| self.prefix.range(range)) {
-                transaction.add_conflict_range(&begin, &end, kind).map_err(map_error)?;
-            }
-        }
-        commit.mutations.iter().try_for_each(|mutation| self.write(&transaction, mutation))?;
-        Ok(transaction)
-    }
-
-    fn write(&self, transaction: &Transaction, mutation: &Mutation) -> Result<()> {
-        let atomic = |key: &[u8], operand: [u8; 8], operation| {
-            transaction.atomic_op(&self.prefix.key(key), &operand, operation);
+        layout.translate(commit, &transaction)?;
+        let stamp = transaction.get_versionstamp();
+        let commit = async {
+            let committed = transaction.commit().await.map_err(FdbError::from)?;
+            // The versionstamp's future needs the transaction, so the transaction is dropped only afterwards.
+            let stamp = stamp.await;
+            drop(committed);
+            Ok(stamp)
         };
-        match mutation {
-            Mutation::Set(key, value) => transaction.set(&self.prefix.key(key), value),
-            Mutation::Clear(key) => transaction.clear(&self.prefix.key(key)),
-            Mutation::ClearRange(range) => {
-                let (begin, end) = self.prefix.range(range);
-                transaction.clear_range(&begin, &end);
-            }
-            Mutation::Add(key, delta) => atomic(key, delta.to_le_bytes(), MutationType::Add),
-            Mutation::Max(key, value) => atomic(key, value.to_le_bytes(), MutationType::Max),
-            Mutation::Min(key, value) => atomic(key, value.to_le_bytes(), MutationType::Min),
-            Mutation::SetVersionstampedKey { key, offset, value } => {
-                let key = with_stamp_offset(self.prefix.key(key), self.prefix.len() + offset)?;
-                transaction.atomic_op(&key, value, MutationType::SetVersionstampedKey);
-            }
-            Mutation::SetVersionstampedValue { key, value, offset } => {
-                let value = with_stamp_offset(value.to_vec(), *offset)?;
-                transaction.atomic_op(&self.prefix.key(key), &value, MutationType::SetVersionstampedValue);
-            }
-        }
-        Ok(())
+        let stamp = errors::commit(commit).await?;
+        // The commit has succeeded, so a missing versionstamp is reported as `CommitUnknown`, never as a
+        // failure.
+        let stamp = stamp.ok().and_then(|stamp| <[u8; 10]>::try_from(&stamp[..]).ok());
+        let versionstamp = Versionstamp(stamp.ok_or(Error::CommitUnknown)?);
+        Ok(Committed { version: versionstamp.version(), versionstamp })
     }
 
     /// Creates a native watch. It becomes active when the transaction that created it has committed.
-    fn native_watch(&self, key: &[u8], at: Version) -> BoxFuture<'static, Result<()>> {
+    fn native_watch(&self, key: Vec<u8>, at: Version) -> BoxFuture<'static, Result<()>> {
         let stop = self.stop.clone();
-        let key = self.prefix.key(key);
         let made = self.database.create_trx().map_err(map_error).and_then(|transaction| {
             transaction.set_read_version(native(at)?);
             let changed = transaction.watch(&key);
@@ -169,72 +226,78 @@ impl FoundationDbEngine {
 #[async_trait]
 impl Engine for FoundationDbEngine {
     async fn read_version(&self) -> Result<Version> {
-        let version = errors::read(|| async { Ok(self.begin()?.get_read_version().await) }).await?;
+        self.layout().await?;
+        let version = errors::read(|| async { Ok(self.begin()?.get_read_version().await) }).await;
+        let version = self.explain(version).await?;
         u64::try_from(version).map(Version).map_err(|_| of_version(version))
     }
 
     async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
-        let key = self.prefix.key(key);
+        let key = self.layout().await?.key(key);
         let value = errors::read(|| async { Ok(self.begin_at(at)?.get(&key, true).await) }).await?;
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }
 
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
-        if range.is_empty() {
-            return Ok(Chunk::default());
+        match self.layout().await?.prefixes(&range) {
+            [prefix] => self.read_stripe(at, prefix, range, limit).await,
+            all => {
+                let read =
+                    |stripe, range, limit| self.read_stripe(at, &all[usize::from(stripe)], range, limit);
+                merged_range::read(range, limit, read).await
+            }
         }
-        let (begin, end) = self.prefix.range(&range);
-        let option = RangeOption {
-            // This mode respects both the row limit and the size limit, and does not prefetch.
-            mode: StreamingMode::Exact,
-            limit: Some(limit.pairs.max(1)),
-            target_bytes: limit.octets,
-            reverse: limit.reverse,
-            ..RangeOption::from((
-                KeySelector::first_greater_or_equal(begin),
-                KeySelector::first_greater_or_equal(end),
-            ))
-        };
-        let read =
-            errors::read(|| async { Ok(self.begin_at(at)?.get_range(&option, 1, true).await) }).await?;
-        if read.is_empty() && read.more() {
-            return Err(unavailable("FoundationDB returned no pairs but reported more to read".into()));
-        }
-        let pair = |pair: &::foundationdb::future::FdbKeyValue| {
-            Ok((self.prefix.strip(pair.key())?, Bytes::copy_from_slice(pair.value())))
-        };
-        Ok(Chunk { pairs: read.iter().map(pair).collect::<Result<_>>()?, more: read.more() })
     }
 
     fn distance(&self) -> Distance {
         Distance::Remote
     }
 
-    async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
+    fn is_external(&self) -> bool {
+        true
+    }
+
+    async fn journaled(&self) -> Result<Option<Arc<dyn Engine>>> {
+        let this: Arc<dyn Engine> = self.this.upgrade().ok_or(Error::Closed)?;
+        Ok(self.layout().await?.has_stripes().then_some(this))
+    }
+
+    fn set_replica(&self, replica: Arc<dyn LocalReplica>) {
+        self.replica.get_or_init(|| replica);
+    }
+
+    fn local_replica(&self) -> Option<Arc<dyn LocalReplica>> {
+        self.replica.get().cloned()
+    }
+
+    async fn full_scan(&self) -> Result<Option<PairScan>> {
+        let Some(this) = self.journaled().await? else { return Ok(None) };
+        self.scans.begin(this).await.map(Some)
+    }
+
+    async fn commit(&self, mut commit: CommitRequest) -> Result<Committed> {
         let _under_way = self.commits.token();
-        let transaction = self.transaction(&commit)?;
-        drop(commit);
-        let stamp = transaction.get_versionstamp();
-        let commit = async {
-            let committed = transaction.commit().await.map_err(FdbError::from)?;
-            // The versionstamp's future needs the transaction, so the transaction is dropped only afterwards.
-            let stamp = stamp.await;
-            drop(committed);
-            Ok(stamp)
-        };
-        let stamp = errors::commit(commit).await?;
-        // The commit has succeeded, so a missing versionstamp is reported as `CommitUnknown`, never as a
-        // failure.
-        let stamp = stamp.ok().and_then(|stamp| <[u8; 10]>::try_from(&stamp[..]).ok());
-        let versionstamp = Versionstamp(stamp.ok_or(Error::CommitUnknown)?);
-        Ok(Committed { version: versionstamp.version(), versionstamp })
+        let layout = self.layout().await?;
+        if layout.has_stripes() {
+            journal::append(subspace::ENGINE, &mut commit);
+        }
+        let mut backoff = errors::BACKOFF;
+        loop {
+            match self.commit_once(layout, &commit).await {
+                Err(Error::Overloaded(_)) if !backoff.is_at_max() => {
+                    tokio::time::sleep(backoff.next_delay()).await
+                }
+                outcome => return outcome,
+            }
+        }
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {
-        if self.stop.is_cancelled() {
+        // The caller has a version, so the layout is known.
+        let Some(layout) = self.layout.get().filter(|_| !self.stop.is_cancelled()) else {
             return futures::future::ready(Err(Error::Closed)).boxed();
-        }
-        match self.watched.watch(key.clone(), at, || self.native_watch(&key, at)) {
+        };
+        match self.watched.watch(key.clone(), at, || self.native_watch(layout.key(&key), at)) {
             Ok(member) => member.boxed(),
             Err(error) => futures::future::ready(Err(error)).boxed(),
         }
@@ -247,12 +310,14 @@ impl Engine for FoundationDbEngine {
     }
 }
 
-/// Appends the offset of the placeholder in four octets, as FoundationDB expects it.
-fn with_stamp_offset(mut octets: Vec<u8>, offset: usize) -> Result<Vec<u8>> {
-    let offset = u32::try_from(offset);
-    let offset = offset.map_err(|_| Error::Invalid("versionstamp outside of its key or value".into()))?;
-    octets.extend_from_slice(&offset.to_le_bytes());
-    Ok(octets)
+fn of_file(cluster_file: Option<&Path>, error: Error) -> Error {
+    match (cluster_file, error) {
+        (None, error) | (_, error @ Error::Closed) => error,
+        (Some(file), Error::Unavailable(text)) => {
+            unavailable(format!("cluster file {}: {text}", file.display()))
+        }
+        (Some(file), error) => unavailable(format!("cluster file {}: {error}", file.display())),
+    }
 }
 
 fn native(version: Version) -> Result<i64> {

@@ -6,8 +6,8 @@
 //! | 1007 `transaction_too_old` | `TooOld` |
 //! | 1021 `commit_unknown_result`, 1039 `cluster_version_changed` | `CommitUnknown` |
 //! | 2101 `transaction_too_large`, 2102 `key_too_large`, 2103 `value_too_large` | `TooLarge` |
-//! | 1032 `too_many_watches`, 1042 and 1078 (proxies out of memory) | `Overloaded` |
-//! | 1051, 1213 and 1223 (throttled) | `Overloaded` |
+//! | 1032 `too_many_watches` | `Overloaded` |
+//! | 1042 and 1078 (proxies out of memory), 1051, 1213 and 1223 (throttled) | retried, then `Overloaded` |
 //! | 1009 `future_version`, 1037 `process_behind` | retried, then `Unavailable` |
 //! | 1038 `database_locked` | `Unavailable` |
 //! | other codes from 2000 to 2999 (misuse of the API) | `Invalid` |
@@ -31,19 +31,31 @@ pub(super) const FOUNDATIONDB_READ_TIMEOUT: Duration = TRANSACTION_LIFETIME;
 pub(super) const FOUNDATIONDB_COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const _: () = assert!(FOUNDATIONDB_COMMIT_TIMEOUT.as_secs() > TRANSACTION_LIFETIME.as_secs());
 
-/// Runs a read within the read timeout, and retries while a storage server lags. `ask` must begin a new
+/// Delays while FoundationDB throttles or lags.
+pub(super) const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(5), Duration::from_millis(500)).with_jitter(0.5);
+
+/// Runs a read within the read timeout, and retries while FoundationDB throttles or lags. `ask` must begin a new
 /// transaction for each attempt.
-pub(super) async fn read<T, F>(mut ask: impl FnMut() -> F) -> Result<T>
+pub(super) async fn read<T, F>(ask: impl FnMut() -> F) -> Result<T>
+where
+    F: Future<Output = Result<FdbResult<T>>>,
+{
+    retry(|error| matches!(error.code(), 1009 | 1037 | 1039 | 1051 | 1078 | 1213 | 1223), ask).await
+}
+
+/// Like [`read`], for a transaction that may be repeated after the errors that `may_retry` selects.
+pub(super) async fn retry<T, F>(may_retry: fn(FdbError) -> bool, mut ask: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = Result<FdbResult<T>>>,
 {
     let timeouts = FOUNDATIONDB_READ_TIMEOUT;
-    let mut backoff = Backoff::new(Duration::from_millis(5), timeouts / 10);
+    let mut backoff = BACKOFF;
     let mut lagging = None;
     let answer = async {
         loop {
             match ask().await? {
-                Err(error) if is_lagging(error) => lagging = Some(error),
+                Err(error) if may_retry(error) => lagging = Some(error),
                 outcome => return outcome.map_err(map_error),
             }
             tokio::time::sleep(backoff.next_delay()).await;
@@ -51,11 +63,6 @@ where
     };
     let answer = tokio::time::timeout(timeouts, answer).await;
     answer.unwrap_or_else(|_| Err(lagging.map_or_else(|| silent(timeouts), map_error)))
-}
-
-/// Whether a storage server has not received the version of the transaction yet.
-fn is_lagging(error: FdbError) -> bool {
-    matches!(error.code(), 1009 | 1037)
 }
 
 /// Waits for the result of a commit. Any error except `CommitUnknown` means that nothing was changed.

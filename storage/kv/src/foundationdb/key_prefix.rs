@@ -6,6 +6,7 @@ use bytes::Bytes;
 use sterna_storage_types::{Error, Result};
 
 use super::config::{FOUNDATIONDB_PREFIX_OCTETS, check_prefix};
+use crate::key::subspace;
 use crate::range::KeyRange;
 
 /// Longest key, in octets: FoundationDB's limit of 10,000, minus the prefix and suffix that the FoundationDB
@@ -17,7 +18,7 @@ const STRING_END: u8 = 0x00;
 
 /// FoundationDB's key limit of 10,000 octets includes the prefix and anything that is appended to a key: the
 /// four-octet offset of a versionstamp, or the zero octet that turns a key into the end of a range.
-const _: () = assert!(KEY_OCTETS + FOUNDATIONDB_PREFIX_OCTETS + 2 + 4 < 10_000);
+const _: () = assert!(KEY_OCTETS + FOUNDATIONDB_PREFIX_OCTETS + 4 + 4 < 10_000);
 
 /// Prefix of all keys.
 #[derive(Debug, Clone)]
@@ -31,6 +32,11 @@ impl KeyPrefix {
         prefix.extend_from_slice(name.as_bytes());
         prefix.push(STRING_END);
         Ok(Self(prefix.into()))
+    }
+
+    /// Returns the prefix of a stripe. The stripes follow all keys of a database without stripes.
+    pub(super) fn stripe(&self, stripe: u8) -> Self {
+        Self(self.key(&[subspace::ENGINE, stripe]).into())
     }
 
     /// Adds the prefix to a key.

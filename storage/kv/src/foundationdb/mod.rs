@@ -2,7 +2,8 @@
 //! limits are FoundationDB's own. This module translates our commits into FoundationDB transactions.
 //!
 //! Reading order: `config`, `key_prefix` (prefix of a cluster's keys), `errors` (timeouts and error mapping),
-//! `shared_watch` (one native watch per key and node), `engine` (the engine).
+//! `stripes`, `layout` and `merged_range` (where keys are), `shared_watch` (one native watch per key and node),
+//! `long_scan` (for backups), `versions` (a wrong client library), `engine` (the engine).
 //!
 //! Everything except the configuration needs the Cargo feature `foundationdb`, which is on by default.
 //!
@@ -26,7 +27,17 @@ mod errors;
 #[cfg(feature = "foundationdb")]
 pub(crate) mod key_prefix;
 #[cfg(feature = "foundationdb")]
+mod layout;
+#[cfg(feature = "foundationdb")]
+mod long_scan;
+#[cfg(feature = "foundationdb")]
+mod merged_range;
+#[cfg(feature = "foundationdb")]
 pub(crate) mod shared_watch;
+#[cfg(feature = "foundationdb")]
+mod stripes;
+#[cfg(feature = "foundationdb")]
+mod versions;
 
 pub use config::FoundationDbConfig;
 #[cfg(feature = "foundationdb")]
@@ -35,8 +46,6 @@ pub use engine::FoundationDbEngine;
 #[cfg(feature = "foundationdb")]
 pub use sterna_fdb_client::stop as stop_client;
 
-#[cfg(all(any(test, feature = "testing"), feature = "foundationdb"))]
-pub mod test_cluster;
 #[cfg(all(test, feature = "foundationdb"))]
 mod tests;
 

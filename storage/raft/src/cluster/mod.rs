@@ -15,4 +15,5 @@ pub mod roster;
 mod tests;
 
 pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
+pub use records::{deposited_key, frontends_lease};
 pub use roster::{ClusterBootstrap, NewNode, Roster, TrustedNode};

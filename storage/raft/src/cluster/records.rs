@@ -16,6 +16,8 @@ const NODE: u8 = 3;
 const TOKEN: u8 = 4;
 const CHANGED: u8 = 5;
 const PRIMARY_REGION: u8 = 6;
+const DEPOSITED_KEY: u8 = 7;
+const FRONTENDS_LEASE: u8 = 8;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ClusterRecord {
@@ -146,4 +148,14 @@ pub(super) fn node(key: &[u8], value: &[u8]) -> Result<Node> {
 pub(super) fn node_id(value: &[u8]) -> Result<NodeId> {
     let octets = value.try_into().map_err(|_| Error::Corrupt("malformed last node id".into()))?;
     Ok(NodeId(u64::from_be_bytes(octets)))
+}
+
+/// Returns the key under which FoundationDB keeps the cluster key, encrypted with the cluster's secret.
+pub fn deposited_key() -> Bytes {
+    KeyWriter::new(subspace::CLUSTER).u8(DEPOSITED_KEY).finish()
+}
+
+/// Returns the key of the lease for removing lost frontends, where no Raft leader does that.
+pub fn frontends_lease() -> Bytes {
+    KeyWriter::new(subspace::CLUSTER).u8(FRONTENDS_LEASE).finish()
 }

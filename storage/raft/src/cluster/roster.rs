@@ -69,7 +69,12 @@ impl Roster {
     /// Creates the cluster. Does nothing if this cluster exists already. Fails with `Exists` if the database
     /// holds another cluster.
     pub async fn bootstrap(&self, founding: &ClusterBootstrap) -> Result<()> {
-        let ClusterIdentity { id, ca_certificate: authority, authority_key, founded } = &founding.cluster;
+        self.create(&founding.cluster, Some(&founding.node)).await
+    }
+
+    /// Like [`Self::bootstrap`], but the cluster may begin without a node.
+    pub async fn create(&self, cluster: &ClusterIdentity, first: Option<&Node>) -> Result<()> {
+        let ClusterIdentity { id, ca_certificate: authority, authority_key, founded } = cluster;
         let sealed_key = ca_key::seal(&self.cluster_key, *id, authority_key);
         let record =
             ClusterRecord { id: *id, authority: authority.clone(), sealed_key, founded: *founded }.encode();
@@ -79,8 +84,8 @@ impl Roster {
                 return if is_same { Ok(()) } else { Err(Error::Exists("another cluster".into())) };
             }
             tx.set(records::cluster_key(), record.clone());
-            tx.set(records::last_node_key(), founding.node.id.0.to_be_bytes().to_vec());
-            put(tx, &founding.node);
+            tx.set(records::last_node_key(), first.map_or(0, |node| node.id.0).to_be_bytes().to_vec());
+            first.into_iter().for_each(|node| put(tx, node));
             Ok(())
         };
         self.database.run_once(OperationId::random(), found).await

@@ -3,7 +3,7 @@
 use sterna_require::require;
 use sterna_storage_types::{Error, OperationId};
 
-use crate::foundationdb::test_cluster::Cluster;
+use super::test_cluster::Cluster;
 use crate::{Database, Transaction};
 
 async fn count(database: &Database) -> u64 {
@@ -22,7 +22,7 @@ async fn operation_applies_once_despite_unknown_commits() {
     for commits in
         ["unknown-applied", "unknown-lost", "unknown-lost,conflict,unknown-lost,old,unknown-applied"]
     {
-        let cluster = Cluster::double(&format!("commits={commits}")).expect("required");
+        let cluster = Cluster::double(&format!("commits={commits}")).await;
         let database = cluster.database().await;
         let operation = OperationId::derived(&[b"once"]);
         let once = async || database.run_once(operation, async |tx| add_one(tx).await).await;
@@ -36,7 +36,7 @@ async fn operation_applies_once_despite_unknown_commits() {
 #[tokio::test]
 async fn transaction_without_operation_id_returns_commit_unknown() {
     require!(super::needs_double());
-    let cluster = Cluster::double("commits=unknown-applied,unknown-lost,ok").expect("required");
+    let cluster = Cluster::double("commits=unknown-applied,unknown-lost,ok").await;
     let database = cluster.database().await;
     for applied in [1, 1] {
         let outcome = database.run(async |tx| add_one(tx).await).await;
@@ -50,7 +50,7 @@ async fn transaction_without_operation_id_returns_commit_unknown() {
 #[tokio::test]
 async fn unresolved_operation_returns_commit_unknown() {
     require!(super::needs_double());
-    let cluster = Cluster::double("").expect("required");
+    let cluster = Cluster::double("").await;
     let database = cluster.database().await;
     let in_doubt = async |tx: &mut Transaction| {
         tx.add("count", 1);

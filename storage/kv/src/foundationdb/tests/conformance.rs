@@ -7,8 +7,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use sterna_require::require;
 
+use super::test_cluster::Cluster;
 use crate::conformance::{self, history};
-use crate::foundationdb::test_cluster::Cluster;
 use crate::{Database, Engine, KeyRange, Transaction};
 
 /// Minimum number of commits for a meaningful history.
@@ -37,7 +37,7 @@ async fn conforms() {
 async fn histories_with_faults_are_serializable() {
     require!(super::needs_double());
     for seed in 0..12 {
-        let cluster = Cluster::double("").expect("required");
+        let cluster = Cluster::double("").await;
         // Two nodes, each with its own connection.
         let engines: [Arc<dyn Engine>; 2] =
             [cluster.open().await.expect("opens"), cluster.open().await.expect("opens")];
@@ -53,7 +53,7 @@ async fn cluster_ignoring_conflicts_fails_check() {
     require!(super::needs_double());
     let mut caught = 0;
     for seed in 0..4 {
-        let cluster = Cluster::double("blind").expect("required");
+        let cluster = Cluster::double("blind").await;
         let engine = cluster.open().await.expect("opens");
         caught += usize::from(history::check(engine, seed).await.is_err());
     }

@@ -7,10 +7,10 @@ use futures::FutureExt;
 use sterna_require::require;
 use sterna_storage_types::Error;
 
+use super::test_cluster::Cluster;
 use crate::engine::{CommitRequest, Engine, Mutation};
 use crate::foundationdb::errors::{FOUNDATIONDB_COMMIT_TIMEOUT, FOUNDATIONDB_READ_TIMEOUT};
 use crate::foundationdb::key_prefix::KEY_OCTETS;
-use crate::foundationdb::test_cluster::Cluster;
 use crate::validation::VALUE_OCTETS;
 use crate::{Database, KeyRange, Version};
 
@@ -23,7 +23,8 @@ fn set(key: impl Into<Bytes>, octets: usize) -> CommitRequest {
 
 #[tokio::test]
 async fn oversized_foundationdb_commits_return_too_large() {
-    let engine = Cluster::any().open().await.expect("opens");
+    let cluster = Cluster::any();
+    let engine = cluster.open().await.expect("opens");
     let many = (0..110).map(|number| Mutation::Set(format!("k{number}").into(), vec![7; 95_000].into()));
     let refused = [
         CommitRequest { mutations: many.collect(), ..CommitRequest::default() },
@@ -53,7 +54,7 @@ async fn oversized_foundationdb_commits_return_too_large() {
 #[tokio::test]
 async fn expired_read_version_returns_too_old() {
     require!(super::needs_double());
-    let cluster = Cluster::double("life=50").expect("required");
+    let cluster = Cluster::double("life=50").await;
     let engine = cluster.open().await.expect("opens");
     let at = engine.read_version().await.expect("answers");
     let begun = Instant::now();
@@ -70,16 +71,18 @@ async fn expired_read_version_returns_too_old() {
 #[tokio::test]
 async fn foundationdb_errors_map_to_storage_errors() {
     require!(super::needs_double());
-    let script = "commits=conflict,old,busy,too-large,unknown-lost,ok";
-    let cluster = Cluster::double(script).expect("required");
+    let script = "commits=conflict,old,too-large,unknown-lost,busy,busy,ok";
+    let cluster = Cluster::double(script).await;
     let engine = cluster.open().await.expect("opens");
     let told = async || engine.commit(set("a", 1)).await.map(|_| ());
     assert!(matches!(told().await, Err(Error::Conflict)));
     assert!(matches!(told().await, Err(Error::TooOld)));
-    assert!(matches!(told().await, Err(Error::Overloaded(_))));
+
     assert!(matches!(told().await, Err(Error::TooLarge(_))));
     assert!(matches!(told().await, Err(Error::CommitUnknown)));
     assert!(matches!(told().await, Ok(())));
+    cluster.say("busy=100");
+    assert!(matches!(told().await, Err(Error::Overloaded(_))));
     cluster.say("behind=100");
     let at = engine.read_version().await.expect("answers");
     assert!(matches!(engine.get(at, b"a").await, Err(Error::Unavailable(_))));
@@ -90,7 +93,7 @@ async fn foundationdb_errors_map_to_storage_errors() {
 #[tokio::test]
 async fn read_waits_for_lagging_storage_server() {
     require!(super::needs_double());
-    let cluster = Cluster::double("").expect("required");
+    let cluster = Cluster::double("").await;
     let engine = cluster.open().await.expect("opens");
     engine.commit(set("a", 1)).await.expect("commits");
     cluster.say("seed=3 behind=50");
@@ -103,7 +106,7 @@ async fn read_waits_for_lagging_storage_server() {
 #[tokio::test]
 async fn unreachable_cluster_causes_timeouts_not_hangs() {
     require!(super::needs_double());
-    let cluster = Cluster::double("").expect("required");
+    let cluster = Cluster::double("").await;
     let engine = cluster.open().await.expect("opens");
     engine.commit(set("a", 1)).await.expect("commits");
     let at = engine.read_version().await.expect("answers");
@@ -127,7 +130,7 @@ async fn unreachable_cluster_causes_timeouts_not_hangs() {
 #[tokio::test]
 async fn unanswered_commit_returns_commit_unknown() {
     require!(super::needs_double());
-    let cluster = Cluster::double("commits=hangs-applied").expect("required");
+    let cluster = Cluster::double("commits=hangs-applied").await;
     let engine = cluster.open().await.expect("opens");
     let outcome = engine.commit(set("a", 1)).await;
     assert!(matches!(outcome, Err(Error::CommitUnknown)), "{outcome:?}");
@@ -138,7 +141,7 @@ async fn unanswered_commit_returns_commit_unknown() {
 #[tokio::test]
 async fn closing_engine_ends_watches_and_finishes_commits() {
     require!(super::needs_double());
-    let cluster = Cluster::double("").expect("required");
+    let cluster = Cluster::double("").await;
     let engine = cluster.open().await.expect("opens");
     let at = engine.read_version().await.expect("answers");
     let watch = tokio::spawn(engine.watch(Bytes::from("a"), at));
@@ -160,7 +163,7 @@ async fn closing_engine_ends_watches_and_finishes_commits() {
 async fn waiting_watches_hold_no_transactions() {
     require!(super::needs_double());
     const WATCHES: usize = 40;
-    let cluster = Cluster::double("transactions=20").expect("required");
+    let cluster = Cluster::double("transactions=20").await;
     let engine = cluster.open().await.expect("opens");
     let at = engine.read_version().await.expect("answers");
     let mut watches = Vec::new();
@@ -184,7 +187,7 @@ async fn waiting_watches_hold_no_transactions() {
 #[tokio::test]
 async fn second_client_library_is_rejected() {
     require!(super::needs_double());
-    let cluster = Cluster::double("").expect("required");
+    let cluster = Cluster::double("").await;
     cluster.open().await.expect("opens");
     let mut other = cluster.config.clone();
     other.client_library = Some("/nowhere/libfdb_c.so".into());
@@ -194,4 +197,25 @@ async fn second_client_library_is_rejected() {
     nowhere.cluster_file = Some("/nowhere/fdb.cluster".into());
     let said = crate::FoundationDbEngine::open(nowhere).await.err().expect("no such file").to_string();
     assert!(said.contains("/nowhere/fdb.cluster") && said.contains("1515"), "{said}");
+}
+
+#[tokio::test]
+async fn throttling_stops_only_background_work() {
+    require!(super::needs_double());
+    let cluster = Cluster::double("no-batch throttled=50").await;
+    let engine = cluster.open().await.expect("opens");
+    for _ in 0..10 {
+        engine.read_version().await.expect("answers after a backoff");
+    }
+    let refused = crate::in_background(engine.read_version()).await;
+    assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");
+    let attempts = cluster.server().counters().batch_versions;
+    assert!((2..30).contains(&attempts), "{attempts} attempts in five seconds");
+}
+
+#[tokio::test]
+async fn error_names_versions_of_cluster_and_library() {
+    require!(super::needs_double());
+    let said = Cluster::double("upgraded").await.open().await.err().expect("no common protocol").to_string();
+    assert!(said.contains("FoundationDB has version 7.4, but the client library has version 7.3"), "{said}");
 }

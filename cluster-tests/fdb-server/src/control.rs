@@ -1,10 +1,4 @@
-//! Reads the cluster file, which names the database. A comment line in the file lists the faults to inject.
-//! For example:
-//!
-//! ```text
-//! # double: seed=7 conflict=5 unknown-applied=3 unknown-lost=3 behind=2
-//! mail:test1@127.0.0.1:4500
-//! ```
+//! The faults to inject, given as a text such as `seed=7 conflict=5 behind=2`.
 //!
 //! | setting | effect |
 //! | --- | --- |
@@ -14,6 +8,10 @@
 //! | `behind=P` | percentage of reads that fail because the storage server lags |
 //! | `commits=WORD,…` | outcomes of the next commits, in order, before any random ones |
 //! | `transactions=N` | how many transactions may exist at the same time; default: any number |
+//! | `throttled=P` | percentage of read versions that are refused |
+//! | `no-batch` | transactions with batch priority get no read version |
+//! | `delay=MS` | added to each round trip |
+//! | `upgraded` | the cluster has version 7.4, which the client library does not speak |
 //! | `away` | no request gets a response |
 //! | `blind` | commits are not checked for conflicts: a bug that the test suite must find |
 //!
@@ -71,11 +69,15 @@ impl Outcome {
     }
 }
 
-/// Content of a cluster file.
+/// The faults.
 #[derive(Debug)]
 pub(crate) struct Control {
-    /// Name of the database, in the form `description:id`.
-    pub(crate) database: String,
+    /// Added to each round trip.
+    pub(crate) delay: Duration,
+    /// The cluster has another protocol.
+    pub(crate) upgraded: bool,
+    no_batch: bool,
+    throttled: f64,
     /// How long a version stays readable.
     pub(crate) life: Duration,
     /// How many transactions of a connection may exist at the same time.
@@ -91,14 +93,13 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    /// Parses a cluster file.
-    pub(crate) fn parse(text: &str) -> Result<Self, Code> {
-        let lines = || text.lines().map(str::trim).filter(|line| !line.is_empty());
-        let connection =
-            lines().find(|line| !line.starts_with('#')).ok_or(errors::CONNECTION_STRING_INVALID)?;
-        let (database, _) = connection.split_once('@').ok_or(errors::CONNECTION_STRING_INVALID)?;
+    /// Parses the settings. Returns `None` if one is unknown or wrong.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut control = Self {
-            database: database.to_owned(),
+            delay: Duration::ZERO,
+            upgraded: false,
+            no_batch: false,
+            throttled: 0.0,
             life: Duration::from_secs(5),
             transactions: usize::MAX,
             away: false,
@@ -108,11 +109,8 @@ impl Control {
             script: VecDeque::new(),
             random: StdRng::seed_from_u64(1),
         };
-        let settings = lines().filter_map(|line| line.strip_prefix("# double:"));
-        for setting in settings.flat_map(str::split_whitespace) {
-            control.set(setting).ok_or(errors::CONNECTION_STRING_INVALID)?;
-        }
-        Ok(control)
+        text.split_whitespace().try_for_each(|setting| control.set(setting))?;
+        Some(control)
     }
 
     fn set(&mut self, setting: &str) -> Option<()> {
@@ -120,6 +118,10 @@ impl Control {
         match name {
             "away" => self.away = true,
             "blind" => self.blind = true,
+            "upgraded" => self.upgraded = true,
+            "no-batch" => self.no_batch = true,
+            "throttled" => self.throttled = percent(value)?,
+            "delay" => self.delay = Duration::from_millis(value.parse().ok()?),
             "seed" => self.random = StdRng::seed_from_u64(value.parse().ok()?),
             "life" => self.life = Duration::from_millis(value.parse().ok()?),
             "transactions" => self.transactions = value.parse().ok()?,
@@ -140,6 +142,14 @@ impl Control {
         drawn.map_or(Outcome::OK, |(outcome, _)| *outcome)
     }
 
+    /// Returns why the next read version is refused, if it is.
+    pub(crate) fn next_throttling(&mut self, is_batch: bool) -> Option<Code> {
+        if is_batch && self.no_batch {
+            return Some(errors::BATCH_THROTTLED);
+        }
+        self.random.random_bool(self.throttled).then_some(errors::GRV_PROXY_MEMORY)
+    }
+
     /// Returns whether the next read fails with `PROCESS_BEHIND`.
     pub(crate) fn next_read_is_behind(&mut self) -> bool {
         self.random.random_bool(self.behind)
@@ -156,15 +166,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cluster_file_sets_database_and_faults() {
-        let text = "# double: away commits=ok,unknown-lost conflict=100\n\nmail:one@127.0.0.1:4500\n";
-        let mut control = Control::parse(text).expect("valid");
-        assert_eq!((control.database.as_str(), control.away), ("mail:one", true));
-        assert_eq!(control.next_commit(), Outcome::OK);
-        assert_eq!(control.next_commit().told, Told::Error(errors::COMMIT_UNKNOWN_RESULT));
-        assert_eq!(control.next_commit().told, Told::Error(errors::NOT_COMMITTED));
-        for wrong in ["", "mail:one", "# double: conflict=101\na:b@c", "# double: commits=none\na:b@c"] {
-            assert_eq!(Control::parse(wrong).err(), Some(errors::CONNECTION_STRING_INVALID), "{wrong}");
+    fn scripted_commits_come_before_random_ones() {
+        let mut control = Control::parse("away commits=ok,old conflict=100").expect("valid");
+        assert!(control.away);
+        for word in ["ok", "old", "conflict"] {
+            assert_eq!(Some(control.next_commit()), Outcome::named(word));
+        }
+        for wrong in ["sunny", "conflict=101", "commits=fine"] {
+            assert!(Control::parse(wrong).is_none(), "{wrong}");
         }
     }
 }

@@ -1,14 +1,14 @@
 //! FoundationDB's error codes that clients of this API can get.
 
 /// An error code; 0 means success.
-pub(crate) type Code = i32;
+pub type Code = i32;
 
 macro_rules! codes {
     ($($name:ident = $code:literal $text:literal;)*) => {
-        $(pub(crate) const $name: Code = $code;)*
+        $(#[doc = $text] pub const $name: Code = $code;)*
 
         /// Returns FoundationDB's text for the code, terminated by NUL for C.
-        pub(crate) fn text(code: Code) -> &'static str {
+        pub fn text(code: Code) -> &'static str {
             match code {
                 0 => "Success\0",
                 $($code => concat!($text, "\0"),)*
@@ -64,12 +64,12 @@ codes! {
 }
 
 /// Returns whether the transaction may have been committed.
-pub(crate) fn is_maybe_committed(code: Code) -> bool {
+fn is_maybe_committed(code: Code) -> bool {
     matches!(code, COMMIT_UNKNOWN_RESULT | CLUSTER_VERSION_CHANGED)
 }
 
 /// Returns whether the transaction was not committed and may be retried.
-pub(crate) fn is_retryable_not_committed(code: Code) -> bool {
+fn is_retryable_not_committed(code: Code) -> bool {
     matches!(
         code,
         TRANSACTION_TOO_OLD
@@ -85,7 +85,7 @@ pub(crate) fn is_retryable_not_committed(code: Code) -> bool {
 }
 
 /// Result of `fdb_error_predicate`.
-pub(crate) fn predicate(test: i32, code: Code) -> bool {
+pub fn predicate(test: i32, code: Code) -> bool {
     match test {
         50_000 => is_maybe_committed(code) || is_retryable_not_committed(code),
         50_001 => is_maybe_committed(code),

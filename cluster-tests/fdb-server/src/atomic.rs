@@ -4,9 +4,7 @@
 use std::cmp::Ordering;
 
 use crate::errors::{self, Code};
-
-/// Maximum length of a value.
-pub(crate) const VALUE_OCTETS: usize = 100_000;
+use crate::protocol::VALUE_OCTETS;
 
 /// An atomic operation. It applies to the key's value at commit time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,39 +6,18 @@ use std::time::{Duration, Instant};
 
 use crate::atomic::Operation;
 use crate::errors::{self, Code};
+use crate::protocol::{Commit, Mutation, Range, after};
 
-/// A range of keys: its beginning (inclusive) and its end (exclusive).
-pub(crate) type Range = (Vec<u8>, Vec<u8>);
 /// A value, shared between versions.
 pub(crate) type Value = Arc<[u8]>;
-
-/// One write of a commit.
-#[derive(Debug, Clone)]
-pub(crate) enum Mutation {
-    Set(Vec<u8>, Vec<u8>),
-    Clear(Vec<u8>),
-    ClearRange(Range),
-    Atomic(Vec<u8>, Operation, Vec<u8>),
-    /// Replaces ten octets of the key, at this offset, by the versionstamp.
-    StampedKey(Vec<u8>, usize, Vec<u8>),
-    /// Replaces ten octets of the value, at this offset, by the versionstamp.
-    StampedValue(Vec<u8>, Vec<u8>, usize),
-}
-
-/// A transaction submitted for commit.
-#[derive(Debug, Default)]
-pub(crate) struct Commit {
-    pub(crate) read_version: i64,
-    pub(crate) read_conflicts: Vec<Range>,
-    pub(crate) write_conflicts: Vec<Range>,
-    pub(crate) mutations: Vec<Mutation>,
-}
 
 /// All versions of all keys.
 pub(crate) struct History {
     version: i64,
     // Time of version 0. Versions advance by one per microsecond, as in a real FoundationDB cluster.
     began: Instant,
+    /// Versions that recoveries have skipped.
+    skipped: i64,
     keys: BTreeMap<Vec<u8>, Vec<(i64, Option<Value>)>>,
     recent: VecDeque<Written>,
 }
@@ -52,13 +31,18 @@ struct Written {
 
 impl Default for History {
     fn default() -> Self {
-        Self { version: 1, began: Instant::now(), keys: BTreeMap::new(), recent: VecDeque::new() }
+        Self { version: 1, began: Instant::now(), skipped: 0, keys: BTreeMap::new(), recent: VecDeque::new() }
     }
 }
 
 impl History {
     fn clock(&self) -> i64 {
-        self.began.elapsed().as_micros() as i64
+        self.began.elapsed().as_micros() as i64 + self.skipped
+    }
+
+    /// Skips the versions of 100 seconds, as a recovery does. All transactions are then too old.
+    pub(crate) fn recover(&mut self) {
+        self.skipped += 100_000_000;
     }
 
     /// Returns a version that includes every commit so far.
@@ -125,6 +109,7 @@ impl History {
                 Mutation::Set(key, value) => (key, Some(value)),
                 Mutation::Clear(key) => (key, None),
                 Mutation::Atomic(key, operation, operand) => {
+                    let operation = Operation::numbered(operation).expect("a known operation");
                     let value = operation.apply(self.value(version, &key).map(|value| &value[..]), &operand);
                     (key, value)
                 }
@@ -180,11 +165,6 @@ impl History {
 
 fn value_at(values: &[(i64, Option<Value>)], at: i64) -> Option<&Value> {
     values.iter().rfind(|(version, _)| *version <= at)?.1.as_ref()
-}
-
-/// Returns the next possible key after this one.
-pub(crate) fn after(key: &[u8]) -> Vec<u8> {
-    [key, &[0]].concat()
 }
 
 /// Returns the commit's versionstamp, which is unique.

@@ -1,0 +1,78 @@
+//! Assigns each key to one of 32 stripes. The stripe stands in front of the key in FoundationDB, so that keys that
+//! ascend with time, and small subspaces that every delivery writes, are spread over the storage servers.
+//!
+//! **This assignment is a stored format.** A rule may be added only together with a new kind of key.
+
+use std::ops::Range;
+
+use crate::key::subspace::{
+    ACCOUNT, ACL, BODY, BODY_PIECE, CHANGE, COUNTER, COUNTERS, DOMAIN_USAGE, DUE, ENGINE, EXPUNGED, IMPORTED,
+    KEYWORD, MAILBOX, MAILBOX_NAME, MESSAGE, OPERATION, OPERATION_EXPIRY, OUTLINE, QUEUE, REFERENCE, SEARCH,
+    SEGMENT, SENT, SUMMARY, TRACE, UPLOAD, WORK,
+};
+use crate::range::KeyRange;
+
+pub(super) const STRIPES: u8 = 32;
+/// Offset of the last octet of the account's id, in keys that begin with it.
+const ACCOUNT_OFFSET: usize = 8;
+
+/// Returns the offset of the octet that selects the stripe of keys with this beginning. It is the last octet of an
+/// id, so that all keys of one account, body or queue entry are in one stripe.
+pub(super) fn selecting_offset(key: &[u8]) -> usize {
+    match *key {
+        [ACCOUNT | MAILBOX | MAILBOX_NAME | COUNTERS | MESSAGE | SUMMARY | CHANGE | EXPUNGED, ..]
+        | [OUTLINE | IMPORTED | KEYWORD | ACL | SENT, ..] => ACCOUNT_OFFSET,
+        [SEARCH, b'p', ..] | [DOMAIN_USAGE, ..] => 9,
+        [SEARCH, b'n', ..] | [QUEUE, ..] => 10,
+        [SEARCH, b'd', ..] | [WORK, 1, ..] => 13,
+        [BODY | REFERENCE | SEGMENT | OPERATION, ..] => 16,
+        [BODY_PIECE, b'p' | b's' | b'c' | b'w', ..] | [UPLOAD, ..] => 17,
+        [OPERATION_EXPIRY, ..] => 21,
+        [COUNTER, ..] => 5,
+        // Claims, by queue id.
+        [DUE, 0xff, ..] => 27,
+        // Steps and search terms, by queue id.
+        [TRACE, 2, ..] => 15,
+        [TRACE, 3, ..] => 23,
+        // The journal, by its random octet.
+        [ENGINE, b'j', ..] => 12,
+        [SEARCH | WORK | BODY_PIECE | DUE | TRACE | ENGINE, ..] => 1,
+        _ => 0,
+    }
+}
+
+/// Returns the stripe of a key.
+pub(super) fn of_key(key: &[u8]) -> u8 {
+    let octet = key.get(selecting_offset(key)).copied().unwrap_or(0);
+    // With the high bits, ids that ascend in steps of 2, 4 or 8 reach all stripes too.
+    octet.wrapping_add(octet / STRIPES) % STRIPES
+}
+
+/// Returns the stripes that may have keys of the range: one or all.
+pub(super) fn of_range(range: &KeyRange) -> Range<u8> {
+    let prefix = common_prefix(range);
+    if range.as_key().is_none() && prefix.len() <= selecting_offset(prefix) {
+        return 0..STRIPES;
+    }
+    let stripe = of_key(&range.begin);
+    stripe..stripe + 1
+}
+
+/// Returns the rest of the account's keys, if the range begins among those of one account.
+pub(super) fn first_account(range: &KeyRange) -> Option<KeyRange> {
+    let prefix =
+        range.begin.get(..=ACCOUNT_OFFSET).filter(|prefix| selecting_offset(prefix) == ACCOUNT_OFFSET)?;
+    range.intersection(&KeyRange::prefix(prefix))
+}
+
+/// Returns the octets that all keys of the range begin with.
+fn common_prefix(range: &KeyRange) -> &[u8] {
+    let KeyRange { begin, end } = range;
+    let shared = begin.iter().zip(end).take_while(|(one, other)| one == other).count();
+    match (&begin[shared..], &end[shared..]) {
+        ([first, rest @ ..], [next]) if first.checked_add(1) == Some(*next) => {
+            &begin[..shared + 1 + rest.iter().take_while(|octet| **octet == 0xff).count()]
+        }
+        _ => &begin[..shared],
+    }
+}

@@ -1,0 +1,197 @@
+//! A journal lists the keys that each commit has written, without their values. A reader that copies the
+//! current value of each listed key stays up to date without scanning the store.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `subspace j versionstamp random part` | written keys and cleared ranges |
+//! | `subspace J` | the version before which entries were deleted |
+//!
+//! FoundationDB's engine always keeps a journal, in the engine's subspace. Other engines have one in the subspace
+//! of migrations while an installation moves. Versionstamped keys are not listed.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::{Error, Result};
+
+use crate::engine::{ChunkLimit, CommitRequest, Engine, Mutation, Version};
+use crate::key::{KeyWriter, subspace};
+use crate::range::KeyRange;
+use crate::record::Record;
+
+const ENTRY: u8 = b'j';
+const EXPIRED: u8 = b'J';
+/// Size at which an entry continues under another key. With the longest range it is below `VALUE_OCTETS`.
+const PART_OCTETS: usize = 64_000;
+/// For how many versions FoundationDB's journal is kept: about an hour.
+const KEPT_VERSIONS: u64 = 3_600_000_000;
+
+#[derive(Default, Serialize, Deserialize)]
+struct Entry {
+    /// In ascending order.
+    writes: Vec<Write>,
+}
+
+impl Record for Entry {
+    const VERSION: u8 = 1;
+}
+
+#[derive(Serialize, Deserialize)]
+struct Write {
+    /// Number of leading octets that the key shares with the one before.
+    shared: usize,
+    rest: Vec<u8>,
+    /// End of a cleared range; empty for a single key.
+    end: Vec<u8>,
+}
+
+/// Where a reader continues.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct JournalPosition(Vec<u8>);
+
+impl JournalPosition {
+    /// Returns the position after all commits of this version.
+    pub fn after(version: Version) -> Self {
+        Self((version.0 + 1).to_be_bytes().to_vec())
+    }
+}
+
+/// One step through a journal.
+pub struct JournalPage {
+    /// What was written, in ascending order.
+    pub written: Vec<KeyRange>,
+    /// Position of the next step.
+    pub next: JournalPosition,
+}
+
+/// The journal of an engine; cheap to clone.
+#[derive(Clone)]
+pub struct Journal {
+    engine: Arc<dyn Engine>,
+    subspace: u8,
+}
+
+impl Journal {
+    /// Returns the journal that an engine keeps by itself.
+    pub(crate) fn of_engine(engine: Arc<dyn Engine>) -> Self {
+        Self { engine, subspace: subspace::ENGINE }
+    }
+
+    /// Returns the journal that is written during a move.
+    pub(crate) fn of_move(engine: Arc<dyn Engine>) -> Self {
+        Self { engine, subspace: subspace::MIGRATION }
+    }
+
+    /// Returns the position after all commits that are acknowledged now.
+    pub async fn end(&self) -> Result<JournalPosition> {
+        Ok(JournalPosition::after(self.engine.read_version().await?))
+    }
+
+    /// Reads the next entries between two positions. Returns `None` if some of them have expired.
+    pub async fn read(&self, from: &JournalPosition, end: &JournalPosition) -> Result<Option<JournalPage>> {
+        let at = self.engine.read_version().await?;
+        let range = KeyRange::new(self.key(from), self.key(end));
+        let expired = [self.subspace, EXPIRED];
+        let (expired, chunk) = futures::try_join!(
+            self.engine.get(at, &expired),
+            self.engine.range(at, range, ChunkLimit::FULL)
+        )?;
+        // Versions go back if the database is restored into another cluster.
+        if from > end || expired.is_some_and(|expired| from.0 < expired) {
+            return Ok(None);
+        }
+        let mut written = Vec::new();
+        for (_, value) in &chunk.pairs {
+            decode(value, &mut written)?;
+        }
+        sort(&mut written);
+        let last = chunk.pairs.last().filter(|_| chunk.more);
+        let next = last.map_or_else(|| end.clone(), |(key, _)| JournalPosition([&key[2..], &[0]].concat()));
+        Ok(Some(JournalPage { written, next }))
+    }
+
+    /// Deletes the old entries of an engine's own journal.
+    pub async fn expire(&self) -> Result<()> {
+        let now = self.engine.read_version().await?;
+        self.expire_before(now, JournalPosition::after(Version(now.0.saturating_sub(KEPT_VERSIONS)))).await
+    }
+
+    /// Deletes the entries before `kept`. `now` is a new read version.
+    pub async fn expire_before(&self, now: Version, kept: JournalPosition) -> Result<()> {
+        let expired = [self.subspace, EXPIRED];
+        let commit = CommitRequest {
+            read_version: Some(now),
+            read_conflicts: vec![KeyRange::key(&expired)],
+            write_conflicts: Vec::new(),
+            mutations: vec![
+                Mutation::ClearRange(entries_before(self.subspace, &kept)),
+                Mutation::Set(Bytes::copy_from_slice(&expired), kept.0.into()),
+            ],
+        };
+        self.engine.commit(commit).await.map(drop)
+    }
+
+    fn key(&self, position: &JournalPosition) -> Bytes {
+        entries_before(self.subspace, position).end
+    }
+}
+
+/// Returns the keys of the entries before a position.
+pub fn entries_before(subspace: u8, position: &JournalPosition) -> KeyRange {
+    KeyRange::new(vec![subspace, ENTRY], [&[subspace, ENTRY], &position.0[..]].concat())
+}
+
+/// Adds the journal entry to a commit. Writes to the journal's own subspace are left out.
+pub(crate) fn append(subspace: u8, commit: &mut CommitRequest) {
+    let written = commit.mutations.iter().filter_map(Mutation::write_range);
+    let mut written: Vec<_> = written.filter(|range| range.begin.first() != Some(&subspace)).collect();
+    sort(&mut written);
+    let mut left = &written[..];
+    let mut part = 0;
+    while !left.is_empty() {
+        let key = KeyWriter::new(subspace).u8(ENTRY).fixed(&[0; 10]).u8(rand::random()).u32(part).finish();
+        commit.mutations.push(Mutation::SetVersionstampedKey {
+            key,
+            offset: 2,
+            value: encode_part(&mut left),
+        });
+        part += 1;
+    }
+}
+
+fn sort(written: &mut Vec<KeyRange>) {
+    written.sort_unstable_by(|one, other| (&one.begin, &one.end).cmp(&(&other.begin, &other.end)));
+    written.dedup();
+}
+
+/// Encodes the first ranges, and removes them from `left`.
+fn encode_part(left: &mut &[KeyRange]) -> Bytes {
+    let mut entry = Entry::default();
+    let mut octets = 0;
+    let mut previous: &[u8] = &[];
+    while octets < PART_OCTETS
+        && let Some(range) = left.split_off_first()
+    {
+        let shared = range.begin.iter().zip(previous).take_while(|(one, other)| one == other).count();
+        let rest = range.begin[shared..].to_vec();
+        let end = if range.as_key().is_some() { Vec::new() } else { range.end.to_vec() };
+        octets += rest.len() + end.len() + 6;
+        entry.writes.push(Write { shared, rest, end });
+        previous = &range.begin;
+    }
+    entry.encode()
+}
+
+fn decode(value: &[u8], written: &mut Vec<KeyRange>) -> Result<()> {
+    let mut key = Vec::new();
+    for Write { shared, rest, end } in Entry::decode(value)?.writes {
+        if shared > key.len() {
+            return Err(Error::Corrupt("malformed journal entry".into()));
+        }
+        key.truncate(shared);
+        key.extend(rest);
+        written.push(if end.is_empty() { KeyRange::key(&key) } else { KeyRange::new(key.clone(), end) });
+    }
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! The phase of a move, which both databases store.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `w m role` | a [`MoveRecord`] |
+//! | `w p role` | in the new database: progress of the copy. Without this key, nothing may be copied |
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::Result;
+
+use crate::key::{KeyWriter, subspace};
+use crate::record::Record;
+use crate::transaction::Transaction;
+
+/// A database of an installation. One engine can hold both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DatabaseRole {
+    /// Contains mailboxes, bodies and the queue.
+    Mail = 0,
+    /// Contains the directory of domains and accounts.
+    Config = 1,
+}
+
+impl DatabaseRole {
+    /// Returns the key of the [`MoveRecord`].
+    pub fn move_key(self) -> Bytes {
+        KeyWriter::new(subspace::MIGRATION).u8(b'm').u8(self as u8).finish()
+    }
+
+    /// Returns the key of the copy's progress.
+    pub fn progress_key(self) -> Bytes {
+        KeyWriter::new(subspace::MIGRATION).u8(b'p').u8(self as u8).finish()
+    }
+}
+
+/// What a database does in a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    /// The old database serves, and its commits are listed in a journal.
+    Copying,
+    /// Commits to the old database wait. The number identifies the attempt to switch.
+    Frozen(u64),
+    /// The old database is retired.
+    Moved,
+    /// The new database is incomplete.
+    Filling,
+    /// The new database serves.
+    Arrived,
+}
+
+/// The last move that a database has taken part in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MoveRecord {
+    /// The same in both databases, and higher than the id of each earlier move.
+    pub id: u64,
+    /// What this database does.
+    pub phase: Phase,
+}
+
+impl Record for MoveRecord {
+    const VERSION: u8 = 1;
+}
+
+impl MoveRecord {
+    /// Reads the record, with a read conflict.
+    pub async fn read(tx: &mut Transaction, role: DatabaseRole) -> Result<Option<Self>> {
+        tx.get(&role.move_key()).await?.as_deref().map(Self::decode).transpose()
+    }
+
+    /// Returns the record of the same move in another phase.
+    #[must_use]
+    pub fn with(self, phase: Phase) -> Self {
+        Self { phase, ..self }
+    }
+
+    /// Returns whether the database is being copied to another one.
+    pub fn is_leaving(self) -> bool {
+        matches!(self.phase, Phase::Copying | Phase::Frozen(_))
+    }
+}
