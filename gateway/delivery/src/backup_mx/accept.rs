@@ -102,7 +102,11 @@ impl BackupMx {
             // The reply may have been sent already.
             let _ = done.send(());
         });
-        if tokio::time::timeout(HAND_OVER_REPLY_TIMEOUT, is_done).await.is_err() {
+        let has_ended = tokio::select! {
+            ended = tokio::time::timeout(HAND_OVER_REPLY_TIMEOUT, is_done) => ended.is_ok(),
+            () = self.inner.primary.falls_silent() => false,
+        };
+        if !has_ended {
             // The hand-over is still running and may take a minute to fail, so probe the primary region to
             // detect an outage sooner. Once the outage is detected, the SMTP replies for later messages no
             // longer wait for a hand-over.

@@ -30,6 +30,10 @@ const PRIMARY_PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// recipient is accepted.
 const PRIMARY_QUOTA_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A backup region stops delaying an SMTP reply for a hand-over if the primary region leaves a short request
+/// unanswered for this long.
+const PRIMARY_SILENCE: Duration = Duration::from_secs(1);
+
 /// The primary region. Clones share its state.
 #[derive(Clone, Default)]
 pub struct Primary {
@@ -132,6 +136,16 @@ impl Primary {
         let is_available = matches!(probed, Ok(Ok(())));
         self.set_available(is_available);
         is_available
+    }
+
+    /// Returns once the primary region fails to answer a short request in time.
+    pub(super) async fn falls_silent(&self) {
+        while let Ok(stores) = self.stores() {
+            tokio::time::sleep(PRIMARY_SILENCE / 2).await;
+            if !matches!(timeout(PRIMARY_SILENCE, stores.database.begin().read_version()).await, Ok(Ok(_))) {
+                return;
+            }
+        }
     }
 
     /// Checks the quota like [`MailStore::check_quota`]. Succeeds if the primary region is unavailable or the

@@ -124,14 +124,11 @@ impl Cache {
         self.requests.count(if is_trusted { self.table.get(key) } else { None })
     }
 
-    /// Returns a cached value, or else reads and caches it.
-    pub(super) async fn find<F>(&self, key: CacheKey, read: impl FnOnce() -> F) -> Result<CachedValue>
+    /// Reads a value, and caches it unless entries were dropped meanwhile.
+    pub(super) async fn fill<F>(&self, key: CacheKey, read: impl FnOnce() -> F) -> Result<CachedValue>
     where
         F: Future<Output = Result<CachedValue>>,
     {
-        if let Some(found) = self.get_fresh(&key) {
-            return Ok(found);
-        }
         let before = *self.generation.read();
         let found = read().await?;
         let generation = self.generation.read();
@@ -177,7 +174,9 @@ mod tests {
                 reads.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
                 Ok(CachedValue::Nothing)
             };
-            cache.find(CacheKey::Settings, read).await.expect("reads");
+            if cache.get_fresh(&CacheKey::Settings).is_none() {
+                cache.fill(CacheKey::Settings, read).await.expect("reads");
+            }
             reads.load(std::sync::atomic::Ordering::Relaxed)
         };
         assert_eq!([asked().await, asked().await], [1, 1]);

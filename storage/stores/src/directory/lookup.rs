@@ -13,7 +13,7 @@ use super::change_log::CacheKey;
 use super::keys;
 use super::model::{Account, Domain, MaybeStale, Settings};
 use super::records::{AccountRecord, AddressRecord, NameRecord, SettingsRecord};
-use super::source::ReadSource;
+use super::source::{ReadSource, RemoteSource};
 use super::store::Directory;
 
 type AccountWithDomain = (Arc<Account>, Arc<Domain>);
@@ -110,8 +110,18 @@ impl Directory {
     /// database is unavailable.
     pub(super) fn uncached_source(&self) -> ReadSource {
         let shared = &self.shared;
-        let copy = if shared.cache.is_cut_off() { shared.database.local_replica() } else { None };
-        copy.map_or_else(|| ReadSource::Database(shared.database.clone()), ReadSource::Replica)
+        let is_cut_off = shared.cache.is_cut_off();
+        let replica = if is_cut_off || shared.is_remote { shared.database.local_replica() } else { None };
+        match replica {
+            None => ReadSource::Database(shared.database.clone()),
+            Some(replica) if is_cut_off => ReadSource::Replica(replica),
+            Some(replica) => ReadSource::Remote(Arc::new(RemoteSource {
+                database: shared.database.clone(),
+                replica,
+                cache: shared.cache.clone(),
+                used_replica: AtomicBool::new(false),
+            })),
+        }
     }
 
     pub(super) fn lookup(&self) -> Lookup<'_> {
@@ -148,20 +158,27 @@ impl Lookup<'_> {
     where
         F: Future<Output = Result<CachedValue>>,
     {
-        let shared = &self.directory.shared;
-        let copy = if shared.cache.is_cut_off() { shared.database.local_replica() } else { None };
-        let Some(copy) = copy else {
-            let read = || read(ReadSource::Database(shared.database.clone()));
-            return shared.cache.find(key, read).await;
-        };
-        if let Some(found) = shared.cache.get_fresh(&key) {
+        let cache = &self.directory.shared.cache;
+        if let Some(found) = cache.get_fresh(&key) {
             return Ok(found);
         }
-        // A result from the replica is not cached. The replica may lack a change that the cache invalidator
-        // has already processed. The cached entry would then be stale, and no later invalidation would drop
-        // it.
-        self.used_replica.store(true, Ordering::Relaxed);
-        read(ReadSource::Replica(copy)).await
+        let source = self.directory.uncached_source();
+        let remote = match &source {
+            ReadSource::Database(_) => None,
+            ReadSource::Remote(remote) => Some(remote.clone()),
+            // A result from the replica is not cached. The replica may lack a change that the cache invalidator
+            // has already processed. The cached entry would then be stale, and no later invalidation would
+            // drop it.
+            ReadSource::Replica(_) => {
+                self.used_replica.store(true, Ordering::Relaxed);
+                return read(source).await;
+            }
+        };
+        let found = cache.fill(key, || read(source)).await;
+        if remote.is_some_and(|remote| remote.used_replica.load(Ordering::Relaxed)) {
+            self.used_replica.store(true, Ordering::Relaxed);
+        }
+        found
     }
 
     pub(super) async fn domain(&self, name: &DomainName) -> Result<Option<Arc<Domain>>> {

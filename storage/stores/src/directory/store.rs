@@ -67,6 +67,8 @@ pub(super) struct Shared {
     /// Key that encrypts DKIM keys, SCRAM keys and second factor secrets. Tests may leave it unset.
     pub(super) cluster_key: OnceLock<Secret<[u8; 32]>>,
     pub(super) database: Database,
+    /// Whether the database is in another region.
+    pub(super) is_remote: bool,
     pub(super) cache: Cache,
     version: watch::Sender<u64>,
     notifier: AccountNotifier,
@@ -105,6 +107,8 @@ impl Directory {
     /// Starts the background task that reads the change log. `cache` must be empty. `seen` is the
     /// versionstamp of the latest change at the time the cache was created.
     fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
+        // Only a backup region starts without an answer from the database.
+        let is_remote = cache.is_cut_off();
         let version = watch::Sender::new(0);
         let notifier = AccountNotifier::new();
         let stop = CancellationToken::new();
@@ -118,6 +122,7 @@ impl Directory {
                 config,
                 cluster_key: OnceLock::new(),
                 database,
+                is_remote,
                 cache,
                 version,
                 notifier,
