@@ -16,7 +16,7 @@ use super::steps::party_terms;
 
 /// In-memory size of a batch of trace steps that is written in one transaction, in octets. The stored form is
 /// smaller.
-const TRACE_BATCH_OCTETS: usize = 1 << 20;
+pub(super) const TRACE_BATCH_OCTETS: usize = 1 << 20;
 /// Memory for steps of the message trace that have not yet been stored, in octets. It is enough for a few
 /// thousand messages while the store is unavailable.
 const TRACE_PENDING_OCTETS: usize = 8 << 20;
@@ -110,11 +110,11 @@ impl Trace {
 
 impl Inner {
     /// Removes and returns the next batch, which is empty if no steps are waiting.
-    pub(super) fn next_batch(&self) -> Vec<TracedSteps> {
+    pub(super) fn next_batch(&self, most_octets: usize) -> Vec<TracedSteps> {
         let mut pending = self.pending.lock();
         let mut batch = Vec::new();
         let mut octets = 0;
-        while octets < TRACE_BATCH_OCTETS
+        while octets < most_octets
             && let Some(next) = pending.steps.pop_front()
         {
             octets += next.octets();

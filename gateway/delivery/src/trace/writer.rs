@@ -6,7 +6,7 @@ use sterna_storage_stores::auxiliary::trace::{TraceStore, TracedSteps};
 use sterna_storage_types::Backoff;
 use tokio_util::sync::CancellationToken;
 
-use super::recorder::{Inner, Trace};
+use super::recorder::{Inner, TRACE_BATCH_OCTETS, Trace};
 
 /// Interval at which recorded steps are stored. A crash loses the steps of the last interval.
 const TRACE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,7 +57,7 @@ async fn store_until(inner: &Inner, stop: &CancellationToken) {
 async fn store_all(inner: &Inner, stop: &CancellationToken) {
     let Some(store) = inner.store.get() else { return };
     loop {
-        let batch = inner.next_batch();
+        let batch = inner.next_batch(store.batch_limit(TRACE_BATCH_OCTETS));
         if batch.is_empty() || !store_batch(store, &batch, stop).await {
             return;
         }

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_storage_kv::in_background;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::shards::{Duty, Shards, WorkSharing};
 use sterna_storage_types::{Backoff, Error};
@@ -46,8 +47,8 @@ impl BodyStore {
     pub fn spawn_workers(&self, sharing: &WorkSharing, tasks: &TaskTracker, stop: CancellationToken) {
         self.inner.sharing.get_or_init(|| sharing.clone());
         tasks.spawn(self.clone().check_until(stop.clone()));
-        tasks.spawn(self.clone().pack_until(stop.clone(), sharing.shards(Duty::Packing)));
-        tasks.spawn(self.clone().collect_until(stop, sharing.shards(Duty::GarbageCollection)));
+        tasks.spawn(in_background(self.clone().pack_until(stop.clone(), sharing.shards(Duty::Packing))));
+        tasks.spawn(in_background(self.clone().collect_until(stop, sharing.shards(Duty::GarbageCollection))));
     }
 
     /// Repeats the bucket check until it succeeds.

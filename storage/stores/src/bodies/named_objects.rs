@@ -48,15 +48,20 @@ pub fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
     }
 }
 
+/// Returns the key of the record that refers to an object in use.
+pub fn naming_key(name: ObjectName) -> Bytes {
+    match name {
+        ObjectName::Segment(id) => keys::segment(id),
+        ObjectName::Body(id) => keys::body(id),
+        ObjectName::DomainKey(id) => keys::domain_key(id),
+    }
+}
+
 /// Returns whether an object is known to the metadata. An object is known if a record refers to it, if it is
 /// being uploaded, or if it is scheduled for deletion. Names are never reused, so an object that was known
 /// earlier and is unknown now has been deleted.
 pub async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
-    let record = match name {
-        ObjectName::Segment(id) => keys::segment(id),
-        ObjectName::Body(id) => keys::body(id),
-        ObjectName::DomainKey(id) => keys::domain_key(id),
-    };
+    let record = naming_key(name);
     if let Some(value) = tx.get_snapshot(&record).await?
         && (matches!(name, ObjectName::DomainKey(_)) || object_named_by(&record, &value)?.is_some())
     {

@@ -14,6 +14,7 @@ use super::config::BodyStoreConfig;
 use super::disk_cache::DiskCache;
 use super::domain_keys::DomainKeys;
 use super::frame_cache::FrameCache;
+use super::gathered_bodies::GatheredBodies;
 use super::gc_state::GcState;
 use super::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use super::objects::{self, Bucket, BucketReport, ExpectedOwner, ObjectClient};
@@ -37,6 +38,7 @@ pub(super) struct Inner {
     /// Whether a check of the bucket has succeeded.
     pub(super) is_checked: AtomicBool,
     pub(super) pack_hint: PackTrigger,
+    pub(super) gathered: GatheredBodies,
     /// Whether the last wait for the standbys timed out. Of several consecutive timeouts, only the first is
     /// logged.
     pub(super) is_standby_slow: AtomicBool,
@@ -85,6 +87,7 @@ impl BodyStore {
             disk_cache: config.disk_cache.clone().map(DiskCache::new),
             upload_memory: Arc::new(Semaphore::new(config.upload_octets)),
             is_checked: AtomicBool::new(false),
+            gathered: GatheredBodies::default(),
             pack_hint: PackTrigger::new(config.segment_octets as u64),
             is_standby_slow: AtomicBool::new(false),
             packing: tokio::sync::Mutex::default(),
@@ -94,6 +97,11 @@ impl BodyStore {
             config,
         };
         Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// Fails with `Invalid` if the store was created with another cluster key.
+    pub async fn check_cluster_key(db: Database, cluster_key: &Secret<[u8; 32]>) -> Result<()> {
+        DomainKeys::open(db, cluster_key).await.map(drop)
     }
 
     /// Opens a local folder as an object store. Writes are durable when they return: file and folder are

@@ -12,7 +12,7 @@ use tracing::warn;
 
 use super::account_notifier::{AccountNotifier, Shards};
 use super::cache::Cache;
-use super::change_log::{CacheKey, Change, announce, latest, stamp, trim};
+use super::change_log::{CacheKey, Change, announce, latest, stamp, trim, version_of};
 use super::keys;
 use super::records::DomainRecord;
 
@@ -33,6 +33,8 @@ pub(super) struct CacheInvalidator {
     version: watch::Sender<u64>,
     notifier: AccountNotifier,
     seen: [u8; 10],
+    /// Whether `seen` is a versionstamp of the database that the installation has moved to.
+    is_after_move: bool,
 }
 
 impl CacheInvalidator {
@@ -46,7 +48,7 @@ impl CacheInvalidator {
         seen: [u8; 10],
     ) -> Self {
         announce(&version, seen);
-        Self { database, cache, version, notifier, seen }
+        Self { database, cache, version, notifier, seen, is_after_move: false }
     }
 
     /// Runs until `stop` is cancelled. If the log cannot be read, the cache may be out of date. The
@@ -90,6 +92,13 @@ impl CacheInvalidator {
         let mut tx = self.database.begin();
         let watch = tx.watch(&keys::latest()).await?;
         let latest = latest(&mut tx).await?;
+        if tx.read_version().await?.is_after_move() && !self.is_after_move {
+            self.is_after_move = true;
+            self.seen = latest;
+            self.cache.forget_all();
+            self.version.send_replace(version_of(latest));
+            self.notifier.notify(&Shards::full());
+        }
         if latest == self.seen {
             self.cache.mark_synced(begun);
             return Ok(watch);

@@ -79,7 +79,7 @@ impl MailStore {
         let head = CheckpointHeader { modseq: snapshot.highest_modseq }.encode();
         let writer = keys::outline_writer(mailbox);
         let mark = Bytes::copy_from_slice(&rand::random::<[u8; 8]>());
-        let mut steps = writes.chunks(CHECKPOINT_STEP_PARTS).peekable();
+        let mut steps = writes.chunks(self.inner.db.batch_limit(CHECKPOINT_STEP_PARTS)).peekable();
         let mut is_first = true;
         loop {
             let step = steps.next().unwrap_or_default();

@@ -11,7 +11,7 @@ use crate::mailstore::{Delivered, Delivery, MailboxTarget};
 /// Maximum deliveries to one mailbox in one transaction.
 const DELIVERY_BATCH_MESSAGES: usize = 128;
 /// Size at which a batch of deliveries is closed, in octets.
-const DELIVERY_BATCH_OCTETS: usize = 1_000_000;
+pub(in crate::mailstore) const DELIVERY_BATCH_OCTETS: usize = 1_000_000;
 /// Maximum deliveries queued for one mailbox. Further ones fail with `Overloaded`.
 const DELIVERIES_WAITING: usize = 4_096;
 /// Maximum octets of deliveries queued for one mailbox. Committing that much takes a few seconds.
@@ -55,13 +55,13 @@ impl DeliveryBatches {
     }
 
     /// Takes the next batch. If the queue is already empty, removes the queue and returns an empty batch.
-    pub(in crate::mailstore) fn next_batch(&self, key: &LaneKey) -> Vec<PendingDelivery> {
+    pub(in crate::mailstore) fn next_batch(&self, key: &LaneKey, most_octets: usize) -> Vec<PendingDelivery> {
         let mut lanes = self.0.lock();
         let Some(channel) = lanes.get_mut(key) else { return Vec::new() };
         let mut batch = Vec::new();
         let mut octets = 0;
         while batch.len() < DELIVERY_BATCH_MESSAGES
-            && octets < DELIVERY_BATCH_OCTETS
+            && octets < most_octets
             && let Some(waiting) = channel.queue.pop_front()
         {
             octets += waiting.delivery.message.written_octets();
@@ -122,17 +122,17 @@ mod tests {
         assert_eq!(admitted(&lanes, 0), DELIVERIES_WAITING);
         let other = (AccountId(2), MailboxTarget::Inbox);
         assert!(lanes.enqueue(other, waiting(0)).is_ok_and(|is_first| is_first), "another mailbox");
-        assert_eq!(lanes.next_batch(&LANE).len(), DELIVERY_BATCH_MESSAGES);
+        assert_eq!(lanes.next_batch(&LANE, DELIVERY_BATCH_OCTETS).len(), DELIVERY_BATCH_MESSAGES);
         assert_eq!(admitted(&lanes, 0), DELIVERY_BATCH_MESSAGES);
 
         let lanes = DeliveryBatches::default();
         let octets = SUMMARY_OCTETS;
         let each = waiting(octets).delivery.message.written_octets();
         assert_eq!(admitted(&lanes, octets), DELIVERIES_WAITING_OCTETS / each);
-        let taken = lanes.next_batch(&LANE).len();
+        let taken = lanes.next_batch(&LANE, DELIVERY_BATCH_OCTETS).len();
         assert_eq!(taken, DELIVERY_BATCH_OCTETS.div_ceil(each));
         assert_eq!(admitted(&lanes, octets), taken);
-        while !lanes.next_batch(&LANE).is_empty() {}
+        while !lanes.next_batch(&LANE, DELIVERY_BATCH_OCTETS).is_empty() {}
         assert!(lanes.0.lock().is_empty());
     }
 

@@ -24,6 +24,11 @@ impl Queue {
         self.inner.incarnation
     }
 
+    /// Returns the key of this process's heartbeat.
+    pub fn heartbeat_key(&self) -> Bytes {
+        heartbeat_key(self.incarnation())
+    }
+
     /// Until shutdown, updates this node's heartbeat and takes over the claims of stopped nodes. At shutdown,
     /// releases this node's claims.
     pub fn spawn_heartbeat(&self, tasks: &TaskTracker, stop: CancellationToken) {

@@ -56,6 +56,11 @@ impl TraceStore {
         id
     }
 
+    /// See [`Database::batch_limit`].
+    pub fn batch_limit(&self, usual: usize) -> usize {
+        self.database.batch_limit(usual)
+    }
+
     /// Adds steps in one transaction. The caller limits the batch to `TRACE_BATCH_OCTETS`. If the
     /// steps of one message in the batch exceed `VALUE_OCTETS`, they are dropped.
     pub async fn add(&self, batch: &[TracedSteps]) -> Result<()> {

@@ -10,13 +10,12 @@ use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
 use crate::bodies::gc_state::GcState;
-use crate::bodies::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::bodies::records::body::{BodyLocation, BodyRecord};
 use crate::bodies::records::keys;
 use crate::bodies::records::object_name::ObjectName;
-use crate::bodies::records::pending_object::{PendingObject, is_uploading};
+use crate::bodies::records::pending_object::PendingObject;
 use crate::bodies::store::BodyStore;
-use crate::bodies::write::intent::forget_copies;
+use crate::bodies::write::intent::end_upload;
 
 /// Interval at which objects of abandoned uploads are deleted again.
 const REDELETE_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -61,7 +60,7 @@ impl BodyStore {
     ) -> Result<Option<Instant>> {
         match upload {
             PendingObject::Uploading(since) if pass.now >= since.plus(self.inner.config.upload_timeout) => {
-                let run = self.inner.db.run(async |tx| abandon_expired(tx, name).await);
+                let run = self.inner.db.run(async |tx| end_upload(tx, name).await);
                 pass.collected.abandoned += u64::from(run.await?);
             }
             PendingObject::Abandoned(until)
@@ -109,28 +108,6 @@ fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject
     let read = ObjectName::of_key(key).and_then(|name| Ok((name, PendingObject::decode(value)?)));
     let told = |error: &Error| tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a pending object skipped");
     read.inspect_err(told).ok()
-}
-
-/// Marks an expired upload as abandoned, and returns whether it was marked. A segment that already has a
-/// segment record is an exception: packing was interrupted just before its last step, so the segment is kept
-/// and only the record of its upload is removed.
-async fn abandon_expired(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
-    if !is_uploading(tx, name).await? {
-        return Ok(false);
-    }
-    if let ObjectName::Segment(segment) = name
-        && tx.get(&keys::segment(segment)).await?.is_some()
-    {
-        tx.clear(name.key());
-        tx.clear(keys::multipart(name));
-        // Makes garbage collection check how much live data the segment contains.
-        tx.add(keys::garbage_octets(segment), 1);
-        return Ok(false);
-    }
-    let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
-    tx.set(name.key(), PendingObject::Abandoned(until).encode());
-    forget_copies(tx, name);
-    Ok(true)
 }
 
 /// If a long body was never committed, deletes any pieces of it that are stored in the metadata. Fails with

@@ -67,3 +67,25 @@ pub(in crate::bodies) fn forget_copies(tx: &mut Transaction, name: ObjectName) {
         tx.clear_range(keys::copies_of_segment(segment));
     }
 }
+
+/// Ends an upload that no further commit will use, and returns whether it is abandoned. A segment that a commit
+/// has already used is kept, and only the record of its upload is removed.
+pub(in crate::bodies) async fn end_upload(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
+    if !is_uploading(tx, name).await? {
+        return Ok(false);
+    }
+    if let ObjectName::Segment(segment) = name
+        && tx.get(&keys::segment(segment)).await?.is_some()
+    {
+        tx.clear(name.key());
+        tx.clear(keys::multipart(name));
+        forget_copies(tx, name);
+        // Makes garbage collection check how much live data the segment contains.
+        tx.add(keys::garbage_octets(segment), 1);
+        return Ok(false);
+    }
+    let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
+    tx.set(name.key(), PendingObject::Abandoned(until).encode());
+    forget_copies(tx, name);
+    Ok(true)
+}

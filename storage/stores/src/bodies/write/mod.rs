@@ -2,5 +2,6 @@
 
 pub(in crate::bodies) mod intent;
 pub(in crate::bodies) mod object_upload;
+mod shared_segment;
 pub(in crate::bodies) mod staged;
 pub(crate) mod writer;

@@ -8,6 +8,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{BodyId, Error, Result};
 
 use super::intent::UploadIntent;
+use crate::bodies::gathered_bodies::SharedPlace;
 use crate::bodies::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::bodies::records::body::Owner;
 use crate::bodies::records::keys;
@@ -26,11 +27,13 @@ pub struct StagedBody {
     pub(super) bodies: BodyStore,
     pub(super) record: Bytes,
     pub(super) pieces: Vec<Bytes>,
-    // Number of sealed octets that are still to be packed; `None` for a body in an object of its own.
+    // Number of sealed octets that are still to be packed; `None` for a body in the object store.
     pub(super) unpacked_octets: Option<u64>,
     // Upload intent of a long body: the record of its upload in progress. Committing the body removes the
     // intent.
     pub(super) intent: Option<Arc<UploadIntent>>,
+    // Set if the body is already in a segment.
+    pub(super) shared: Option<Arc<SharedPlace>>,
 }
 
 impl std::fmt::Debug for StagedBody {
@@ -46,6 +49,7 @@ impl StagedBody {
     /// must be written again.
     pub async fn commit_into(&self, tx: &mut Transaction, owner: Owner) -> Result<()> {
         let key = keys::body(self.id);
+        tx.read_ahead(|| self.shared.iter().map(|shared| ObjectName::Segment(shared.segment).key()));
         let is_stored = tx.get(&key).await?.is_some();
         tx.set(keys::reference(self.id, owner), Bytes::new());
         if is_stored {
@@ -53,12 +57,13 @@ impl StagedBody {
         }
         if self.intent.is_some() {
             let name = ObjectName::Body(self.id);
-            if !is_uploading(tx, name).await? {
-                return Err(Error::Invalid(
-                    "upload of the body took too long and was abandoned, write it again".into(),
-                ));
-            }
+            check_uploading(tx, name).await?;
             self.end_intent(tx, name.key()).await?;
+        }
+        if let Some(shared) = &self.shared {
+            check_uploading(tx, ObjectName::Segment(shared.segment)).await?;
+            tx.set(keys::segment(shared.segment), shared.record.encode());
+            tx.set(keys::segment_body(shared.segment, self.id), shared.sealed_octets.to_be_bytes().to_vec());
         }
         tx.set(key, self.record.clone());
         for (number, piece) in (0..).zip(&self.pieces) {
@@ -88,5 +93,14 @@ impl StagedBody {
     pub fn staged_octets(&self) -> usize {
         const KEYS: usize = 200;
         KEYS + self.record.len() + self.pieces.iter().map(|piece| piece.len() + 32).sum::<usize>()
+    }
+}
+
+async fn check_uploading(tx: &mut Transaction, name: ObjectName) -> Result<()> {
+    match is_uploading(tx, name).await? {
+        true => Ok(()),
+        false => {
+            Err(Error::Invalid("upload of the body took too long and was abandoned, write it again".into()))
+        }
     }
 }

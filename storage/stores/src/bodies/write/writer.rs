@@ -154,7 +154,7 @@ impl BodyWriter {
             self.flush_pieces(0).await?;
         }
         let staged = match self.sink {
-            Sink::Memory => self.in_memory(header),
+            Sink::Memory => self.in_memory(header).await,
             Sink::Object(_) => self.under_intent(BodyRecord { header, place: BodyLocation::Object }),
             Sink::Pieces(_) => self.under_intent(BodyRecord { header, place: BodyLocation::Pieces }),
         };
@@ -260,9 +260,12 @@ impl BodyWriter {
         Ok(())
     }
 
-    fn in_memory(self, header: Header) -> StagedBody {
+    async fn in_memory(self, header: Header) -> StagedBody {
         let sealed = Bytes::from(self.sealed);
-        let (place, pieces) = if sealed.len() <= BODY_PIECE_OCTETS {
+        let shared = self.bodies.upload_shared(self.id, &header, self.owner, &sealed).await;
+        let (place, pieces) = if let Some(shared) = &shared {
+            (BodyLocation::Segment(shared.segment, shared.offset), Vec::new())
+        } else if sealed.len() <= BODY_PIECE_OCTETS {
             (BodyLocation::Inline(sealed.clone()), Vec::new())
         } else {
             let piece = |at| sealed.slice(at..sealed.len().min(at + BODY_PIECE_OCTETS));
@@ -276,7 +279,8 @@ impl BodyWriter {
             bodies: self.bodies,
             record,
             pieces,
-            unpacked_octets: Some(sealed_octets),
+            unpacked_octets: shared.is_none().then_some(sealed_octets),
+            shared: shared.map(Arc::new),
             intent: None,
         }
     }
@@ -291,6 +295,7 @@ impl BodyWriter {
             pieces: Vec::new(),
             unpacked_octets,
             intent: self.intent.map(Arc::new),
+            shared: None,
         }
     }
 }

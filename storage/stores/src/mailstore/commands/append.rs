@@ -3,7 +3,7 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
-use super::copy_move::{BATCH_OCTETS, SINGLE_COMMIT_OCTETS};
+use super::copy_move::BATCH_OCTETS;
 use crate::bodies::{BodyStore, Owner};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
@@ -33,7 +33,9 @@ impl MailStore {
         let mailbox = MailboxKey { account, mailbox };
         messages.iter().try_for_each(NewMessage::check)?;
         let octets: usize = messages.iter().map(NewMessage::written_octets).sum();
-        if octets > SINGLE_COMMIT_OCTETS && messages.len() > 1 || messages.len() > BATCH_MESSAGES {
+        let [most_octets, most_messages] = self.single_commit_limits();
+        let most_messages = if self.inner.db.is_external() { most_messages } else { BATCH_MESSAGES };
+        if octets > most_octets && messages.len() > 1 || messages.len() > most_messages {
             return self.append_block(mailbox, &messages, limits).await;
         }
         let _turn = self.inner.locks.lock(mailbox).await;
@@ -86,7 +88,7 @@ impl MailStore {
                         self.reference_body(tx, &message.body, owner).await?;
                         let stored = StoredMessage { flags, ..StoredMessage::from_new(message, now) };
                         batch.put(tx, stored, encode_summary(&message.local_header, &message.summary));
-                        if tx.written_octets() >= BATCH_OCTETS {
+                        if tx.written_octets() >= tx.batch_limit(BATCH_OCTETS) {
                             break;
                         }
                     }

@@ -95,6 +95,11 @@ impl MailStore {
         self.copy_block(to, cursor).await
     }
 
+    /// Returns how many octets and messages one transaction adds at most.
+    pub(super) fn single_commit_limits(&self) -> [usize; 2] {
+        [SINGLE_COMMIT_OCTETS, SINGLE_COMMIT_MESSAGES].map(|usual| self.inner.db.batch_limit(usual))
+    }
+
     async fn have_same_domain(&self, one: AccountId, other: AccountId) -> Result<bool> {
         let mut tx = self.inner.db.begin();
         Ok(one == other || self.domain(&mut tx, one).await? == self.domain(&mut tx, other).await?)

@@ -142,7 +142,7 @@ impl MailStore {
         let mut resealed = Vec::new();
         let mut written = 0;
         for ((uid, stored), summary) in batch.messages.iter().zip(&batch.summaries) {
-            if written >= BATCH_OCTETS {
+            if written >= self.inner.db.batch_limit(BATCH_OCTETS) {
                 rest = resealed.last().map(|last: &Resealed| cursor.resume_after(last.uid));
                 break;
             }

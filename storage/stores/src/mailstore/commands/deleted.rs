@@ -186,7 +186,7 @@ impl MailStore {
             found.extend(expunged.filter(|expunged| !expunged.moved).map(|expunged| (*uid, expunged)));
         }
         let set: UidSet = found.iter().map(|(uid, _)| *uid).collect();
-        let summaries = read_summaries(tx, from, &set, BATCH_OCTETS).await?;
+        let summaries = read_summaries(tx, from, &set, tx.batch_limit(BATCH_OCTETS)).await?;
         let is_partial = summaries.len() < found.len();
         found.truncate(summaries.len());
         let last = if is_partial { found.last().map(|(uid, _)| *uid) } else { uids.last().copied() };

@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Time
 use tokio::sync::oneshot;
 
 use crate::bodies::{BodyStore, Owner};
-use crate::mailstore::delivery_batches::{LaneKey, PendingDelivery};
+use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
@@ -44,7 +44,8 @@ impl Drop for DeliveryWorker {
 impl DeliveryWorker {
     async fn run(mut self) {
         loop {
-            let batch = self.store.inner.lanes.next_batch(&self.key);
+            let most_octets = self.store.inner.db.batch_limit(DELIVERY_BATCH_OCTETS);
+            let batch = self.store.inner.lanes.next_batch(&self.key, most_octets);
             if batch.is_empty() {
                 // `next_batch` has removed the queue. A new queue with the same key may exist already.
                 self.emptied = true;

@@ -100,7 +100,7 @@ impl MailStore {
         cursor.read_ahead(tx);
         let domain = self.domain(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-        let (messages, mut rest) = cursor.read(tx, BATCH_MESSAGES, true).await?;
+        let (messages, mut rest) = cursor.read(tx, tx.batch_limit(BATCH_MESSAGES), true).await?;
         let mut expunged = Vec::new();
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
         for (uid, message) in messages {
@@ -118,7 +118,7 @@ impl MailStore {
             }
             edit.expunge(tx, &self.inner.bodies, uid, gone.record(message));
             expunged.push(uid);
-            if tx.written_octets() >= BATCH_OCTETS {
+            if tx.written_octets() >= tx.batch_limit(BATCH_OCTETS) {
                 rest = Some(cursor.resume_after(uid));
                 break;
             }

@@ -6,7 +6,6 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp};
 
-use super::copy_move::{SINGLE_COMMIT_MESSAGES, SINGLE_COMMIT_OCTETS};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::import::ImportRecord;
 use crate::mailstore::records::mailbox::read_account;
@@ -60,7 +59,14 @@ impl MailStore {
         let mut outcomes = Vec::with_capacity(messages.len());
         while outcomes.len() < messages.len() {
             let rest = &messages[outcomes.len()..];
-            outcomes.extend(self.import_together(mailbox, &rest[..batch_length(rest)], limits).await?);
+            outcomes.extend(
+                self.import_together(
+                    mailbox,
+                    &rest[..batch_length(rest, self.single_commit_limits())],
+                    limits,
+                )
+                .await?,
+            );
         }
         Ok(outcomes)
     }
@@ -136,11 +142,11 @@ impl MailStore {
 }
 
 /// Returns how many of the messages fit into one transaction, at least one.
-fn batch_length(messages: &[ImportedMessage]) -> usize {
+fn batch_length(messages: &[ImportedMessage], [most_octets, most_messages]: [usize; 2]) -> usize {
     let mut octets = 0;
     let fits = |one: &&ImportedMessage| {
         octets += one.message.as_ref().map_or(0, NewMessage::written_octets);
-        octets <= SINGLE_COMMIT_OCTETS
+        octets <= most_octets
     };
-    messages.iter().take(SINGLE_COMMIT_MESSAGES).take_while(fits).count().max(1)
+    messages.iter().take(most_messages).take_while(fits).count().max(1)
 }

@@ -148,7 +148,7 @@ impl MailStore {
                     let domain = self.domain(tx, mailbox.account).await?;
                     let mut edit = MailboxEdit::begin(tx, mailbox).await?;
                     let next = next.below(edit.counters.uid_next);
-                    let (messages, rest) = next.read(tx, BATCH_MESSAGES, true).await?;
+                    let (messages, rest) = next.read(tx, tx.batch_limit(BATCH_MESSAGES), true).await?;
                     let batch = store_batch(tx, &mut edit, messages, store).await?;
                     Ok(((batch, rest), edit.finish(tx, domain).into_iter().collect()))
                 })

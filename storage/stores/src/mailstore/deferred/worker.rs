@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use futures::{StreamExt as _, stream};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::shards::{Duty, Shard, Shards, WorkSharing};
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, in_background};
 use sterna_storage_types::{Error, MailboxKey, ModSeq, Result, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -38,7 +38,7 @@ impl MailStore {
     /// due at midnight. Purges therefore have a separate worker, so that they do not delay other work.
     pub fn spawn_workers(&self, sharing: &WorkSharing, tasks: &TaskTracker, stop: CancellationToken) {
         for duty in [Duty::Purges, Duty::MailboxTasks] {
-            tasks.spawn(self.clone().work_until(stop.clone(), duty, sharing.shards(duty)));
+            tasks.spawn(in_background(self.clone().work_until(stop.clone(), duty, sharing.shards(duty))));
         }
     }
 

@@ -316,7 +316,7 @@ impl MailStore {
     ) -> Result<bool> {
         let last = reservation.first_uid + reservation.count;
         let range = keys::uids(subspace::MESSAGE, mailbox, reservation.first_uid, last);
-        let limit = BATCH_MESSAGES / 4;
+        let limit = tx.batch_limit(BATCH_MESSAGES / 4);
         let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
         let messages = tx.range(range, options).collect().await?;
         for (key, value) in &messages {

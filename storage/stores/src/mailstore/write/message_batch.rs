@@ -26,10 +26,10 @@ impl MessageBatch {
         most_messages: usize,
         most_octets: usize,
     ) -> Result<(Self, Option<MessageCursor<'a>>)> {
-        let (mut messages, mut rest) = cursor.read(tx, most_messages, false).await?;
+        let (mut messages, mut rest) = cursor.read(tx, tx.batch_limit(most_messages), false).await?;
 
         let uids = messages.iter().map(|(uid, _)| *uid).collect();
-        let summaries = read_summaries(tx, cursor.mailbox, &uids, most_octets).await?;
+        let summaries = read_summaries(tx, cursor.mailbox, &uids, tx.batch_limit(most_octets)).await?;
         if summaries.len() < messages.len() {
             messages.truncate(summaries.len());
             rest = messages.last().map(|(uid, _)| cursor.resume_after(*uid));
