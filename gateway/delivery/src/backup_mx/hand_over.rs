@@ -132,7 +132,8 @@ impl BackupMx {
         }
     }
 
-    async fn commit(&self, entry: &Entry, envelope: Envelope, message: &Bytes) -> Result<Receipt> {
+    async fn commit(&self, entry: &Entry, mut envelope: Envelope, message: &Bytes) -> Result<Receipt> {
+        envelope.postpone_scripts();
         let committed = self.inner.primary.commit(entry, envelope, message).await;
         if committed.as_ref().is_err_and(|error| error.is_temporary() && !is_postponed(error)) {
             self.inner.primary.set_available(false);

@@ -99,7 +99,8 @@ pub struct Envelope {
     #[serde(default)]
     pub routes: Option<Box<Routes>>,
     /// Positions of the local recipients whose scripts have not run yet, because the envelope had no space
-    /// for their results. The queue worker runs them before it delivers to these recipients.
+    /// for their results or a backup region has accepted the message. The queue worker runs them before it
+    /// delivers to these recipients.
     #[serde(default)]
     pub unfiltered: Vec<u32>,
 }
@@ -330,6 +331,12 @@ impl Envelope {
     /// distributed the message.
     pub fn list_copy(&self, recipient: usize) -> Option<&ListCopy> {
         self.groups.as_ref()?.copies.get(recipient)
+    }
+
+    /// Leaves the scripts of all local recipients to the queue worker.
+    pub(crate) fn postpone_scripts(&mut self) {
+        let local = self.recipients.iter().zip(0..).filter(|(one, _)| one.target != DeliveryTarget::Remote);
+        self.unfiltered = local.map(|(_, at)| at).collect();
     }
 
     /// Returns the result of the checks on arrival for recipients in this domain.

@@ -122,8 +122,8 @@ impl PendingMessage {
     }
 
     /// Runs the recipients' scripts and passes the message to the acceptor. After `Ok`, this server is
-    /// responsible for the message. A backup region runs no scripts, because it lacks the mail store that
-    /// scripts need.
+    /// responsible for the message. A backup region lacks the mail store that scripts need, so it leaves them to
+    /// the primary region.
     pub async fn accept(
         mut self,
         resolver: &RecipientResolver,

@@ -1,6 +1,6 @@
-//! Runs the scripts whose results did not fit into the queue entry when it was made. Each round delivers to
-//! the recipients whose scripts have run, which frees the space of their results, and then runs further
-//! scripts.
+//! Runs the scripts for mail from a backup region, and those whose results did not fit into the queue entry
+//! when it was made. Each round delivers to the recipients whose scripts have run, which frees the space of
+//! their results, and then runs further scripts.
 
 use std::collections::HashSet;
 
@@ -24,6 +24,8 @@ impl Worker {
         let id = claim.entry.id;
         let mut remote = Vec::new();
         let servers = self.mailbox_servers(id, envelope).await;
+        // If this fails, the first round repeats the lookups and records the failure.
+        let _ = self.inner.parts.filter.skip_unscripted(envelope).await;
         loop {
             let is_remote = |at: &usize| envelope.recipients[*at].target == DeliveryTarget::Remote;
             remote.extend(due.extract_if(.., |at| is_remote(at)));

@@ -20,6 +20,7 @@ use super::results::{RECIPIENT_FILING_OCTETS, Space};
 use super::return_path::{self, ReturnPaths};
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::filing::FiledCopy;
+use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::reply_for;
 use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure};
 use crate::trace::steps;
@@ -83,10 +84,23 @@ impl MailFilter {
 
     /// Leaves the scripts of all local recipients to the queue worker.
     pub async fn postpone(&self, envelope: &mut Envelope) -> Result<()> {
-        let local =
-            envelope.recipients.iter().zip(0..).filter(|(one, _)| one.target != DeliveryTarget::Remote);
-        envelope.unfiltered = local.map(|(_, at)| at).collect();
+        envelope.postpone_scripts();
         self.end_round(envelope, Round::default()).await.map(drop)
+    }
+
+    /// Removes the recipients that have no active script from [`Envelope::unfiltered`], so that the message need not
+    /// be read for them.
+    pub async fn skip_unscripted(&self, envelope: &mut Envelope) -> Result<()> {
+        let mut scripted = Vec::new();
+        for at in &envelope.unfiltered {
+            if let DeliveryTarget::Local { account, domain } = envelope.recipients[*at as usize].target
+                && !ActiveScripts::read(&self.directory, account, domain).await?.in_order().is_empty()
+            {
+                scripted.push(*at);
+            }
+        }
+        envelope.unfiltered = scripted;
+        Ok(())
     }
 
     /// Runs the scripts of the recipients at these positions, as long as the envelope has space.
@@ -228,13 +242,15 @@ impl MailFilter {
     /// Handles the recipients that reject a message which is not refused as a whole. The sender gets a DSN,
     /// provided that the sender is authenticated or is confirmed by SPF or DMARC. Any other sender address
     /// may be forged, so it gets no DSN. In that case the message goes to the Junk folder of each rejecting
-    /// recipient.
+    /// recipient. So does mail from a backup region, which must never cause a report.
     async fn reject(&self, envelope: &mut Envelope, rejections: Vec<(usize, String)>) -> Result<()> {
+        let is_handed_over =
+            envelope.routes.as_ref().is_some_and(|routes| routes.usual.path == DeliveryPath::HandOver);
         for (at, reason) in rejections {
             let DeliveryTarget::Local { account, domain } = envelope.recipients[at].target else { continue };
             let is_confirmed =
                 envelope.verdict_for(domain).is_some_and(|verdict| verdict.is_sender_confirmed);
-            if envelope.origin.account.is_some() || is_confirmed {
+            if envelope.origin.account.is_some() || is_confirmed && !is_handed_over {
                 let now = envelope.recipients[at].next_attempt;
                 let failure = RecipientFailure::permanent("5.7.1", reason, None);
                 envelope.record_failure(at, failure, now);
