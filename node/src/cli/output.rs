@@ -140,14 +140,10 @@ impl Output {
         Ok(())
     }
 
-    /// Prints the progress of a long operation; on a terminal it overwrites the previous line.
+    /// Shows the progress of a long operation, on a terminal only. Overwrites the previous line.
     pub(super) fn progress(&self, what: &str, done: u64) -> io::Result<()> {
         let mut out = io::stderr();
-        let what = printable::line(what);
-        match out.is_terminal() {
-            true => write!(out, "\r{done} {what}"),
-            false => writeln!(out, "{done} {what}"),
-        }
+        if out.is_terminal() { write!(out, "\r{done} {}", printable::line(what)) } else { Ok(()) }
     }
 
     /// Ends the progress line.
