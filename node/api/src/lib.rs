@@ -19,6 +19,7 @@ mod group;
 mod import;
 mod mailbox;
 mod message;
+mod moving;
 mod nullable;
 mod page;
 pub mod proof;
@@ -74,6 +75,7 @@ pub use message::{
     ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,
     ImportedMessageView, ImportedView, flag_names, parse_flags,
 };
+pub use moving::{MoveRequest, MoveView};
 pub use page::{Page, PageQuery, SearchQuery};
 pub use propagation::{PendingNodeView, PropagationView, WithPropagation};
 pub use queue::{CountsView, FailureView, QueueActionResult, QueueQuery, QueueView, RecipientView};

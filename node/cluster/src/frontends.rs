@@ -1,5 +1,5 @@
 //! Removes frontends that have disappeared without leaving the cluster, and later deletes their records. This
-//! runs on the leader of the Raft group `config`.
+//! runs on the leader of the Raft group `config`, or under a lease with FoundationDB.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

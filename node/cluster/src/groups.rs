@@ -21,6 +21,29 @@ pub(super) const GROUPS: &str = "groups";
 /// A voter caches the metadata in this part of its memory. The operating system caches the compressed tables.
 const CACHED_MEMORY_DIVISOR: u64 = 16;
 
+/// The Raft groups of a node.
+pub(crate) struct Groups {
+    pub(crate) config: Arc<Group>,
+    pub(crate) mail: Arc<Group>,
+}
+
+impl Groups {
+    /// Opens both groups, and registers them to receive calls from other nodes.
+    pub(super) async fn open(
+        config: &Config,
+        node: NodeId,
+        transport: &Arc<RpcClient>,
+        answers: &GroupRegistry,
+    ) -> anyhow::Result<Self> {
+        let mail = open_group(config, MAIL_GROUP, node, transport, answers).await?;
+        Ok(Self { mail, config: open_group(config, CONFIG_GROUP, node, transport, answers).await? })
+    }
+
+    pub(crate) fn both(&self) -> [Arc<Group>; 2] {
+        [self.config.clone(), self.mail.clone()]
+    }
+}
+
 /// Returns the configuration of a Raft group on this node.
 pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupConfig {
     let mut group = GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node);
@@ -31,8 +54,7 @@ pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupCo
     group
 }
 
-/// Opens a Raft group and registers it to receive calls from other nodes.
-pub(super) async fn open_group(
+async fn open_group(
     config: &Config,
     name: &str,
     node: NodeId,

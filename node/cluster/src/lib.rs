@@ -15,11 +15,14 @@
 //! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
 //!   their state to this node again.
 //! - `frontends`: nodes that have no disk of their own. Such a node leaves the cluster when it stops.
+//! - `engines`: the two databases in the configured engine. `moving` is the part of a node in their move, and
+//!   `mirror` copies the directory from FoundationDB to a backup region.
 //! - [`Standby`]: a copy of all metadata in another region.
 //! - `FormerNode`: the data folder of a node of a former primary region.
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
 
+mod engines;
 pub mod files;
 pub mod formation;
 mod former_node;
@@ -27,6 +30,8 @@ mod frontends;
 mod generation;
 pub mod groups;
 pub mod join;
+mod mirror;
+mod moving;
 pub mod node;
 pub mod node_sync;
 pub mod node_table;
@@ -39,6 +44,7 @@ pub mod renewal;
 pub mod rpc;
 pub mod rpc_server;
 mod standby;
+mod startup;
 mod stated_data;
 #[cfg(test)]
 mod tests;

@@ -2,37 +2,37 @@
 //! is started before the stores are opened, and stopped after they are closed.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use sterna_gateway_net::Drain;
-use sterna_node_config::{Config, cluster_key};
+use sterna_node_config::{Config, MetadataEngine, cluster_key};
 use sterna_storage_kv::{CommonFormat, Database, read_replica};
-use sterna_storage_raft::cluster::{NodeAddress, Roster, Site};
+use sterna_storage_raft::cluster::{NodeAddress, RegionName, Roster, Site};
 use sterna_storage_raft::{Group, GroupRegistry, NodeId, Role};
 use sterna_storage_transfer::standby::Standbys;
 use sterna_storage_types::{DomainName, Error, Timestamp};
 use tokio::sync::watch;
 
+use super::engines::Engines;
 use super::files::ClusterFolder;
 use super::formation::secret::SecretFile;
 use super::formation::server::FormationServer;
 use super::generation::Generation;
-use super::groups::{CONFIG_GROUP, MAIL_GROUP, bootstrap_group, is_available, open_group};
+use super::groups::Groups;
 use super::join::admission::Registrar;
-use super::join::bootstrap;
 use super::node_sync::NodeSync;
 use super::node_table::NodeTable;
-use super::old_copies;
 use super::pki::credentials::CurrentCertificate;
 use super::pki::identity::{Identity, Incarnation};
 use super::propagation::{AppliedVersion, OwnVersion, Propagation, RpcHandler};
 use super::rpc::client::RpcClient;
 use super::standby::Standby;
-use crate::node_sync::ROSTER_RETRY_INTERVAL;
-use crate::old_copies::{GROUP_RETRY_INTERVAL, WAITING_LOG_INTERVAL};
-use crate::readiness::{ClusterHealth, Readiness, STORES_CHECK_INTERVAL, no_quorum};
+use super::{mirror, old_copies};
+use crate::old_copies::GROUP_RETRY_INTERVAL;
+use crate::readiness::{Readiness, STORES_CHECK_INTERVAL, is_available};
 use crate::renewal::RENEWAL_CHECK_INTERVAL;
 use crate::rpc_server::{ExchangeParts, LAST_CALLS_TIMEOUT, RpcServer};
 
@@ -48,6 +48,9 @@ const LOST_QUORUM_INTERVAL: Duration = Duration::from_secs(1);
 /// leader election.
 const LOST_QUORUM_CHECKS: usize = 3;
 
+const NOT_A_NODE: &str =
+    "this machine is not a node of a cluster yet: run `sterna cluster init` or `sterna cluster join` first";
+
 /// This process as a cluster node.
 pub struct ClusterNode {
     pub(super) identity: Identity,
@@ -58,13 +61,19 @@ pub struct ClusterNode {
     pub(super) live: CurrentCertificate,
     pub(super) peers: NodeTable,
     pub(super) folder: ClusterFolder,
-    caller: Arc<RpcClient>,
+    pub(super) caller: Arc<RpcClient>,
     pub(super) registrar: Registrar,
     answers: Arc<GroupRegistry>,
     /// Directory version that this node has applied.
     progress: AppliedVersion,
-    pub(super) config: Arc<Group>,
-    mail: Arc<Group>,
+    /// Present if the metadata is in Raft, or is to be moved there.
+    pub(super) raft: Option<Groups>,
+    pub(super) engines: Engines,
+    /// Whether `metadata.engine` is Raft.
+    began_with_raft: bool,
+    /// `cluster.primary_region`, if FoundationDB is involved.
+    pub(super) primary_region: Option<RegionName>,
+    pub(super) secret: Option<SecretFile>,
     /// Present if `cluster.standby` is set.
     pub(super) standby: Option<Arc<Standby>>,
     /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
@@ -81,11 +90,7 @@ impl ClusterNode {
     pub async fn start(config: &Config, readiness: Readiness) -> anyhow::Result<Arc<Self>> {
         let data = &config.server.data;
         let folder = ClusterFolder::below(data);
-        let Some(credentials) = folder.credentials_at(Timestamp::now())? else {
-            bail!(
-                "this machine is not a node of a cluster yet: run `sterna cluster init` or `sterna cluster join` first"
-            );
-        };
+        let credentials = folder.credentials_at(Timestamp::now())?.context(NOT_A_NODE)?;
         let key = cluster_key::load(&data.join("cluster.key")).context("reading the cluster key")?;
         let identity = credentials.facts.identity;
         let live = CurrentCertificate::new(credentials);
@@ -95,8 +100,9 @@ impl ClusterNode {
         let caller = RpcClient::new(live.clone(), peers.clone(), incarnation).called_at(address.clone());
         let caller = Arc::new(caller);
         let answers = Arc::new(GroupRegistry::default());
-        let is_frontend = config.cluster.frontend;
-        let generation = if is_frontend {
+
+        let has_groups = config.metadata.involves(MetadataEngine::Raft);
+        let generation = if config.cluster.frontend || !has_groups {
             None
         } else {
             let generation = Generation::open(config, identity, peers.stated().clone()).await?;
@@ -105,25 +111,28 @@ impl ClusterNode {
             Some(Arc::new(generation))
         };
         let opening = std::time::Instant::now();
-        let mail = open_group(config, MAIL_GROUP, identity.node, &caller, &answers).await?;
-        let config_group = open_group(config, CONFIG_GROUP, identity.node, &caller, &answers).await?;
-        for group in [&mail, &config_group] {
+        let raft = match has_groups {
+            true => Some(Groups::open(config, identity.node, &caller, &answers).await?),
+            false => None,
+        };
+        let engines = Engines::open(config, raft.as_ref()).await.context("opening the metadata")?;
+        for group in raft.iter().flat_map(Groups::both) {
             peers.stated().set_incarnation(group.name(), group.incarnation());
         }
         let formats = CommonFormat::of_cluster();
         let standby = if config.cluster.standby {
-            let database = Database::shared(mail.clone(), formats.clone());
-            Some(Arc::new(Standby::start(config, identity, mail.clone(), database, opening.elapsed()).await?))
+            let database = Database::shared(engines.mail.clone(), formats.clone());
+            let mail = raft.as_ref().map(|groups| groups.mail.clone());
+            Some(Arc::new(Standby::start(config, identity, mail, database, opening.elapsed()).await?))
         } else {
             None
         };
-        let roster = Roster::new(Database::shared(config_group.clone(), formats.clone()), key.clone());
-        let region = config.cluster.region.clone();
-        let mail_hosts = if region.is_some() { config.public_names() } else { Vec::new() };
+        let roster = Roster::new(Database::shared(engines.config.clone(), formats.clone()), key.clone());
+
         let membership = Self {
             identity,
             address,
-            site: Site { region, mail_hosts, is_frontend },
+            site: site(config),
             voters: config.cluster.voters.clone(),
             live,
             peers,
@@ -132,24 +141,37 @@ impl ClusterNode {
             registrar: Registrar::new(roster, key),
             answers,
             progress: AppliedVersion::default(),
-            config: config_group,
-            mail,
+            began_with_raft: config.metadata.engine == MetadataEngine::Raft,
+            primary_region: config.cluster.primary_region.clone().filter(|_| !engines.external.is_empty()),
+            secret: config.cluster.secret_file.as_deref().map(SecretFile::load).transpose()?,
+            raft,
+            engines,
             standby,
             generation,
             readiness,
             formats,
             drain: Drain::new(),
         };
-        membership.exchange(config, incarnation)?.listen(&config.cluster.listen, &membership.drain)?;
+        membership.start_mirrors(data).await.context("opening the copy of the directory")?;
+        membership.exchange(incarnation)?.listen(&config.cluster.listen, &membership.drain)?;
         tracing::info!(cluster = %identity.cluster, node = %identity.node, "running as a node of a cluster");
         Ok(Arc::new(membership))
     }
 
+    async fn start_mirrors(&self, data: &Path) -> Result<(), Error> {
+        if self.is_backup() {
+            for (prefix, engine) in &self.engines.external {
+                mirror::start(engine.clone(), data.join(format!("directory-{prefix}")), &self.drain).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Creates the server for the cluster port.
-    fn exchange(&self, config: &Config, incarnation: Incarnation) -> anyhow::Result<Arc<RpcServer>> {
-        let formation = config.cluster.secret_file.as_deref().map(|file| {
+    fn exchange(&self, incarnation: Incarnation) -> anyhow::Result<Arc<RpcServer>> {
+        let formation = self.secret.clone().map(|secret| {
             let cluster = (self.identity.cluster, self.registrar.clone());
-            anyhow::Ok(FormationServer::new(SecretFile::load(file)?, Some(cluster))?)
+            anyhow::Ok(FormationServer::new(secret, Some(cluster))?)
         });
         let parts = ExchangeParts {
             live: self.live.clone(),
@@ -161,61 +183,6 @@ impl ClusterNode {
             duplicate_grace: DUPLICATE_GRACE,
         };
         Ok(RpcServer::new(parts, self.drain.clone())?)
-    }
-
-    /// Waits until both Raft groups are available. On the first node of a new cluster, it creates the groups
-    /// first. There is no timeout, so the call does not return while a group lacks a quorum.
-    pub async fn wait_for_quorum(self: &Arc<Self>) -> anyhow::Result<()> {
-        // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
-        // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may
-        // never reach a quorum.
-        self.caller.introduce(self.identity.node).await;
-        if self.peers.has_left(self.identity.node) {
-            return Err(self.restart_required().await);
-        }
-        let has_old_copy = self.groups().iter().any(|group| old_copies::is_replaced(group));
-        if !has_old_copy && bootstrap::bootstrap_secrets(&self.folder)?.is_some() {
-            for group in self.groups() {
-                bootstrap_group(&group, self.identity.node).await?;
-            }
-        }
-        self.point_groups_at_peers();
-        self.await_answer(&self.config).await;
-        bootstrap::bootstrap(self.registrar.roster(), &self.folder, &self.address).await?;
-        if let Some(region) = self.site.region.as_ref().filter(|_| self.is_voter()) {
-            self.registrar.roster().set_primary_region(region).await?;
-        }
-        let kept = self.config.status().members.iter().map(|member| member.node).collect::<Vec<_>>();
-        if !has_old_copy && kept.contains(&self.identity.node) {
-            self.registrar.roster().remove_lost_nodes(&kept, Timestamp::now()).await?;
-        }
-        // Read the current node list, so that this node rejects the nodes that were removed while it was
-        // down.
-        while let Err(error) = self.follower().sync_once().await {
-            tracing::warn!(%error, "cannot read the node list, retrying");
-            tokio::time::sleep(ROSTER_RETRY_INTERVAL).await;
-        }
-        self.point_groups_at_peers();
-        self.await_answer(&self.mail).await;
-        // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
-        // old copy would count as ready until the first check of `watch_groups`.
-        let health = ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() };
-        self.readiness.set_cluster_health(health);
-        Ok(())
-    }
-
-    /// Waits until the group can be read, and logs at intervals that it is still waiting.
-    async fn await_answer(&self, group: &Arc<Group>) {
-        let reason = old_copies::obstacle(group).unwrap_or_else(|| no_quorum(group.name()));
-        self.readiness.set_startup_phase(reason);
-        let mut told = tokio::time::Instant::now();
-        while !is_available(group).await {
-            if told.elapsed() >= WAITING_LOG_INTERVAL {
-                told = tokio::time::Instant::now();
-                tracing::warn!(group = group.name(), "no quorum for the Raft group, waiting");
-            }
-            tokio::time::sleep(GROUP_RETRY_INTERVAL).await;
-        }
     }
 
     pub(super) fn follower(&self) -> NodeSync {
@@ -238,7 +205,7 @@ impl ClusterNode {
     }
 
     pub(super) fn old_copy(&self) -> Option<String> {
-        self.groups().iter().find_map(|group| old_copies::obstacle(group))
+        self.serving_groups().iter().find_map(|group| old_copies::obstacle(group))
     }
 
     /// Resolves when the node needs a restart, which happens in four cases:
@@ -293,12 +260,13 @@ impl ClusterNode {
         }
     }
 
-    /// Resolves when the Raft group `mail` has lost its quorum. At that point a graceful shutdown stops
+    /// Resolves when the mail database has lost its quorum. At that point a graceful shutdown stops
     /// waiting for sessions and workers, because without a quorum no work can be handed over to other nodes.
     pub async fn quorum_lost(&self) {
         let mut failures = 0;
         while failures < LOST_QUORUM_CHECKS {
-            let checked = tokio::time::timeout(LOST_QUORUM_INTERVAL, is_available(&self.mail)).await;
+            let checked =
+                tokio::time::timeout(LOST_QUORUM_INTERVAL, is_available(&self.mail_database())).await;
             failures = if checked == Ok(true) { 0 } else { failures + 1 };
             tokio::time::sleep(GROUP_RETRY_INTERVAL).await;
         }
@@ -326,11 +294,10 @@ impl ClusterNode {
         if let Some(standby) = &self.standby {
             standby.close().await;
         }
-        let closed = [&self.mail, &self.config].map(|group| async {
-            group.close().await;
+        futures::join!(self.engines.mail.close(), self.engines.config.close());
+        for group in self.raft.iter().flat_map(Groups::both) {
             self.answers.remove(group.name());
-        });
-        futures::future::join_all(closed).await;
+        }
         if let Some(generation) = &self.generation {
             generation.end().await;
         }
@@ -339,24 +306,35 @@ impl ClusterNode {
         }
     }
 
-    /// Returns both groups.
-    pub fn groups(&self) -> [Arc<Group>; 2] {
-        [self.config.clone(), self.mail.clone()]
+    /// Returns whether the metadata is in Raft at present.
+    pub fn uses_raft(&self) -> bool {
+        !self.engines.config.is_external()
     }
 
-    /// Returns the Raft group `config`, which stores the directory of domains and accounts.
-    pub fn config_group(&self) -> &Group {
-        &self.config
+    /// Returns the Raft groups, `config` first. There are none if FoundationDB has the metadata and keeps it.
+    pub fn groups(&self) -> Vec<Arc<Group>> {
+        let is_retired = self.began_with_raft && !self.uses_raft();
+        self.raft.iter().filter(|_| !is_retired).flat_map(Groups::both).collect()
+    }
+
+    /// Like [`Self::groups`], without those that the metadata is still moving to.
+    pub(super) fn serving_groups(&self) -> Vec<Arc<Group>> {
+        if self.uses_raft() { self.groups() } else { Vec::new() }
+    }
+
+    /// Returns the Raft group `config`, if it stores the directory of domains and accounts.
+    pub fn config_group(&self) -> Option<&Group> {
+        self.raft.as_ref().filter(|_| self.uses_raft()).map(|groups| &*groups.config)
     }
 
     /// Returns the database that contains the directory of domains and accounts.
     pub fn config_database(&self) -> Database {
-        Database::shared(self.config.clone(), self.formats.clone())
+        Database::shared(self.engines.config.clone(), self.formats.clone())
     }
 
     /// Returns the database of mailboxes, bodies and the queue.
     pub fn mail_database(&self) -> Database {
-        Database::shared(self.mail.clone(), self.formats.clone())
+        Database::shared(self.engines.mail.clone(), self.formats.clone())
     }
 
     /// Returns the cluster id and node number.
@@ -370,24 +348,25 @@ impl ClusterNode {
     }
 
     /// Returns whether this node is in a backup region: it has a configured region that differs from the
-    /// region of the voters.
+    /// primary one.
     pub fn is_backup(&self) -> bool {
         let votes = self.is_voter() || self.voters.contains(&self.address);
-        self.site.region.is_some()
-            && !self.site.is_frontend
-            && !votes
-            && self.peers.current().primary_region != self.site.region
+        let is_primary = match &self.primary_region {
+            Some(primary) => self.site.region.as_ref() == Some(primary),
+            None => votes || self.peers.current().primary_region == self.site.region,
+        };
+        self.site.region.is_some() && !self.site.is_frontend && !is_primary
     }
 
-    fn is_voter(&self) -> bool {
-        let members = self.config.status().members;
-        members.iter().any(|member| member.node == self.identity.node && member.is_voter)
+    pub(super) fn is_voter(&self) -> bool {
+        let mut members = self.config_group().into_iter().flat_map(|group| group.status().members);
+        members.any(|member| member.node == self.identity.node && member.is_voter)
     }
 
     /// Makes this node a learner of the Raft group `config`, unless the node is already in that group.
     pub async fn replicate_directory(&self) -> sterna_storage_types::Result<()> {
-        match self.config.status().role {
-            Role::New => self.config.add_learner(self.identity.node).await,
+        match self.groups().first() {
+            Some(config) if config.status().role == Role::New => config.add_learner(self.identity.node).await,
             _ => Ok(()),
         }
     }
@@ -411,7 +390,9 @@ impl ClusterNode {
 
     /// Returns the groups that a node of a backup region replicates.
     fn replicated_groups(&self) -> impl Iterator<Item = &Arc<Group>> {
-        [&self.config].into_iter().chain(self.standby.as_ref().map(|_| &self.mail))
+        let groups =
+            self.raft.iter().filter(|_| self.uses_raft()).flat_map(|groups| [&groups.config, &groups.mail]);
+        groups.take(1 + usize::from(self.standby.is_some()))
     }
 
     /// Returns the longest time for which this node of a backup region has received nothing from a leader.
@@ -490,4 +471,10 @@ impl ClusterNode {
     pub fn warning(&self) -> Option<String> {
         self.caller.rival()
     }
+}
+
+fn site(config: &Config) -> Site {
+    let region = config.cluster.region.clone();
+    let mail_hosts = if region.is_some() { config.public_names() } else { Vec::new() };
+    Site { region, mail_hosts, is_frontend: config.cluster.frontend }
 }

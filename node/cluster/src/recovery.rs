@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use rustls::ClientConfig;
-use sterna_node_config::{Config, body_storage};
-use sterna_storage_raft::cluster::NodeAddress;
+use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key};
+use sterna_storage_kv::{Transaction, read_replica, record_data_loss};
+use sterna_storage_raft::cluster::{NodeAddress, Roster};
 use sterna_storage_raft::membership::quorum_loss;
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
 use sterna_storage_raft::{GroupConfig, ReplicaFolder};
 use sterna_storage_transfer::standby::{self, MissingBodies};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, Timestamp};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
@@ -25,6 +26,7 @@ use super::pki::tls;
 use super::rpc::reach::connect_any;
 use super::standby::{open_records, records_folder};
 use crate::rpc::reach::CONNECT_TIMEOUT;
+use crate::stores::open_database;
 
 /// Returns this node's state for each Raft group. Used for recovery after the other voters are lost.
 pub async fn recovery_state(
@@ -114,18 +116,34 @@ pub async fn missing_bodies(
     config: &Config,
     remains: &[(GroupConfig, quorum_loss::SurvivorState)],
 ) -> anyhow::Result<Option<MissingBodies>> {
+    if config.metadata.engine == MetadataEngine::FoundationDb && has_own_bodies(config) {
+        let metadata = read_replica(open_database(config).await?.as_replica());
+        return compare_bodies(config, Ok(metadata.begin())).await.map(Some);
+    }
     let mail = remains.iter().find(|(group, _)| group.name == MAIL_GROUP);
     let Some((mail, _)) = mail.filter(|_| has_own_bodies(config)) else { return Ok(None) };
     let data = SurvivorData::open(mail).await.context("opening the copy of the metadata")?;
-    let compare = async {
-        let records = open_records(&config.server.data).await?;
-        let found = async { standby::missing_bodies(&mut data.begin()?, &records).await }.await;
-        records.close().await;
-        found
-    };
-    let found = compare.await;
+    let found = compare_bodies(config, data.begin()).await;
     data.close().await;
-    found.map(Some).context("comparing the copy of the bodies with the metadata")
+    found.map(Some)
+}
+
+async fn compare_bodies(config: &Config, metadata: Result<Transaction>) -> anyhow::Result<MissingBodies> {
+    let mut metadata = metadata?;
+    let records = open_records(&config.server.data).await?;
+    let found = standby::missing_bodies(&mut metadata, &records).await;
+    records.close().await;
+    found.context("comparing the copy of the bodies with the metadata")
+}
+
+/// Removes all other nodes of a cluster on FoundationDB. The next start skips the ids that FoundationDB may have
+/// lost in its own failover.
+pub async fn remove_other_nodes(config: &Config) -> anyhow::Result<()> {
+    let node = folder_of_node(config)?.1.facts.identity.node;
+    let database = open_database(config).await?;
+    record_data_loss(&database).await?;
+    let key = cluster_key::load(&config.server.data.join("cluster.key"))?;
+    Ok(Roster::new(database, key).remove_lost_nodes(&[node], Timestamp::now()).await?)
 }
 
 fn has_own_bodies(config: &Config) -> bool {

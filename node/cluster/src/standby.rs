@@ -10,7 +10,7 @@ use anyhow::Context;
 use parking_lot::Mutex;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
-use sterna_storage_kv::{Database, LocalConfig, LocalEngine, read_replica};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine, LocalReplica, read_replica};
 use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_transfer::standby::{
@@ -35,7 +35,8 @@ const CONFIRM_INTERVAL: Duration = Duration::from_millis(500);
 /// is also a learner of the group `mail`.
 pub struct Standby {
     node: NodeId,
-    mail: Arc<Group>,
+    /// `None` with FoundationDB, which replicates the metadata by itself.
+    mail: Option<Arc<Group>>,
     database: Database,
     /// Lag of the metadata copy at the last comparison with the primary region, and the time of that
     /// comparison.
@@ -81,7 +82,7 @@ impl Standby {
     pub(super) async fn start(
         config: &Config,
         identity: Identity,
-        mail: Arc<Group>,
+        mail: Option<Arc<Group>>,
         database: Database,
         opened_in: Duration,
     ) -> anyhow::Result<Self> {
@@ -92,7 +93,10 @@ impl Standby {
             {
                 Some((owner, own)) => {
                     let buckets = CopyBuckets { source: shared.clone(), target: own, owner };
-                    Some(RunningCopy::start(config, buckets, mail.clone(), database.clone()).await?)
+                    Some(
+                        RunningCopy::start(config, buckets, identity.node, mail.clone(), database.clone())
+                            .await?,
+                    )
                 }
                 None => None,
             };
@@ -125,7 +129,7 @@ impl Standby {
         let records = self.bodies.as_ref().map(|bodies| &bodies.records);
         loop {
             let begun = Instant::now();
-            if let Some(replica) = self.database.local_replica().map(read_replica)
+            if let Some(replica) = self.replica().map(read_replica)
                 && let Err(error) = (Confirmer { node, metadata: &self.database, replica: &replica, records })
                     .answer_requests()
                     .await
@@ -141,8 +145,8 @@ impl Standby {
     async fn follow(&self) {
         let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
         loop {
-            let outcome = match self.mail.status().role {
-                Role::New => self.mail.add_learner(self.node).await,
+            let outcome = match &self.mail {
+                Some(mail) if mail.status().role == Role::New => mail.add_learner(self.node).await,
                 _ => self.compare().await,
             };
             if let Err(error) = outcome
@@ -154,8 +158,17 @@ impl Standby {
         }
     }
 
+    /// Returns the metadata that a promotion would begin with.
+    fn replica(&self) -> Option<Arc<dyn LocalReplica>> {
+        if self.mail.is_some() { self.database.local_replica() } else { Some(self.database.as_replica()) }
+    }
+
     async fn compare(&self) -> Result<()> {
-        if let Some(lag) = self.database.replica_lag().await? {
+        let lag = match self.mail {
+            Some(_) => self.database.replica_lag().await?,
+            None => self.database.begin().read_version().await.map(|_| Some(Duration::ZERO))?,
+        };
+        if let Some(lag) = lag {
             *self.compared.lock() = Some((lag, Instant::now()));
         }
         Ok(())
@@ -163,7 +176,7 @@ impl Standby {
 
     /// Rehearses a promotion, without changing anything.
     pub async fn rehearse(&self, cluster_key: Secret<[u8; 32]>) -> Result<Drill> {
-        let metadata = self.database.local_replica();
+        let metadata = self.replica();
         let metadata = metadata.ok_or_else(|| Error::Unavailable("the copy of the metadata".into()))?;
         let records = self.bodies.as_ref().map(|bodies| &bodies.records);
         let begun = Instant::now();
@@ -201,14 +214,22 @@ impl RunningCopy {
     async fn start(
         config: &Config,
         buckets: CopyBuckets,
-        mail: Arc<Group>,
+        node: NodeId,
+        mail: Option<Arc<Group>>,
         database: Database,
     ) -> anyhow::Result<Self> {
         let CopyBuckets { source, target, owner } = buckets;
         let records =
             open_records(&config.server.data).await.context("opening the records of copied bodies")?;
         let octets_per_second = Some(config.standby.octets_per_second).filter(|octets| *octets > 0);
-        let settings = BodyCopyConfig { source, target, owner, records: records.clone(), octets_per_second };
+        let settings = BodyCopyConfig {
+            node: node.0,
+            source,
+            target,
+            owner,
+            records: records.clone(),
+            octets_per_second,
+        };
         let copy = Arc::new(BodyCopy::open(mail, database, settings).await?);
         let running = copy.clone();
         let task = tokio::spawn(async move { running.run().await });

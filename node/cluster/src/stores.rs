@@ -4,17 +4,19 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use sterna_gateway_delivery::backup_mx::PrimaryStores;
-use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key};
-use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+use sterna_node_config::{Config, body_storage, cluster_key};
+use sterna_storage_kv::{CommonFormat, Database};
 use sterna_storage_stores::auxiliary::certificates::CertificateStore;
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_transfer::migrate::{MigrationState, standing};
 use sterna_storage_transfer::standby;
 use sterna_storage_types::{Error, Secret};
 
+use crate::engines::Engines;
 use crate::{ClusterFolder, ClusterNode, Identity, own_bucket_owner};
 
 /// Part size for writing a large body to a local folder, in octets. Parts are small because each upload holds
@@ -38,14 +40,17 @@ pub struct Stores {
     pub directory: Directory,
     /// TLS certificates that are ordered through ACME.
     pub certificates: CertificateStore,
+    /// Present if `metadata.move_to` is set.
+    pub moving: Option<OnlineMove>,
 }
 
 impl Stores {
     /// Opens all stores, and recovers the state that the previous run left behind.
     pub async fn open(config: &Config, metadata: Metadata) -> anyhow::Result<Self> {
-        refuse_to_serve(&metadata.database).await?;
+        refuse_to_serve(config, &metadata.database).await?;
         let bodies = open_bodies(config, &metadata).await.context("opening the bodies")?;
-        let Metadata { database, config: config_database, cluster_key, sole_node: is_alone, node } = metadata;
+        let Metadata { database, config: config_database, cluster_key, sole_node: is_alone, node, moving } =
+            metadata;
         let node_id = node.map(|identity| identity.node.0);
         let certificates = CertificateStore::new(database.clone(), cluster_key.clone(), node_id, is_alone);
         let settings = MailStoreConfig {
@@ -63,7 +68,7 @@ impl Stores {
         // for running servers before that registration, it did not see this server. But a migration records
         // its state in the same transaction in which it last looks for servers, so this check detects the
         // migration.
-        refuse_to_serve(&database).await?;
+        refuse_to_serve(config, &database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);
         Ok(Self {
@@ -74,6 +79,7 @@ impl Stores {
             queue,
             directory,
             certificates,
+            moving,
         })
     }
 
@@ -96,7 +102,7 @@ impl Stores {
             Queue::open(database.clone(), bodies.clone(), QueueConfig::default()).await.expect("opens");
         let directory = Directory::open(database.clone()).await.expect("opens").with_cluster_key(key);
         let directory_db = database.clone();
-        Self { directory_db, mail_db: database, bodies, mail, queue, directory, certificates }
+        Self { directory_db, mail_db: database, bodies, mail, queue, directory, certificates, moving: None }
     }
 }
 
@@ -110,6 +116,7 @@ pub struct Metadata {
     sole_node: bool,
     /// Cluster and node number; `None` without a cluster.
     node: Option<Identity>,
+    moving: Option<OnlineMove>,
 }
 
 impl Metadata {
@@ -121,40 +128,45 @@ impl Metadata {
             let config = cluster.config_database();
             let cluster_key = cluster.registrar().cluster_key().clone();
             let node = Some(cluster.identity());
-            return Ok(Self { database, config, cluster_key, sole_node: false, node });
+            return Ok(Self {
+                database,
+                config,
+                cluster_key,
+                sole_node: false,
+                node,
+                moving: cluster.engines.moving.clone(),
+            });
         }
         if let Some(credentials) = ClusterFolder::below(&config.server.data).credentials()? {
             let identity = credentials.facts.identity;
-            bail!("this machine is a node of a cluster ({identity}): metadata.engine must be \"raft\"");
+            bail!(
+                "this machine is a node of a cluster ({identity}): metadata.engine must be \"raft\", or \"foundationdb\" with cluster.listen"
+            );
         }
-        let is_alone = config.metadata.engine == MetadataEngine::Local;
-        let database = open_database(config).await.context("opening the metadata")?;
+        let engines = Engines::open(config, None).await.context("opening the metadata")?;
+        engines.switch_if_arrived().await;
+        engines.mail.read_version().await.context("opening the metadata")?;
+        let sole_node = config.metadata.is_alone();
+        let formats = if sole_node { CommonFormat::single_node() } else { CommonFormat::without_node_list() };
+        let database = Database::shared(engines.mail, formats.clone());
         let cluster_key = cluster_key::load_or_create(&config.server.data.join("cluster.key"));
         let cluster_key = cluster_key.context("reading the cluster key")?;
-        Ok(Self { config: database.clone(), database, cluster_key, sole_node: is_alone, node: None })
+        let moving = engines.moving;
+        let config =
+            if moving.is_some() { Database::shared(engines.config, formats) } else { database.clone() };
+        Ok(Self { config, database, cluster_key, sole_node, node: None, moving })
     }
 }
 
 /// Opens the FoundationDB database or the local one in the data folder. Not used with the engine `raft`.
 pub async fn open_database(config: &Config) -> sterna_storage_types::Result<Database> {
-    if config.metadata.engine == MetadataEngine::FoundationDb {
-        return open_foundationdb(config).await;
-    }
-    let path = config.server.data.join("metadata");
-    let usual = LocalConfig::default();
-    let cache_octets = config.metadata.cache_octets.unwrap_or(usual.cache_octets);
-    Ok(Database::new(LocalEngine::open(LocalConfig { path, cache_octets, ..usual }).await?))
-}
-
-#[cfg(feature = "foundationdb")]
-async fn open_foundationdb(config: &Config) -> sterna_storage_types::Result<Database> {
-    let engine = sterna_storage_kv::FoundationDbEngine::open(config.metadata.foundationdb()).await?;
-    Ok(Database::shared(engine, sterna_storage_kv::CommonFormat::without_node_list()))
-}
-
-#[cfg(not(feature = "foundationdb"))]
-async fn open_foundationdb(_: &Config) -> sterna_storage_types::Result<Database> {
-    Err(Error::Invalid(sterna_node_config::NO_FOUNDATIONDB.into()))
+    let engine = Engines::open_one(&config.metadata, &config.server.data, None).await?.mail;
+    engine.read_version().await?;
+    Ok(if engine.is_external() {
+        Database::shared(engine, CommonFormat::without_node_list())
+    } else {
+        Database::new(engine)
+    })
 }
 
 /// Opens the storage for message bodies. If the bucket is unavailable, startup continues and the bucket is
@@ -191,14 +203,20 @@ async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<Bod
 
 /// Returns an error if no server may run on this installation. That is the case if the installation was
 /// migrated elsewhere, or if it is the target of an unfinished migration.
-async fn refuse_to_serve(database: &Database) -> anyhow::Result<()> {
+async fn refuse_to_serve(config: &Config, database: &Database) -> anyhow::Result<()> {
     match standing(database).await? {
         MigrationState::Active => Ok(()),
+        MigrationState::Moving if config.metadata.move_to.is_some() => Ok(()),
+        MigrationState::Moving => {
+            bail!("the metadata is being moved: set metadata.move_to as on the other nodes")
+        }
         MigrationState::Retired(to) => bail!(
             "this installation has moved to {to}: start the server there. To go back, see `sterna migrate --undo`"
         ),
         MigrationState::Incomplete => {
-            bail!("the migration into this installation is unfinished: run `sterna migrate` again")
+            bail!(
+                "the migration into this installation is unfinished: run `sterna migrate` again, or wait for `sterna move`"
+            )
         }
     }
 }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_storage_kv::{CommonFormat, DataFormat};
+use sterna_storage_kv::{CommonFormat, DataFormat, Lease};
+use sterna_storage_raft::cluster::frontends_lease;
 use sterna_storage_raft::{Group, Role};
 use sterna_storage_transfer::standby;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -17,6 +19,7 @@ use super::node::ClusterNode;
 use super::node_table::NodeList;
 use super::old_copies;
 use super::pki::certificate::certificate_lifetime;
+use crate::formation::key_deposit::keep_deposited;
 use crate::readiness::{ClusterHealth, STORES_ANSWER_TIMEOUT, STORES_CHECK_INTERVAL};
 use crate::renewal::Renewal;
 use crate::standby::STANDBY_CHECK_INTERVAL;
@@ -65,6 +68,11 @@ impl ClusterNode {
             let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(membership.register_standby()).await });
         }
+        if let Some(secret) = self.secret.clone().filter(|_| !self.engines.external.is_empty()) {
+            let depositing =
+                keep_deposited(self.config_database(), secret, self.registrar.cluster_key().clone());
+            tasks.spawn(stop.clone().run_until_cancelled_owned(depositing));
+        }
         if !self.voters.is_empty() {
             let membership = self.clone();
             let token = stop.clone();
@@ -84,16 +92,26 @@ impl ClusterNode {
 
     async fn remove_lost_frontends(&self) {
         let mut frontends = SilentFrontends::new(self.registrar.roster().clone());
+        let mut lease =
+            Lease::new(self.config_database(), frontends_lease(), Some(self.identity.node.0), false);
         loop {
             tokio::time::sleep(FRONTENDS_CHECK_INTERVAL).await;
-            if let Err(error) = self.check_frontends(&mut frontends).await {
+            if let Err(error) = self.check_frontends(&mut frontends, &mut lease).await {
                 tracing::debug!(%error, "cannot check the frontends, trying again later");
             }
         }
     }
 
-    async fn check_frontends(&self, frontends: &mut SilentFrontends) -> sterna_storage_types::Result<()> {
-        if self.config.status().role != Role::Leader {
+    async fn check_frontends(
+        &self,
+        frontends: &mut SilentFrontends,
+        lease: &mut Lease,
+    ) -> sterna_storage_types::Result<()> {
+        let is_responsible = match self.config_group() {
+            Some(group) => group.status().role == Role::Leader,
+            None => !self.is_backup() && lease.acquire(Instant::now).await?,
+        };
+        if !is_responsible {
             frontends.clear();
         } else if frontends.exist().await? {
             let silent = self.unreachable_nodes(STORES_ANSWER_TIMEOUT).await;
@@ -104,13 +122,14 @@ impl ClusterNode {
 
     /// Keeps the voters of the groups in line with `cluster.voters`.
     async fn keep_voters(&self) {
+        let Some(groups) = &self.raft else { return };
         let voters = Voters {
             listed: self.voters.clone(),
             peers: self.peers.clone(),
             roster: self.registrar.roster().clone(),
-            groups: self.groups(),
+            groups: groups.both(),
         };
-        loop {
+        while !self.groups().is_empty() {
             tokio::time::sleep(VOTERS_CHECK_INTERVAL).await;
             let Some(nodes) = voters.unsettled() else { continue };
             let silent = self.unreachable_nodes(STORES_ANSWER_TIMEOUT).await;
@@ -138,7 +157,7 @@ impl ClusterNode {
                 old_copy: self.old_copy(),
                 ..ClusterHealth::default()
             };
-            for group in self.groups() {
+            for group in self.serving_groups() {
                 health.disk_silence = health.disk_silence.max(group.disk_silence());
                 if !is_available(&group).await {
                     if group.name() == CONFIG_GROUP {

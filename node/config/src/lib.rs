@@ -17,6 +17,7 @@ mod environment;
 mod error;
 mod ldap;
 mod load;
+mod metadata;
 mod oidc;
 mod opentelemetry;
 mod outbound_route;
@@ -49,6 +50,7 @@ pub use bucket::CredentialsSource;
 pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};
 pub use ldap::LdapSection;
+pub use metadata::{MetadataEngine, MetadataSection, NO_FOUNDATIONDB};
 pub use oidc::OidcSection;
 pub use opentelemetry::OpenTelemetrySection;
 pub use outbound_route::RouteSection;
@@ -57,11 +59,10 @@ pub use public::PublicSection;
 pub use push::PushSection;
 pub use reports::ReportsSection;
 pub use search::SearchSection;
-pub use sections::NO_FOUNDATIONDB;
 pub use sections::{
     ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogFormat, LogSection, LoginSection,
-    ManageSieveSection, MetadataEngine, MetadataSection, MonitoringSection, OutboundSection, Pop3Section,
-    QueueSection, ServerSection, SmtpSection,
+    ManageSieveSection, MonitoringSection, OutboundSection, Pop3Section, QueueSection, ServerSection,
+    SmtpSection,
 };
 pub use settings::Config;
 pub use sharing::SharingSection;

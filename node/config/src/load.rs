@@ -62,6 +62,7 @@ impl Config {
             &mut self.http.token_file,
             &mut self.metadata.cluster_file,
             &mut self.metadata.client_library,
+            &mut self.metadata.client_library_folder,
             &mut self.cluster.secret_file,
             &mut self.doctor.authority,
             &mut self.push.authority,

@@ -12,7 +12,6 @@ use sterna_gateway_login::LoginConfig;
 use sterna_gateway_login::password::HashCost;
 use sterna_gateway_net::dns::DnsConfig;
 use sterna_gateway_net::ip_network::Network;
-use sterna_storage_kv::FoundationDbConfig;
 use sterna_storage_raft::cluster::{NodeAddress, RegionName};
 use sterna_storage_stores::directory::DirectoryConfig;
 use sterna_storage_types::DomainName;
@@ -53,61 +52,6 @@ impl Default for ServerSection {
             shutdown_grace_seconds: 30,
             closing_delay_seconds: 0,
         }
-    }
-}
-
-/// `[metadata]`
-#[derive(Debug, Clone, PartialEq, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct MetadataSection {
-    /// Storage engine.
-    pub engine: MetadataEngine,
-    /// FoundationDB cluster file. If `None`, the client library uses its default file.
-    pub cluster_file: Option<PathBuf>,
-    /// FoundationDB client library. If `None`, the system's library is used.
-    pub client_library: Option<PathBuf>,
-    /// Key prefix in FoundationDB. Different prefixes separate clusters that share one database.
-    pub prefix: String,
-    /// Memory for blocks of the metadata, in octets. The default depends on the engine and the machine.
-    pub cache_octets: Option<u64>,
-}
-
-/// Storage engine for metadata.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum MetadataEngine {
-    /// A local store in the data folder, for a single server.
-    #[default]
-    Local,
-    /// Raft: replicated to the data folder of each voter.
-    Raft,
-    /// A FoundationDB cluster that all nodes share.
-    FoundationDb,
-}
-
-/// Error text for the engine `foundationdb` in a build without FoundationDB support.
-pub const NO_FOUNDATIONDB: &str =
-    "this program was built without the Cargo feature \"foundationdb\", which this engine needs";
-
-impl Default for MetadataSection {
-    fn default() -> Self {
-        let FoundationDbConfig { cluster_file, client_library, prefix } = FoundationDbConfig::default();
-        Self { engine: MetadataEngine::Local, cluster_file, client_library, prefix, cache_octets: None }
-    }
-}
-
-impl MetadataSection {
-    /// Returns the settings for the storage layer.
-    pub fn foundationdb(&self) -> FoundationDbConfig {
-        let Self { cluster_file, client_library, prefix, .. } = self.clone();
-        FoundationDbConfig { cluster_file, client_library, prefix }
-    }
-
-    /// Returns a warning about settings that have no effect.
-    pub(super) fn ignored_settings(&self) -> Option<String> {
-        let is_set = self.foundationdb() != FoundationDbConfig::default();
-        (is_set && self.engine != MetadataEngine::FoundationDb)
-            .then(|| "FoundationDB settings are ignored: metadata.engine is not \"foundationdb\"".into())
     }
 }
 
@@ -310,6 +254,8 @@ pub struct ClusterSection {
     pub secret_file: Option<PathBuf>,
     /// Region of this node. If it differs from the region of the voters, the node is a backup MX.
     pub region: Option<RegionName>,
+    /// With FoundationDB, which has no voters: the primary region.
+    pub primary_region: Option<RegionName>,
     /// Whether this node of a backup region keeps a copy of all metadata, so that its region can take over.
     pub standby: bool,
     /// Whether this node only serves clients: it stores nothing, and leaves the cluster when it stops. The

@@ -14,6 +14,7 @@ use super::backup::BackupSection;
 use super::bodies::BodiesSection;
 use super::doctor::DoctorSection;
 use super::ldap::LdapSection;
+use super::metadata::{MetadataEngine, MetadataSection};
 use super::oidc::OidcSection;
 use super::proxy_protocol::ProxyProtocolSection;
 use super::public::PublicSection;
@@ -22,8 +23,8 @@ use super::reports::ReportsSection;
 use super::search::SearchSection;
 use super::sections::{
     ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogSection, LoginSection,
-    ManageSieveSection, MetadataEngine, MetadataSection, MonitoringSection, OutboundSection, Pop3Section,
-    QueueSection, ServerSection, SmtpSection,
+    ManageSieveSection, MonitoringSection, OutboundSection, Pop3Section, QueueSection, ServerSection,
+    SmtpSection,
 };
 use super::sharing::SharingSection;
 use super::sql::SqlSection;

@@ -10,7 +10,8 @@ use sterna_gateway_login::password::{PASSWORD_HASH_MEMORY_KIB, PASSWORD_HASH_PAS
 
 use super::bodies::{SEPARATE_GRACE_SECONDS, StoreKind};
 use super::error::InvalidSetting;
-use super::sections::{ClusterSection, MetadataEngine, NO_FOUNDATIONDB};
+use super::metadata::{MetadataEngine, NO_FOUNDATIONDB};
+use super::sections::ClusterSection;
 use super::settings::Config;
 use super::{ldap, outbound_route};
 
@@ -226,7 +227,7 @@ pub(super) fn short_host_name(config: &Config) -> Option<String> {
 
 fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     let mut wrong = Vec::new();
-    if config.metadata.engine == MetadataEngine::FoundationDb && !cfg!(feature = "foundationdb") {
+    if config.metadata.involves(MetadataEngine::FoundationDb) && !cfg!(feature = "foundationdb") {
         wrong.push(("metadata.engine", NO_FOUNDATIONDB.into()));
     }
     if let Err(error) = config.metadata.foundationdb().check_prefix() {
@@ -270,22 +271,41 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     wrong.extend(cluster(config));
     wrong.extend(voters(&config.cluster));
     wrong.extend(standby(&config.cluster));
-    wrong.extend(frontend(&config.cluster));
+    wrong.extend(frontend(config));
+    wrong.extend(config.metadata.wrong_move());
+    wrong.extend(on_foundationdb(config));
     wrong.extend(shared_bodies(config));
     wrong
 }
 
 fn cluster(config: &Config) -> Option<InvalidSetting> {
-    let is_needed = config.metadata.engine == MetadataEngine::Raft;
-    match (config.cluster.listen.is_empty(), is_needed) {
-        (true, true) => Some(("metadata.engine", "\"raft\" needs cluster.listen".into())),
-        (false, false) => Some(("cluster.listen", "is allowed only with metadata.engine = \"raft\"".into())),
-        (false, true) if config.cluster.address.is_none() => Some((
+    let metadata = &config.metadata;
+    match config.cluster.listen.is_empty() {
+true if metadata.engine == MetadataEngine::Raft => Some(("metadata.engine", "\"raft\" needs cluster.listen".into())),
+false if metadata.involves(MetadataEngine::Local) => Some(("cluster.listen", "is allowed only with metadata.engine = \"raft\" or \"foundationdb\", and not for a move to \"local\"".into())),
+false if config.cluster.address.is_none() => Some((
             "cluster.listen",
             "needs cluster.address, the address at which other nodes reach this one".into(),
         )),
         _ => None,
     }
+}
+
+/// Checks the section `[cluster]` of a node that uses FoundationDB, or moves there.
+fn on_foundationdb(config: &Config) -> Option<InvalidSetting> {
+    let Config { metadata, cluster, .. } = config;
+    let (setting, problem) = match metadata.move_to {
+        _ if !metadata.involves(MetadataEngine::FoundationDb) => return None,
+        Some(MetadataEngine::Raft) if cluster.voters.is_empty() => {
+            ("metadata.move_to", "\"raft\" needs cluster.voters")
+        }
+        Some(_) if cluster.standby => ("cluster.standby", "must be off during a move"),
+        _ if !cluster.listen.is_empty() && cluster.region.is_some() && cluster.primary_region.is_none() => {
+            ("cluster.region", "needs cluster.primary_region with FoundationDB")
+        }
+        _ => return None,
+    };
+    Some((setting, problem.into()))
 }
 
 /// Checks the list of voters.
@@ -311,11 +331,17 @@ fn standby(cluster: &ClusterSection) -> Option<InvalidSetting> {
 
 /// Checks that a frontend can join automatically at each start, and that no setting requires it to store
 /// data.
-fn frontend(cluster: &ClusterSection) -> Option<InvalidSetting> {
-    let ClusterSection { frontend, voters, address, standby, .. } = cluster;
+fn frontend(config: &Config) -> Option<InvalidSetting> {
+    let ClusterSection { frontend, voters, address, standby, secret_file, .. } = &config.cluster;
+    let needs_voters = config.metadata.engine != MetadataEngine::FoundationDb;
     let problem = match address {
         _ if !frontend => return None,
-        _ if voters.is_empty() => "needs cluster.voters, the nodes whose cluster it joins at each start",
+        _ if needs_voters && voters.is_empty() => {
+            "needs cluster.voters, the nodes whose cluster it joins at each start"
+        }
+        _ if !needs_voters && secret_file.is_none() => {
+            "needs cluster.secret_file, with which it joins at each start"
+        }
         Some(own) if voters.contains(own) => "this node is in cluster.voters, and a frontend cannot vote",
         _ if *standby => "a standby keeps a copy of all metadata, and a frontend stores nothing",
         _ => return None,
@@ -325,14 +351,13 @@ fn frontend(cluster: &ClusterSection) -> Option<InvalidSetting> {
 
 /// Checks that nodes with shared metadata also share the storage for bodies.
 fn shared_bodies(config: &Config) -> Option<InvalidSetting> {
-    let name = match config.metadata.engine {
-        MetadataEngine::Local => return None,
-        MetadataEngine::Raft => "raft",
-        MetadataEngine::FoundationDb => "foundationdb",
+    let (setting, name) = match config.metadata.engine {
+        MetadataEngine::Local => ("metadata.move_to", config.metadata.move_to?.name()),
+        engine => ("metadata.engine", engine.name()),
     };
     let is_own = config.bodies.store == StoreKind::Folder && config.bodies.folder.is_none();
     let text = || format!("{name:?} needs a bucket, or a bodies.folder that all nodes share");
-    is_own.then(|| ("metadata.engine", text()))
+    is_own.then(|| (setting, text()))
 }
 
 /// Checks the log filter. A single word must be a level; a module's name without a level is rejected.

@@ -10,7 +10,7 @@ use sterna_node_admin::doctor::{CheckSettings, Doctor, run_daily};
 use sterna_node_admin::host_records::HostRecords;
 use sterna_node_admin::http::{ApiServices, ApiState, RegionState, auth};
 use sterna_node_cluster::region_merge::RegionMerge;
-use sterna_node_config::{Config, MetadataEngine};
+use sterna_node_config::Config;
 use sterna_node_jmap::JmapContext;
 use sterna_storage_stores::auxiliary::doctor::DoctorStore;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
@@ -47,6 +47,7 @@ pub(super) fn api_state(
         bodies: context.stores.bodies.clone(),
         backups: context.backups.clone(),
         merge,
+        moving: context.stores.moving.clone(),
         budget: context.budget.clone(),
         message_octets: config.smtp.message_octets,
         authenticator: context.authenticator.clone(),
@@ -77,7 +78,7 @@ fn doctor(config: &Config, context: &NodeContext) -> Arc<Doctor> {
     let mut settings = CheckSettings::of(config);
     settings.tls = Some(context.tls.clone());
     let node = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
-    let is_alone = config.metadata.engine == MetadataEngine::Local;
+    let is_alone = config.metadata.is_alone();
     Doctor::new(DoctorStore::new(context.stores.mail_db.clone()), settings, node, is_alone)
 }
 

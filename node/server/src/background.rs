@@ -13,11 +13,14 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
         _ if is_backup => false,
         Duty::Indexing => config.search.index,
         Duty::Push => context.push.is_some(),
-        Duty::Backup => config.backup.location().is_some() && !config.cluster.frontend,
+        Duty::Backup => {
+            config.backup.location().is_some()
+                && (!config.cluster.frontend || config.metadata.involves(MetadataEngine::FoundationDb))
+        }
         _ => true,
     };
     let duties: Vec<_> = Duty::ALL.into_iter().filter(takes_part).collect();
-    if config.metadata.engine == MetadataEngine::Local {
+    if config.metadata.is_alone() {
         return WorkSharing::alone(&duties);
     }
     let node_id = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
@@ -31,4 +34,14 @@ pub(crate) fn former_leases(stores: &Stores) -> Vec<(Duty, Lease)> {
         (Duty::Indexing, stores.mail.former_index_lease()),
         (Duty::Push, stores.mail.former_push_lease()),
     ]
+}
+
+/// Takes part in the move that `metadata.move_to` prepares, if it is set.
+pub(crate) async fn take_part_in_move(context: NodeContext, is_backup: bool) {
+    let Some(moving) = &context.stores.moving else { return };
+    if let Some(cluster) = &context.cluster {
+        cluster.prepare_groups().await;
+    }
+    let node = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
+    Box::pin(moving.run(context.stores.queue.heartbeat_key(), node, !is_backup)).await;
 }

@@ -73,7 +73,11 @@ impl BackupRegion {
         let has_region = cluster.site().region.is_some();
         // `is_backup` depends on whether this node is a voter, which is unknown until the Raft group `config`
         // is readable.
-        if !has_region || !cluster.config_group().wait_readable().await || !cluster.is_backup() {
+        let is_readable = match cluster.config_group() {
+            Some(group) => has_region && group.wait_readable().await,
+            None => true,
+        };
+        if !is_readable || !cluster.is_backup() {
             return Ok(None);
         }
         let directory = Directory::open_from_replica(cluster.config_database(), config.login.directory());
@@ -211,8 +215,8 @@ async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
     let mut persisted = None;
     loop {
         let version = directory.replica_version().await;
-        if version != persisted {
-            cluster.config_group().persist_replica();
+        if let Some(group) = cluster.config_group().filter(|_| version != persisted) {
+            group.persist_replica();
             persisted = version;
         }
         tokio::time::sleep(REPLICA_PERSIST_INTERVAL).await;

@@ -8,6 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use sterna_node_cluster::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
+use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Duty, Shard, Shards};
 use sterna_storage_stores::auxiliary::counters::SharedCounters;
 use sterna_storage_stores::auxiliary::observations::ObservationStore;
@@ -45,7 +46,11 @@ pub(crate) fn spawn(
     tasks: &TaskTracker,
     stop: CancellationToken,
 ) {
-    tasks.spawn(stop.clone().run_until_cancelled_owned(keep_expiring(stores.clone(), kept, shards)));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(keep_expiring(
+        stores.clone(),
+        kept,
+        shards,
+    ))));
     tasks.spawn(async move {
         loop {
             warn_of("deleted accounts", stop.run_until_cancelled(remove_accounts(&stores)).await);
@@ -90,7 +95,7 @@ async fn keep_expiring(stores: Stores, kept: Retentions, shards: Shards) {
 }
 
 /// Returns the jobs that delete expired records. The name of a job determines its shard.
-fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 8] {
+fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 9] {
     let mail = &stores.mail_db;
     let results = async {
         stores.directory_db.delete_expired_results(stores.directory_db.now().await?).await?;
@@ -106,6 +111,7 @@ fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'
         ("cached TLS policies", async { PolicyCache::new(mail.clone()).delete_expired().await }.boxed()),
         ("old reports", async { ReportStore::new(mail.clone()).delete_expired().await }.boxed()),
         ("old observations", async { ObservationStore::new(mail.clone()).delete_expired().await }.boxed()),
+        ("journal", trim_journal(stores).boxed()),
         ("message trace", trim_trace(stores, kept.trace).boxed()),
         (
             "audit log",
@@ -118,6 +124,11 @@ fn warn_of(what: &str, result: Option<Result<()>>) {
     if let Some(Err(error)) = result {
         tracing::warn!(%error, what, "cleanup failed, retrying later");
     }
+}
+
+async fn trim_journal(stores: &Stores) -> Result<()> {
+    let Some(journal) = stores.mail_db.journal().await? else { return Ok(()) };
+    journal.expire().await
 }
 
 async fn trim_trace(stores: &Stores, kept: Retention) -> Result<()> {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
-use sterna_storage_kv::idempotency;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
+use sterna_storage_kv::{idempotency, in_background};
 use sterna_storage_stores::directory::{Account, Domain};
 use sterna_storage_stores::mailstore::SpecialUse;
 use sterna_storage_types::{OperationId, Result, Timestamp};
@@ -44,7 +44,7 @@ pub(super) fn spawn(
                 }
             }
         };
-        stop.run_until_cancelled(work).await;
+        stop.run_until_cancelled(in_background(work)).await;
     });
 }
 

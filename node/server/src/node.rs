@@ -19,7 +19,7 @@ use sterna_node_admin::metrics;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, formation};
-use sterna_node_config::{Config, MetadataEngine, cluster_key, data_folder};
+use sterna_node_config::{Config, cluster_key, data_folder};
 use sterna_node_jmap::PushWorker;
 use sterna_node_jmap::web_push::PushClient;
 use sterna_node_mailbox::search::Indexer;
@@ -94,9 +94,9 @@ impl Node {
         data_folder::make_folder(data)
             .with_context(|| format!("creating the data folder {}", data.display()))?;
         let tls = tls_files::load_or_create(config)?;
-        let cluster = match config.metadata.engine {
-            MetadataEngine::Local | MetadataEngine::FoundationDb => None,
-            MetadataEngine::Raft => {
+        let cluster = match config.cluster.listen.is_empty() {
+            true => None,
+            false => {
                 readiness.set_startup_phase("joining the cluster");
                 tokio::select! {
                     formed = formation::start::ensure_member(config, &readiness) => formed?,
@@ -338,7 +338,7 @@ fn backup_service(
             (key.context("reading the cluster key")?, None)
         }
     };
-    let is_alone = config.metadata.engine == MetadataEngine::Local;
+    let is_alone = config.metadata.is_alone();
     Ok(BackupService::new(config, stores.clone(), cluster_key, node_id, is_alone))
 }
 
@@ -399,6 +399,8 @@ impl Workers {
             );
         }
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
+        let moving = background::take_part_in_move(context.clone(), is_backup);
+        tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
         let kept = cleanup::Retentions { trace: config.trace.retention(), audit: config.audit.retention() };
         cleanup::spawn(stores.clone(), kept, sharing.shards(Duty::Expiry), &tasks, stop.clone());
         let counters = SharedCounters::new(stores.mail_db.clone());
@@ -427,8 +429,7 @@ impl Workers {
         }
         if !is_backup {
             let watching = context.readiness.clone().watch(stores.mail_db.clone());
-            let token = stop.clone();
-            tasks.spawn(async move { token.run_until_cancelled(watching).await });
+            tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
         }
         if let Some(backups) = &context.backups {
             backups::spawn(backups.clone(), sharing.shards(Duty::Backup), &tasks, stop.clone());

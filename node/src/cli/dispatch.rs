@@ -69,6 +69,7 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         Command::Trace(wanted) => commands.trace(wanted).await,
         Command::Backup(command) => commands.backup(command).await,
         Command::Bodies(command) => commands.bodies(command).await,
+        Command::Move(command) => commands.moving(command).await,
         Command::Search(command) => commands.search(command).await,
         Command::Region(RegionCommand::Drill { authority }) => {
             commands.region_drill(&config, authority).await

@@ -57,6 +57,7 @@ async fn serve_requests(backups: &BackupService, shards: &Shards) {
 /// failure, it leaves them to the others for a while.
 async fn run(backups: &BackupService, shards: &Shards) {
     let mut failed: Option<Instant> = None;
+    let mut was_due = false;
     loop {
         let owned = shards.owned();
         match backups.state().await {
@@ -64,8 +65,11 @@ async fn run(backups: &BackupService, shards: &Shards) {
                 publish(&state);
                 let may_retry = failed.is_none_or(|failed| failed.elapsed() >= BACKUP_RETRY_INTERVAL);
                 shards.offer(may_retry && backups.interval().is_some() && backups.is_near_metadata());
-                match backups.interval().filter(|interval| is_interval_over(&state, *interval)) {
-                    Some(interval) if owned.contains(Shard::of_job("backup")) => {
+                let due = backups.interval().filter(|interval| is_interval_over(&state, *interval));
+                // If no voter has begun the backup for a whole check interval, perhaps only frontends have `[backup]`.
+                let stands_in = std::mem::replace(&mut was_due, due.is_some()) && !backups.is_near_metadata();
+                match due {
+                    Some(interval) if stands_in || owned.contains(Shard::of_job("backup")) => {
                         if may_retry {
                             failed = make(backups, interval).await;
                             continue;

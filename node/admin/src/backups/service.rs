@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
+use sterna_storage_kv::in_background;
 use sterna_storage_transfer::backup::{
     AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
     BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
@@ -67,7 +68,8 @@ impl BackupService {
 
     /// Returns whether this node reads the metadata as well as any other: it has a replica, or no node has one.
     pub(super) fn is_near_metadata(&self) -> bool {
-        self.0.node_id.is_none() || self.0.stores.mail_db.local_replica().is_some()
+        let database = &self.0.stores.mail_db;
+        self.0.node_id.is_none() || database.is_external() || database.local_replica().is_some()
     }
 
     async fn target(&self) -> Result<&BackupTarget> {
@@ -100,7 +102,7 @@ impl BackupService {
         let Ok(_running) = running.try_lock() else {
             return Err(Error::Overloaded("a backup is already running on this node".into()));
         };
-        if let Some(node) = node_id.filter(|_| !self.is_near_metadata())
+        if let Some(node) = node_id.filter(|_| min_interval.is_none() && !self.is_near_metadata())
             && let Some(summary) =
                 BackupRequest::submit(&stores.mail_db, node, is_new_target, progress).await?
         {
@@ -122,7 +124,7 @@ impl BackupService {
             let run = BackupRun { source: &source, target, octets_per_second, keep, is_new_target, progress };
             run.run().await.map(Some)
         };
-        let outcome = lease.hold(Box::pin(work)).await;
+        let outcome = lease.hold(Box::pin(in_background(work))).await;
         match &outcome {
             Ok(Some(summary)) => tracing::info!(?summary, "backup complete"),
             Ok(None) => {}

@@ -36,6 +36,13 @@ fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
     if findings.is_empty() {
         findings.push(finding("cluster", State::Ok, "all nodes answer".into()));
     }
+    if cluster.groups.is_empty() {
+        findings.push(match &cluster.warning {
+            Some(warning) => finding("quorum", State::Problem, warning.clone()),
+            None => finding("quorum", State::Ok, "FoundationDB answers".into()),
+        });
+        return findings;
+    }
     let leaderless = cluster.groups.iter().find(|group| !group.voters.is_empty() && group.leader.is_none());
     findings.push(match leaderless {
         Some(group) => finding(

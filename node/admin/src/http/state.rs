@@ -21,6 +21,7 @@ use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_stores::queue::Queue;
+use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_types::{DomainName, Result, Secret};
 
 use crate::backups::BackupService;
@@ -59,6 +60,8 @@ pub struct ApiServices {
     pub backups: Option<BackupService>,
     /// Merges a former primary region; `None` on a single server and in a backup region.
     pub merge: Option<RegionMerge>,
+    /// The move that `metadata.move_to` prepares.
+    pub moving: Option<OnlineMove>,
     /// Memory budget of all sessions. Imported messages count against it too.
     pub budget: Budget,
     /// Largest message that can be imported.

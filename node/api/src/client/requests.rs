@@ -16,9 +16,9 @@ use crate::{
     DmarcSourceView, DnsRecord, DomainChange, DomainScriptsChange, DomainView, DrillView, Empty, GroupChange,
     GroupMemberView, HoldView, IdentityView, ImportLookup, ImportOutcomesView, ImportTargetView, ImportView,
     ImportedAccountView, ImportedView, IndexingView, LastRunView, MailboxIndexView, MailboxView,
-    MembersChange, MembersChanged, MergeView, NewAccountView, NewApiTokenReply, NewApiTokenView,
-    NewAppPasswordReply, NewAppPasswordView, NewDkimView, NewDomainView, NewGroupView, NewHoldView,
-    NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult, QueueQuery, QueueView,
+    MembersChange, MembersChanged, MergeView, MoveRequest, MoveView, NewAccountView, NewApiTokenReply,
+    NewApiTokenView, NewAppPasswordReply, NewAppPasswordView, NewDkimView, NewDomainView, NewGroupView,
+    NewHoldView, NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult, QueueQuery, QueueView,
     RecentLoginView, RecipientsChanged, RegionView, ReportQuery, ResolutionView, RestoreQuery, RestoredView,
     RevokedTokensView, RoleView, ScriptEntryView, ScriptView, SecondFactorView, SettingsChange, SettingsView,
     ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView, TlsResultView, TokenView,
@@ -228,6 +228,9 @@ requests! {
     cancel_held(id: QueueId) -> Empty = DELETE "/region/held/{id}";
     retry_held(id: QueueId) -> Empty = POST "/region/held/{id}/retry";
     merge_region() query(data: &str, dry_run: bool) -> ProgressLine<MergeView> = POST "/region/merge";
+    move_status() -> MoveView = GET "/move";
+    start_move() body(MoveRequest) -> Empty = POST "/move";
+    cancel_move() -> Empty = DELETE "/move";
     cluster() -> ClusterView = GET "/cluster";
     create_join_token() body(NewTokenView) -> TokenView = POST "/cluster/tokens";
     revoke_join_tokens() -> RevokedTokensView = DELETE "/cluster/tokens";

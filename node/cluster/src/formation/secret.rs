@@ -10,6 +10,7 @@ use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
+use sterna_storage_types::Secret;
 use zeroize::Zeroizing;
 
 /// Minimum length of the secret, in octets. An attacker that poses as a node receives the client's proof, and
@@ -72,6 +73,11 @@ impl SecretFile {
 }
 
 impl ClusterSecret {
+    /// Derives the key that encrypts the cluster key in FoundationDB.
+    pub(crate) fn deposit_key(&self) -> Secret<[u8; 32]> {
+        Secret::new(hmac::sign(&self.0, b"deposit").as_ref().try_into().expect("SHA-256 has 32 octets"))
+    }
+
     /// Returns a side's proof for a connection, in base64.
     pub(crate) fn prove(&self, side: Side, connection: &ConnectionId) -> String {
         STANDARD.encode(hmac::sign(&self.0, &message(side, connection)))

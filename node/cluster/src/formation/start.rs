@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
-use sterna_node_config::{Config, body_storage};
+use sterna_node_config::{Config, MetadataEngine, body_storage};
+use sterna_storage_kv::Database;
 use sterna_storage_raft::cluster::NodeAddress;
 
 use super::client::{self, AskError};
@@ -16,6 +17,8 @@ use super::founding::Founding;
 use super::removed_state::{has_left, leave_behind};
 use super::secret::SecretFile;
 use super::server::FormationServer;
+use super::through_database;
+use crate::engines::Engines;
 use crate::files::ClusterFolder;
 use crate::join::admission::NewMember;
 use crate::join::candidate::Candidate;
@@ -35,17 +38,20 @@ const FORMATION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 const FORMATION_GRACE: Duration = Duration::from_millis(500);
 
 /// Waits until this machine is a node of a cluster, and reports in `readiness` what it is waiting for. If
-/// `cluster.voters` is not set, it does not wait, and only checks that the node was not removed.
+/// the node cannot join by itself, it does not wait, and only checks that the node was not removed.
 pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);
+    let is_external = config.metadata.engine == MetadataEngine::FoundationDb;
+    let joins_itself =
+        if is_external { config.cluster.secret_file.is_some() } else { !config.cluster.voters.is_empty() };
     if has_left(&folder)? {
-        if config.cluster.voters.is_empty() {
+        if !joins_itself {
             bail!("this node was removed from the cluster: to join again, use an empty data folder");
         }
         leave_behind(data)?;
     }
-    if config.cluster.voters.is_empty() || folder.credentials()?.is_some() {
+    if !joins_itself || folder.credentials()?.is_some() {
         return Ok(());
     }
     // Fails if the data folder contains a single server's mail.
@@ -58,6 +64,9 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
         secret: SecretFile::load(secret)?,
         waiting: Waiting { readiness, last: None },
     };
+    if is_external {
+        return starting.run_with_database().await;
+    }
     let drain = Drain::new();
     listen(config, FormationServer::new(starting.secret.clone(), None)?, &drain)?;
     let formed = starting.run().await;
@@ -104,6 +113,21 @@ impl Formation<'_> {
             self.waiting.note(reason, &errors);
             tokio::time::sleep(FORMATION_INTERVAL).await;
         }
+    }
+
+    async fn run_with_database(mut self) -> anyhow::Result<()> {
+        let config = self.config;
+        let engine = Engines::directory_without_groups(config).await.context("opening the metadata")?;
+        let database = Database::new(engine);
+        while let Err(error) = through_database::join(config, &database, &self.secret.current()).await {
+            // After the switch to Raft, only the voters can admit a node.
+            if config.metadata.move_to.is_some() && self.join(&config.cluster.voters).await?.is_none() {
+                break;
+            }
+            self.waiting.note(format!("cannot join the cluster: {error:#}"), "");
+            tokio::time::sleep(FORMATION_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Asks all other voters at the same time.

@@ -12,6 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_message::search::TEXT_VERSION;
 use sterna_gateway_net::budget::{Budget, Payer};
+use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Shard, Shards};
 use sterna_storage_stores::mailstore::DueMailbox;
 use sterna_storage_types::{AccountId, Backoff, Result};
@@ -65,8 +66,8 @@ impl Indexer {
     pub fn spawn(self, budget: Budget, shards: Shards, tasks: &TaskTracker, stop: CancellationToken) {
         let (slow, documents) = Default::default();
         let scheduler = Scheduler { indexer: self, budget, shards, slow, documents };
-        tasks.spawn(scheduler.clone().index_until(Lane::Quick, stop.clone()));
-        tasks.spawn(scheduler.index_until(Lane::Slow, stop));
+        tasks.spawn(in_background(scheduler.clone().index_until(Lane::Quick, stop.clone())));
+        tasks.spawn(in_background(scheduler.index_until(Lane::Slow, stop)));
     }
 }
 

@@ -17,6 +17,7 @@ use super::domain::DomainCommand;
 use super::group::GroupCommand;
 use super::import::ImportCommand;
 use super::migrate::MigrateArgs;
+use super::moving::MoveCommand;
 use super::queue::QueueCommand;
 use super::region::RegionCommand;
 use super::report::ReportCommand;
@@ -134,6 +135,9 @@ pub enum Command {
     /// Show or rebuild the index for full-text search
     #[command(subcommand)]
     Search(SearchCommand),
+    /// Move the metadata to or from FoundationDB while the servers run
+    #[command(subcommand)]
+    Move(MoveCommand),
     /// Create, join and manage a cluster of servers
     #[command(subcommand)]
     Cluster(ClusterCommand),

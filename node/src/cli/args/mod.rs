@@ -16,6 +16,7 @@ mod domain;
 mod group;
 mod import;
 mod migrate;
+mod moving;
 mod queue;
 mod region;
 mod report;
@@ -42,6 +43,7 @@ pub use domain::{
 pub use group::{GroupChanges, GroupCommand, MemberArgs};
 pub use import::{HmailserverArgs, ImapServerArgs, ImportArgs, ImportCommand};
 pub use migrate::MigrateArgs;
+pub use moving::MoveCommand;
 pub use queue::{QueueCommand, QueueFilter, QueueSelection, QueueState};
 pub use region::RegionCommand;
 pub use report::{ReportCommand, ReportSelection};

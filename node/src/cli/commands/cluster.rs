@@ -160,7 +160,10 @@ impl ApiCommands {
         self.output.say("")?;
         self.output.table(&field!(status, nodes).items(), NODE_COLUMNS)?;
         self.output.say("")?;
-        self.output.table(&field!(status, groups).items(), GROUP_COLUMNS)?;
+        match &field!(status, groups).items()[..] {
+            [] => self.output.say("The metadata is in FoundationDB.")?,
+            groups => self.output.table(groups, GROUP_COLUMNS)?,
+        }
         match field!(status, warning).or_default() {
             Some(warning) => Ok(self.output.say(format!("\nWarning: {warning}"))?),
             None => Ok(()),

@@ -22,6 +22,7 @@ mod import_public_folders;
 mod import_remarks;
 mod import_rules;
 pub(in crate::cli) mod migrate;
+pub(in crate::cli) mod moving;
 pub(in crate::cli) mod queue;
 pub(in crate::cli) mod recovery;
 pub(in crate::cli) mod region;

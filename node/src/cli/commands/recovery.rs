@@ -4,7 +4,7 @@
 use anyhow::{Context, bail};
 use serde_json::json;
 use sterna_node_cluster::recovery;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_raft::GroupConfig;
 use sterna_storage_raft::membership::quorum_loss::SurvivorState;
 use sterna_storage_transfer::standby::MissingBodies;
@@ -51,7 +51,18 @@ pub(in crate::cli) async fn promote(
     let region =
         config.cluster.region.as_ref().context("cluster.region is not set: this node is in no region")?;
     let missing = "only a standby (cluster.standby) has a copy of all metadata";
-    let remains = shown_remains(config, missing, output).await?;
+    let remains = match config.metadata.engine {
+        MetadataEngine::FoundationDb if !config.cluster.standby => {
+            bail!("only a standby (cluster.standby) is promoted")
+        }
+        MetadataEngine::FoundationDb
+            if is_accepted && config.cluster.primary_region.as_ref() != Some(region) =>
+        {
+            bail!("set cluster.primary_region to \"{region}\" first")
+        }
+        MetadataEngine::FoundationDb => Vec::new(),
+        _ => shown_remains(config, missing, output).await?,
+    };
     let missing = recovery::missing_bodies(config, &remains).await?;
     if let Some(missing) = &missing {
         output.say(missing_text(missing))?;
@@ -106,6 +117,9 @@ async fn shown_remains(
     advice: &str,
     output: &Output,
 ) -> anyhow::Result<Vec<(GroupConfig, SurvivorState)>> {
+    if config.metadata.engine == MetadataEngine::FoundationDb {
+        bail!("a cluster on FoundationDB has no voters to recover: start any node");
+    }
     let remains = recovery::recovery_state(config).await?;
     if let Some((group, _)) = remains.iter().find(|(_, remains)| remains.voters.is_empty()) {
         bail!("this node has no data of the Raft group {}: {advice}", group.name);
@@ -135,6 +149,9 @@ async fn continue_alone(
             "other nodes still run at {}: stop them permanently if they must not continue, then try again",
             others.join(", ")
         );
+    }
+    if config.metadata.engine == MetadataEngine::FoundationDb {
+        return recovery::remove_other_nodes(config).await;
     }
     if let Err(error) = recovery::give_up_others(config).await {
         output.warn(format!(

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_types::Result;
 
 use super::inventory::Inventory;
 use super::metadata_reader::MetadataReader;
 use super::sealing::BlobId;
 use super::target::{BackupTarget, Piece, TableCopy, TableWriter, WrittenBlobs};
-use crate::migrate::{DatabaseRole, backed_up_ranges};
+use crate::migrate::backed_up_ranges;
 
 const END: Bytes = Bytes::from_static(&[subspace::ENGINE]);
 

@@ -66,7 +66,7 @@ impl MetadataReader {
     /// Returns whether all pairs so far were read at the same version.
     pub(super) fn is_exact(&self) -> bool {
         match self {
-            Self::Scan(_) => true,
+            Self::Scan(scan) => scan.as_ref().is_some_and(|scan| scan.is_exact()),
             Self::Pages(pages) => pages.transactions <= 1,
         }
     }

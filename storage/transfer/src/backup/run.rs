@@ -134,9 +134,11 @@ impl BackupRun<'_> {
                 (self.progress)(BackupProgress::Objects(done));
             };
             let gone = copied.add_missing(&metadata.inventory.objects, self.target, &progress).await?;
+            // The next scan reads only what has changed, so it is more likely to keep its version.
+            let may_become_exact = !metadata.is_exact && self.target.last_copy.lock().is_some();
             // An object is lost if it was missing for an earlier snapshot and this snapshot still refers to
             // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
-            if gone.is_subset(&missing) || snapshots == BACKUP_SNAPSHOTS {
+            if gone.is_subset(&missing) && !may_become_exact || snapshots == BACKUP_SNAPSHOTS {
                 for name in &gone {
                     tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
                 }

@@ -4,6 +4,10 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
+use sterna_storage_kv::{Database, Transaction};
+
+/// Size of one transaction in the target, in octets.
+const BATCH_OCTETS: usize = 1_200_000;
 
 /// The writes that make the target equal to the source.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -35,6 +39,38 @@ impl Difference {
                 _ => {}
             }
         }
+    }
+
+    /// Divides the writes among transactions of the target.
+    pub(super) fn into_batches(self, target: &Database) -> Vec<Self> {
+        let most = target.batch_limit(BATCH_OCTETS);
+        let set = self.set.into_iter().map(|(key, value)| (key, Some(value)));
+        let mut batches = Vec::new();
+        let mut batch = Self::default();
+        let mut octets = 0;
+        for (key, value) in set.chain(self.cleared.into_iter().map(|key| (key, None))) {
+            octets += 32 + key.len() + value.as_ref().map_or(0, Bytes::len);
+            batch.push(key, value);
+            if octets >= most {
+                batches.push(std::mem::take(&mut batch));
+                octets = 0;
+            }
+        }
+        batches.extend((!batch.is_empty()).then_some(batch));
+        batches
+    }
+
+    /// Adds the write that gives a key this value.
+    pub(super) fn push(&mut self, key: Bytes, value: Option<Bytes>) {
+        match value {
+            Some(value) => self.set.push((key, value)),
+            None => self.cleared.push(key),
+        }
+    }
+
+    pub(super) fn write(&self, tx: &mut Transaction) {
+        self.set.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
+        self.cleared.iter().for_each(|key| tx.clear(key.clone()));
     }
 
     pub(super) fn is_empty(&self) -> bool {

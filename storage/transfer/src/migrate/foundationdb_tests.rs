@@ -1,9 +1,27 @@
 //! Migration to FoundationDB and back, with unknown commit results.
 
-use sterna_storage_kv::foundationdb::test_cluster::Cluster;
-use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
+use std::sync::Arc;
+
+use sterna_fdb_server::TestDatabase;
+use sterna_storage_kv::{
+    Database, FoundationDbConfig, FoundationDbEngine, KeyRange, MemoryEngine, RangeOptions,
+};
 
 use crate::migrate::{InstallationDatabases, MetadataMigration, MigrationState, ResumePoint, standing};
+
+pub(super) async fn open(database: &TestDatabase) -> Arc<FoundationDbEngine> {
+    let mut config = FoundationDbConfig { prefix: database.prefix.clone(), ..FoundationDbConfig::default() };
+    config.cluster_file = Some(database.cluster_file.clone());
+    config.client_library = database.client_library.clone();
+    FoundationDbEngine::open(config).await.expect("opens")
+}
+
+/// A real cluster runs the same test without faults.
+pub(super) fn set_faults(database: &TestDatabase, faults: &str) {
+    if !TestDatabase::is_real() {
+        database.server().set_faults(faults);
+    }
+}
 
 fn home(database: Database) -> InstallationDatabases {
     InstallationDatabases { mail: database.clone(), config: database }
@@ -31,9 +49,9 @@ async fn mail(home: &InstallationDatabases) -> Vec<(bytes::Bytes, bytes::Bytes)>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_migrates_to_foundationdb_and_back() {
-    let cluster = Cluster::any();
+    let cluster = TestDatabase::any();
     let source = home(Database::new(MemoryEngine::new()));
-    let between = home(cluster.database().await);
+    let between = home(Database::new(open(&cluster).await));
     let last = home(Database::new(MemoryEngine::new()));
     for number in 0..120usize {
         let write = source.mail.run(async |tx| {
@@ -44,11 +62,9 @@ async fn data_migrates_to_foundationdb_and_back() {
         });
         write.await.expect("commits");
     }
-    if Cluster::double("").is_some() {
-        cluster.say("seed=3 unknown-applied=10 unknown-lost=10 conflict=5");
-    }
+    set_faults(&cluster, "seed=3 unknown-applied=10 unknown-lost=10 conflict=5");
     moved(&source, &between).await;
-    cluster.say("");
+    set_faults(&cluster, "");
     assert_eq!(mail(&source).await, mail(&between).await);
     moved(&between, &last).await;
     assert_eq!(mail(&source).await, mail(&last).await);

@@ -4,16 +4,8 @@
 use bytes::Bytes;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_stores::{bodies, directory};
-
-/// A database of an installation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DatabaseRole {
-    /// Contains mailboxes, bodies and the queue.
-    Mail,
-    /// Contains the directory of domains and accounts.
-    Config,
-}
 
 /// Returns the ranges that are not copied.
 fn skipped_ranges() -> Vec<KeyRange> {
@@ -39,13 +31,36 @@ fn skipped_ranges() -> Vec<KeyRange> {
 
 /// Returns all ranges to copy, in key order.
 pub(super) fn copied_ranges() -> Vec<(KeyRange, DatabaseRole)> {
-    let mut gaps = skipped_ranges();
+    all_but(skipped_ranges()).into_iter().flat_map(by_keeper).collect()
+}
+
+/// Returns the ranges of one database that are copied while its nodes run, in key order. The nodes keep their
+/// heartbeats, leases and identities.
+pub(super) fn live_ranges(role: DatabaseRole) -> Vec<KeyRange> {
+    let config = KeyRange::new(vec![subspace::CLUSTER], vec![subspace::DIRECTORY + 1]);
+    match role {
+        DatabaseRole::Mail => all_but(vec![
+            config,
+            KeyRange::prefix(&[subspace::OUTBOX]),
+            KeyRange::prefix(&[subspace::MIGRATION]),
+        ]),
+        DatabaseRole::Config => {
+            let all = all_but(directory::bound_to_engine().collect());
+            all.iter().filter_map(|range| range.intersection(&config)).collect()
+        }
+    }
+}
+
+const _: () = assert!(subspace::CLUSTER + 1 == subspace::DIRECTORY);
+
+/// Returns the ranges between the gaps.
+fn all_but(mut gaps: Vec<KeyRange>) -> Vec<KeyRange> {
     gaps.sort_by(|one, other| one.begin.cmp(&other.begin));
     let end = KeyRange::new(Bytes::from_static(&[subspace::ENGINE]), Bytes::new());
     let mut kept = Vec::new();
     let mut begin = Bytes::from_static(&[0]);
     for gap in gaps.into_iter().chain([end]) {
-        kept.extend(by_keeper(KeyRange::new(begin, gap.begin)));
+        kept.push(KeyRange::new(begin, gap.begin));
         begin = gap.end;
     }
     kept

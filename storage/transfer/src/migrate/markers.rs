@@ -11,6 +11,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyWriter, Transaction};
 use sterna_storage_types::{Error, Result};
@@ -29,6 +30,8 @@ pub enum MigrationState {
     Retired(String),
     /// It must not serve yet: it is the target of an unfinished migration.
     Incomplete,
+    /// It is being moved while it serves. Only nodes that know the destination may serve.
+    Moving,
 }
 
 /// Marker of a retired source.
@@ -68,6 +71,11 @@ impl Record for TargetMarker {
 /// never serves during a migration.
 pub async fn standing(db: &Database) -> Result<MigrationState> {
     db.run(async |tx| {
+        match MoveRecord::read(tx, DatabaseRole::Mail).await?.map(|record| record.phase) {
+            Some(Phase::Copying | Phase::Frozen(_)) => return Ok(MigrationState::Moving),
+            Some(Phase::Filling) => return Ok(MigrationState::Incomplete),
+            _ => {}
+        }
         if let Some(left) = left(tx).await? {
             return Ok(MigrationState::Retired(left.to));
         }
@@ -85,7 +93,15 @@ pub async fn reactivate_source(db: &Database) -> Result<()> {
         if left(tx).await?.is_none() {
             return Err(Error::Invalid("this installation was not retired by a migration".into()));
         }
-        tx.clear(key(SOURCE).finish());
+        if MoveRecord::read(tx, DatabaseRole::Mail)
+            .await?
+            .is_some_and(|record| record.phase != Phase::Arrived)
+        {
+            let text =
+                "this installation was moved while it served: use `sterna move cancel`, or move it back";
+            return Err(Error::Invalid(text.into()));
+        }
+        clear_left(tx);
         Ok(())
     })
     .await
@@ -97,6 +113,10 @@ pub(super) async fn left(tx: &mut Transaction) -> Result<Option<SourceMarker>> {
 
 pub(super) fn set_left(tx: &mut Transaction, left: &SourceMarker) {
     tx.set(key(SOURCE).finish(), left.encode());
+}
+
+pub(super) fn clear_left(tx: &mut Transaction) {
+    tx.clear(key(SOURCE).finish());
 }
 
 pub(super) async fn filling(tx: &mut Transaction) -> Result<Option<TargetMarker>> {

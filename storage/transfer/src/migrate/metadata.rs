@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock_sync};
 use sterna_storage_types::{Error, Result};
 
 use super::checksum::Checksums;
 use super::diff::Difference;
-use super::key_ranges::{DatabaseRole, copied_ranges};
+use super::key_ranges::copied_ranges;
 use super::markers::{self, SourceMarker, TargetMarker};
 use super::objects::{identity, set_placed};
 use super::page::Page;
@@ -178,7 +179,7 @@ impl MetadataMigration {
             wanted.pairs.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
         pass.progress.set += difference.set.len() as u64;
         pass.progress.cleared += difference.cleared.len() as u64;
-        if !difference.is_empty() {
+        for difference in difference.into_batches(target) {
             self.filling.next = end.to_vec();
             self.note(difference, Some(keeper)).await?;
         }
@@ -197,7 +198,7 @@ impl MetadataMigration {
         if is_apart {
             let write_apart = async || {
                 let run = config.run_idempotent(async |tx| {
-                    write(tx, &difference);
+                    difference.write(tx);
                     Ok(())
                 });
                 run.await
@@ -208,7 +209,7 @@ impl MetadataMigration {
             let run = mail.run_idempotent(async |tx| {
                 self.check_current_run(tx).await?;
                 if !is_apart {
-                    write(tx, &difference);
+                    difference.write(tx);
                 }
                 markers::set_filling(tx, &self.filling);
                 Ok(())
@@ -407,13 +408,4 @@ async fn is_empty(home: &InstallationDatabases) -> Result<bool> {
 async fn heartbeats(tx: &mut Transaction) -> Result<BTreeMap<Bytes, Bytes>> {
     let all = KeyRange::prefix(&[subspace::NODE]);
     Ok(tx.range(all, RangeOptions::default()).collect().await?.into_iter().collect())
-}
-
-fn write(tx: &mut Transaction, difference: &Difference) {
-    for (key, value) in &difference.set {
-        tx.set(key.clone(), value.clone());
-    }
-    for key in &difference.cleared {
-        tx.clear(key.clone());
-    }
 }

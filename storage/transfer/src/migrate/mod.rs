@@ -4,6 +4,9 @@
 //! Reading order: `markers` (which installation may serve), `key_ranges` (what to copy and what to skip),
 //! `page` and `diff` (pages of keys and their differences), `checksum`, `retry`, and [`MetadataMigration`]
 //! (the whole process). [`ObjectMigration`] copies the objects that contain the message bodies.
+//!
+//! `live_copy` copies a database that is in use. [`online`] moves a running installation with it, and `mirror`
+//! keeps a copy of the directory for a backup region.
 
 mod checksum;
 mod diff;
@@ -12,20 +15,24 @@ mod foundationdb_tests;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod key_ranges;
+mod live_copy;
 mod markers;
 pub mod metadata;
+mod mirror;
 #[cfg(test)]
 mod object_tests;
 pub(crate) mod objects;
+pub mod online;
 mod page;
 pub(crate) mod retry;
 #[cfg(test)]
 mod tests;
 
 pub use checksum::{Checksums, SubspaceChecksum};
-pub(crate) use key_ranges::{DatabaseRole, backed_up_ranges};
+pub(crate) use key_ranges::backed_up_ranges;
 pub use markers::{MigrationState, reactivate_source, standing};
 pub(crate) use markers::{copied_object, copied_objects, upload_prefix};
 pub use metadata::{InstallationDatabases, MetadataMigration, PassProgress, PassResult, ResumePoint};
+pub use mirror::DirectoryMirror;
 pub use objects::{Identity, ObjectMigration, ObjectProgress, ObjectTotals, identity};
 pub use retry::Side;

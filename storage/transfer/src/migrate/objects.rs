@@ -30,7 +30,7 @@ pub struct Identity(ExpectedOwner);
 
 impl Identity {
     /// Returns the cluster id that a bucket's ownership marker must contain.
-    pub(crate) fn cluster(self) -> [u8; 16] {
+    pub fn cluster(self) -> [u8; 16] {
         self.0.cluster.0
     }
 }

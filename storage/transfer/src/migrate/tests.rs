@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{
@@ -17,7 +18,7 @@ use sterna_storage_kv::{
 };
 use sterna_storage_types::{Error, Result, Timestamp};
 
-use super::key_ranges::{DatabaseRole, copied_ranges};
+use super::key_ranges::copied_ranges;
 use super::retry::MIGRATION_TIMEOUT;
 use super::*;
 

@@ -19,6 +19,7 @@ use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
+use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
 use crate::backup::{CopiedObject, RecordedCopier, state};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
@@ -39,6 +40,8 @@ const BEGUN: [u8; 32] = [0; 32];
 
 /// What a standby copies, and where to.
 pub struct BodyCopyConfig {
+    /// Number of this node.
+    pub node: u64,
     /// The primary region's bucket.
     pub source: Bucket,
     /// The standby's own bucket.
@@ -56,7 +59,8 @@ pub struct BodyCopy {
     queue: Arc<CopyQueue>,
     /// The metadata as read through the primary region. It shows which objects that region has deleted.
     metadata: Database,
-    group: Arc<Group>,
+    group: Option<Arc<Group>>,
+    node: u64,
     copier: RecordedCopier,
     target: Arc<ObjectClient>,
     records: Database,
@@ -85,9 +89,9 @@ pub struct BodyCopyStatus {
 
 impl BodyCopy {
     /// Starts following the local replica of `group`, which holds the metadata of all mail. `metadata` is the
-    /// same data, read through the primary region.
-    pub async fn open(group: Arc<Group>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
-        let BodyCopyConfig { source, target, owner, records, octets_per_second } = config;
+    /// same data, read through the primary region. Without a group, the journal of `metadata` is followed.
+    pub async fn open(group: Option<Arc<Group>>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
+        let BodyCopyConfig { node, source, target, owner, records, octets_per_second } = config;
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
         let is_used = !records.begin().range(state::copies(), one).collect().await?.is_empty();
         let owner = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
@@ -102,9 +106,9 @@ impl BodyCopy {
             "the standby's copy of bodies",
         );
         let queue = Arc::<CopyQueue>::default();
-        group.observe(queue.clone());
+        group.iter().for_each(|group| group.observe(queue.clone()));
         let (is_compared, copied, problem) = Default::default();
-        Ok(Self { queue, metadata, group, copier, target, records, is_compared, copied, problem })
+        Ok(Self { queue, metadata, group, node, copier, target, records, is_compared, copied, problem })
     }
 
     /// Returns how complete the copy is.
@@ -128,6 +132,7 @@ impl BodyCopy {
         }
         futures::join!(
             self.copy_added(),
+            self.follow_journal(),
             self.compare_at_intervals(),
             self.delete_dropped(),
             self.announce()
@@ -145,7 +150,7 @@ impl BodyCopy {
     /// the segment. Announcements continue after a failed copy, because the next copy may succeed.
     async fn announce(&self) {
         loop {
-            let pause = match announce_standby(&self.metadata, self.node()).await {
+            let pause = match announce_standby(&self.metadata, self.node).await {
                 Ok(()) => STANDBY_ANNOUNCE_INTERVAL,
                 Err(error) => {
                     tracing::debug!(%error, "cannot announce this standby, trying again later");
@@ -156,8 +161,14 @@ impl BodyCopy {
         }
     }
 
-    fn node(&self) -> u64 {
-        self.group.config().node.0
+    async fn follow_journal(&self) {
+        let mut position = None;
+        while self.group.is_none() {
+            if let Err(error) = catch_up(&self.metadata, &mut position, &self.queue).await {
+                self.note_problem(&error);
+            }
+            tokio::time::sleep(JOURNAL_INTERVAL).await;
+        }
     }
 
     async fn copy_added(&self) {
@@ -181,7 +192,7 @@ impl BodyCopy {
         let copied = async {
             let is_copied = self.copy_once(name, octets, origin).await?;
             if let (true, Origin::Uploading, ObjectName::Segment(segment)) = (is_copied, origin, name) {
-                confirm_copy(&self.metadata, segment, self.node()).await?;
+                confirm_copy(&self.metadata, segment, self.node).await?;
             }
             Ok(is_copied)
         };
@@ -317,7 +328,8 @@ impl BodyCopy {
 
     /// Returns the node's own replica of the metadata.
     fn replica(&self) -> Result<Database> {
-        let replica = sterna_storage_kv::Engine::local_replica(&*self.group);
+        let Some(group) = &self.group else { return Ok(self.metadata.clone()) };
+        let replica = sterna_storage_kv::Engine::local_replica(&**group);
         replica.map(read_replica).ok_or_else(|| Error::Unavailable("the replica of the metadata".into()))
     }
 

@@ -4,6 +4,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
 use sterna_storage_kv::replica_observer::ReplicaObserver;
@@ -256,23 +257,31 @@ impl Waiting {
     }
 }
 
+impl CopyQueue {
+    /// Notes that a key of the metadata has a new value.
+    pub(super) fn written(&self, key: &[u8], value: Option<&Bytes>) {
+        let Some(value) = value else {
+            return object_dropped_with(key)
+                .into_iter()
+                .for_each(|name| self.waiting.lock().drop_object(name));
+        };
+        // Corrupt records are ignored here, because the full comparison reports them.
+        if let Ok(Some((name, octets))) = object_named_by(key, value) {
+            self.add(Wanted { name, octets, origin: Origin::Committed });
+        } else if let Some(name) = uploading_segment(key, value) {
+            self.add(Wanted { name, octets: None, origin: Origin::Uploading });
+        }
+    }
+}
+
 impl ReplicaObserver for CopyQueue {
     fn applied(&self, batch: &WriteBatch) {
         for write in batch.transactions.iter().flatten() {
             match write {
                 WriteOp::Set(key, value, _) | WriteOp::SetInline(key, value) => {
-                    // Corrupt records are ignored here, because the full comparison reports them.
-                    if let Ok(Some((name, octets))) = object_named_by(key, value) {
-                        self.add(Wanted { name, octets, origin: Origin::Committed });
-                    } else if let Some(name) = uploading_segment(key, value) {
-                        self.add(Wanted { name, octets: None, origin: Origin::Uploading });
-                    }
+                    self.written(key, Some(value))
                 }
-                WriteOp::Clear(key) => {
-                    if let Some(name) = object_dropped_with(key) {
-                        self.waiting.lock().drop_object(name);
-                    }
-                }
+                WriteOp::Clear(key) => self.written(key, None),
                 WriteOp::ClearRange(_) | WriteOp::Add(..) | WriteOp::Max(..) | WriteOp::Min(..) => {}
             }
         }

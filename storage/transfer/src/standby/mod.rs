@@ -12,6 +12,7 @@ mod body_copy;
 mod copy_queue;
 mod former;
 mod hand_overs;
+mod journal_reader;
 mod merge;
 mod missing;
 mod rehearsal;

@@ -100,8 +100,15 @@ impl Region {
         let source = bucket(&self.folder, "south").await;
         let target = bucket(&self.folder, "north").await;
         let records = self.records.clone();
-        let config = BodyCopyConfig { source, target, owner: OWNER, records, octets_per_second: None };
-        Arc::new(BodyCopy::open(self.group.clone(), self.db.clone(), config).await.expect("opens"))
+        let config = BodyCopyConfig {
+            node: self.group.config().node.0,
+            source,
+            target,
+            owner: OWNER,
+            records,
+            octets_per_second: None,
+        };
+        Arc::new(BodyCopy::open(Some(self.group.clone()), self.db.clone(), config).await.expect("opens"))
     }
 
     /// Adds a message of this length, received at this second.

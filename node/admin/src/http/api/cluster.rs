@@ -26,6 +26,11 @@ fn membership(state: &ApiState) -> ApiResult<&Arc<ClusterNode>> {
     state.cluster.as_ref().ok_or_else(|| ApiError::invalid("this server is not part of a cluster"))
 }
 
+fn raft_groups(membership: &ClusterNode) -> ApiResult<Vec<Arc<Group>>> {
+    let groups = Some(membership.groups()).filter(|groups| !groups.is_empty());
+    groups.ok_or_else(|| ApiError::invalid("a cluster on FoundationDB has no voters, learners or leaders"))
+}
+
 pub(in crate::http) async fn create_token(
     state: Context,
     given: ApiJson<NewTokenView>,
@@ -72,6 +77,10 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<ClusterVie
             let listed = nodes.iter().filter(|node| !(node.site.is_frontend && node.removed.is_some()));
             (listed.map(|one| node(membership, one, &silent)).collect(), None)
         }
+        _ if !membership.uses_raft() => (
+            known(membership, &silent),
+            Some("FoundationDB does not answer, showing the last known nodes".into()),
+        ),
         _ => (
             known(membership, &silent),
             Some("no quorum: the config group does not answer, showing the last known nodes".into()),
@@ -146,7 +155,7 @@ pub(in crate::http) async fn add_voter(state: Context, id: ApiPath<u64>) -> ApiR
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     storing_member(membership, node).await?;
-    let groups = membership.groups();
+    let groups = raft_groups(membership)?;
     // Continues even if the client disconnects.
     let adding = tokio::spawn(async move {
         // The copy of `mail` can take hours. Meanwhile no majority may depend on the node.
@@ -168,7 +177,7 @@ pub(in crate::http) async fn add_learner(state: Context, id: ApiPath<u64>) -> Ap
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     storing_member(membership, node).await?;
-    membership.config_group().add_learner(node).await?;
+    raft_groups(membership)?[0].add_learner(node).await?;
     tracing::info!(%node, "node is a learner of the directory now");
     Ok(Json(Empty {}))
 }
@@ -181,7 +190,8 @@ pub(in crate::http) async fn remove(state: Context, id: ApiPath<u64>) -> ApiResu
     if !roster.nodes().await?.iter().any(|known| known.id == node) {
         return Err(ApiError::not_found(format!("node {node}")));
     }
-    let groups = membership.groups();
+    // The groups for a move may not exist yet. Their leaders drop a removed node by themselves.
+    let groups = if membership.uses_raft() { membership.groups() } else { Vec::new() };
     if let Some(group) = groups.iter().find(|group| is_last(group, node)) {
         return Err(ApiError::invalid(format!(
             "node {node} is the last voter of the group {} and cannot be removed",
@@ -208,7 +218,7 @@ pub(in crate::http) async fn transfer_leadership(state: Context, id: ApiPath<u64
     let membership = membership(&state)?;
     let node = NodeId(id.0);
     member(membership, node).await?;
-    for group in membership.groups() {
+    for group in raft_groups(membership)? {
         group.transfer(node).await?;
     }
     tracing::info!(%node, "leadership transferred");

@@ -25,6 +25,7 @@ pub(crate) mod log_page;
 pub(in crate::http) mod mail_export;
 pub(crate) mod mail_import;
 pub(in crate::http) mod mailbox;
+pub(in crate::http) mod moving;
 pub(in crate::http) mod password;
 pub(crate) mod personal_alias;
 pub(in crate::http) mod propagation;

@@ -4,7 +4,7 @@ use axum::extract::FromRef;
 
 use super::route::{Route, Section, delete, get, post};
 use crate::http::access::Access::Server;
-use crate::http::api::{cluster, region, region_merge};
+use crate::http::api::{cluster, moving, region, region_merge};
 use crate::http::mail_access::MailAccess::{Always, Free};
 use crate::http::state::RegionState;
 
@@ -53,6 +53,11 @@ pub(super) fn cluster() -> Section {
         get("/cluster", Server, Free, "Shows nodes and Raft groups", cluster::status)
             .details("Without a quorum, it returns the last known nodes and a `warning`."),
         // A node that joins receives the cluster key, which decrypts all mail.
+        get("/move", Server, Free, "Shows the move of the metadata to another engine", moving::status)
+            .errors("400 without `metadata.move_to`."),
+        post("/move", Server, Free, "Starts the move, or changes whether it is held", moving::start)
+            .errors("400 if a node is not prepared, or the new database is in use."),
+        delete("/move", Server, Free, "Calls the move off", moving::cancel).errors("400 after the switch."),
         post("/cluster/tokens", Server, Always, "Creates a join token", cluster::create_token)
             .errors("413 above 100 tokens."),
         delete("/cluster/tokens", Server, Free, "Revokes all join tokens", cluster::revoke_tokens),

@@ -38,6 +38,8 @@ const WITHOUT_RIGHT: &[&str] = &[
     "DELETE /region/held/{id}",
     "POST /region/held/{id}/retry",
     "DELETE /cluster/tokens",
+    "POST /move",
+    "DELETE /move",
     "DELETE /cluster/nodes/{id}",
     "POST /cluster/nodes/{id}/voter",
     "POST /cluster/nodes/{id}/copy",

@@ -107,6 +107,7 @@ impl Server {
             bodies,
             backups: None,
             merge: None,
+            moving: None,
             directory,
             budget: Budget::new(64 << 20),
             message_octets: 1 << 20,

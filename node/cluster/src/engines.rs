@@ -1,0 +1,94 @@
+//! Opens the engines that the section `[metadata]` names.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use sterna_node_config::{Config, MetadataEngine, MetadataSection};
+use sterna_storage_kv::moving::{DatabaseRole, MovingEngine};
+use sterna_storage_kv::{Engine, LocalConfig, LocalEngine, MemoryEngine};
+use sterna_storage_transfer::migrate::online::OnlineMove;
+use sterna_storage_types::{Error, Result};
+
+use crate::groups::Groups;
+
+/// The databases of an installation.
+pub(crate) struct Engines {
+    pub(crate) mail: Arc<dyn Engine>,
+    pub(crate) config: Arc<dyn Engine>,
+    /// Present if `metadata.move_to` is set.
+    pub(crate) moving: Option<OnlineMove>,
+    /// The connections to FoundationDB, each with its prefix.
+    pub(crate) external: Vec<(String, Arc<dyn Engine>)>,
+}
+
+impl Engines {
+    /// Opens the engines, without waiting for other machines. `groups` must be given if Raft is involved.
+    pub(crate) async fn open(config: &Config, groups: Option<&Groups>) -> Result<Self> {
+        let old = Self::open_one(&config.metadata, &config.server.data, groups).await?;
+        let Some(after) = config.metadata.after_move() else { return Ok(old) };
+        let new = Self::open_one(&after, &config.server.data, groups).await?;
+        let mail = MovingEngine::new(DatabaseRole::Mail, old.mail, new.mail);
+        let config = MovingEngine::new(DatabaseRole::Config, old.config, new.config);
+        let destination = match after.engine {
+            MetadataEngine::FoundationDb => format!("foundationdb under the prefix {:?}", after.prefix),
+            engine => engine.name().to_owned(),
+        };
+        let moving = Some(OnlineMove { mail: mail.clone(), config: config.clone(), destination });
+        Ok(Self { mail, config, moving, external: [old.external, new.external].concat() })
+    }
+
+    /// Opens the directory in FoundationDB for a machine that is not a node yet, and so has no Raft groups.
+    pub(crate) async fn directory_without_groups(config: &Config) -> Result<Arc<dyn Engine>> {
+        if config.metadata.move_to != Some(MetadataEngine::Raft) {
+            return Ok(Self::open(config, None).await?.config);
+        }
+        // The move never arrives in this empty engine, so all calls fail after the switch.
+        Ok(MovingEngine::new(DatabaseRole::Config, connect(&config.metadata).await?, MemoryEngine::new()))
+    }
+
+    /// Opens the engine of `section`, without regard to a move.
+    pub(crate) async fn open_one(
+        section: &MetadataSection,
+        data: &Path,
+        groups: Option<&Groups>,
+    ) -> Result<Self> {
+        let both =
+            |mail: Arc<dyn Engine>| Self { config: mail.clone(), mail, moving: None, external: Vec::new() };
+        Ok(match section.engine {
+            MetadataEngine::Raft => {
+                let groups =
+                    groups.ok_or(Error::Invalid("this machine is not a node of a cluster".into()))?;
+                Self { config: groups.config.clone(), ..both(groups.mail.clone()) }
+            }
+            MetadataEngine::Local => {
+                let usual = LocalConfig::default();
+                let cache_octets = section.cache_octets.unwrap_or(usual.cache_octets);
+                both(
+                    LocalEngine::open(LocalConfig { path: data.join("metadata"), cache_octets, ..usual })
+                        .await?,
+                )
+            }
+            MetadataEngine::FoundationDb => {
+                let engine = connect(section).await?;
+                Self { external: vec![(section.prefix.clone(), engine.clone())], ..both(engine) }
+            }
+        })
+    }
+
+    /// See [`OnlineMove::switch_if_arrived`].
+    pub(crate) async fn switch_if_arrived(&self) {
+        if let Some(moving) = self.moving.as_ref().filter(|moving| !moving.has_moved()) {
+            moving.switch_if_arrived().await;
+        }
+    }
+}
+
+#[cfg(feature = "foundationdb")]
+async fn connect(section: &MetadataSection) -> Result<Arc<dyn Engine>> {
+    Ok(sterna_storage_kv::FoundationDbEngine::connect(section.foundationdb()).await?)
+}
+
+#[cfg(not(feature = "foundationdb"))]
+async fn connect(_: &MetadataSection) -> Result<Arc<dyn Engine>> {
+    Err(Error::Invalid(sterna_node_config::NO_FOUNDATIONDB.into()))
+}

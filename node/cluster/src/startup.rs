@@ -1,0 +1,104 @@
+//! What a starting node waits for and checks before it opens its stores.
+
+use anyhow::bail;
+use sterna_storage_kv::Database;
+use sterna_storage_types::{Error, Timestamp};
+use tokio::time::{Instant, sleep};
+
+use crate::groups::{CONFIG_GROUP, MAIL_GROUP, bootstrap_group};
+use crate::join::bootstrap;
+use crate::node::ClusterNode;
+use crate::node_sync::ROSTER_RETRY_INTERVAL;
+use crate::old_copies::{self, GROUP_RETRY_INTERVAL, WAITING_LOG_INTERVAL};
+use crate::readiness::{ClusterHealth, is_available, no_quorum};
+
+impl ClusterNode {
+    /// Waits until both databases are available. On the first node of a new Raft cluster, it creates the groups
+    /// first. There is no timeout, so the call does not return while a group lacks a quorum.
+    pub async fn wait_for_quorum(&self) -> anyhow::Result<()> {
+        let node = self.identity.node;
+        // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
+        // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may
+        // never reach a quorum.
+        self.caller.introduce(node).await;
+        if self.peers.has_left(node) {
+            return Err(self.restart_required().await);
+        }
+        let has_old_copy = self.old_copy().is_some();
+        if !has_old_copy && bootstrap::bootstrap_secrets(&self.folder)?.is_some() {
+            for group in self.serving_groups() {
+                bootstrap_group(&group, node).await?;
+            }
+        }
+        self.point_groups_at_peers();
+        self.await_answer(CONFIG_GROUP, self.config_database()).await;
+        let roster = self.registrar.roster();
+        bootstrap::bootstrap(roster, &self.folder, self.address()).await?;
+        if let Some(group) = self.config_group() {
+            let kept: Vec<_> = group.status().members.iter().map(|member| member.node).collect();
+            if !has_old_copy && kept.contains(&node) {
+                roster.remove_lost_nodes(&kept, Timestamp::now()).await?;
+            }
+        } else {
+            self.check_cluster().await?;
+        }
+        // Read the current node list, so that this node rejects the nodes that were removed while it was
+        // down.
+        while let Err(error) = self.follower().sync_once().await {
+            tracing::warn!(%error, "cannot read the node list, retrying");
+            sleep(ROSTER_RETRY_INTERVAL).await;
+        }
+        let is_primary = self.is_voter() || self.site.region == self.primary_region;
+        if let Some(region) = self.site.region.as_ref().filter(|_| is_primary && !self.peers.has_left(node)) {
+            roster.set_primary_region(region).await?;
+            self.follower().sync_once().await?;
+        }
+        self.point_groups_at_peers();
+        self.await_answer(MAIL_GROUP, self.mail_database()).await;
+        // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
+        // old copy would count as ready until the first check of `watch_groups`.
+        self.readiness
+            .set_cluster_health(ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() });
+        Ok(())
+    }
+
+    /// Fails if FoundationDB has no cluster under the prefix, or another one.
+    async fn check_cluster(&self) -> anyhow::Result<()> {
+        match self.registrar.roster().cluster().await {
+            Ok(cluster) if cluster.id == self.identity.cluster => Ok(()),
+            Ok(_) | Err(Error::NotFound(_) | Error::Corrupt(_)) => bail!(
+                "FoundationDB does not have the cluster of this node ({}): check metadata.engine and \
+                 metadata.prefix. After a restore or `sterna migrate`, delete the folders `cluster` and `groups`",
+                self.identity
+            ),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Waits until a database can be read, and logs at intervals that it is still waiting.
+    async fn await_answer(&self, name: &str, database: Database) {
+        let mut told = Instant::now();
+        loop {
+            let is_due = told.elapsed() >= WAITING_LOG_INTERVAL;
+            if database.is_external() {
+                let Err(error) = database.begin().read_version().await else { return };
+                self.readiness.set_startup_phase(format!("waiting for FoundationDB: {error}"));
+                tracing::warn!(%error, "waiting for FoundationDB");
+                sleep(ROSTER_RETRY_INTERVAL).await;
+            } else {
+                let group = self.groups().into_iter().find(|group| group.name() == name);
+                let old_copy = group.and_then(|group| old_copies::obstacle(&group));
+                self.readiness.set_startup_phase(old_copy.unwrap_or_else(|| no_quorum(name)));
+                if is_available(&database).await {
+                    return;
+                }
+                if is_due {
+                    told = Instant::now();
+                    tracing::warn!(group = name, "no quorum for the Raft group, waiting");
+                }
+            }
+            self.engines.switch_if_arrived().await;
+            sleep(GROUP_RETRY_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! `sterna move`
+
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use sterna_node_api::client::requests;
+use sterna_node_api::{MoveRequest, MoveView};
+
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::MoveCommand;
+use crate::cli::progress_bar::Bar;
+
+const STATUS_INTERVAL: Duration = Duration::from_millis(500);
+
+impl ApiCommands {
+    pub(in crate::cli) async fn moving(&self, command: MoveCommand) -> anyhow::Result<()> {
+        match command {
+            MoveCommand::Cancel => {
+                self.client.send(&requests::cancel_move()).await?;
+                return Ok(self.output.say("The move is called off. You can remove metadata.move_to.")?);
+            }
+            MoveCommand::Start { hold, no_wait } => {
+                self.client.send(&requests::start_move(&MoveRequest { hold })).await?;
+                if !no_wait {
+                    let mut bar = Bar::new();
+                    let followed = self.follow_move(&mut bar).await;
+                    bar.finish()?;
+                    followed?;
+                }
+            }
+            MoveCommand::Status => {}
+        }
+        let status = self.client.send(&requests::move_status()).await?;
+        if self.output.json {
+            return Ok(self.output.value(&status)?);
+        }
+        Ok(self.output.say(sentence(&status.parse()?))?)
+    }
+
+    async fn follow_move(&self, bar: &mut Bar) -> anyhow::Result<()> {
+        loop {
+            let status = self.client.send(&requests::move_status()).await;
+            let status = status.context("the move continues: see `sterna move status`")?.parse()?;
+            match status.stage.as_str() {
+                "held" | "moved" => return Ok(()),
+                "prepared" => bail!("the move was called off"),
+                _ => bar.draw("move", None, &sentence(&status))?,
+            }
+            tokio::time::sleep(STATUS_INTERVAL).await;
+        }
+    }
+}
+
+fn sentence(MoveView { to, stage, keys, problem }: &MoveView) -> String {
+    match (stage.as_str(), problem) {
+        ("prepared", Some(problem)) => format!("The move to {to} cannot start: {problem}."),
+        ("prepared", None) => format!("All nodes are prepared for the move to {to}."),
+        ("moved", _) => {
+            format!("The metadata is in {to}. Set metadata.engine to it, and remove metadata.move_to.")
+        }
+        (_, Some(problem)) => format!("The move is interrupted, and will be retried: {problem}."),
+        ("held", None) => {
+            format!("{keys} keys are copied, and kept up to date. `sterna move start` switches.")
+        }
+        ("switching", None) => format!("{keys} keys are copied. Catching up with the changes."),
+        _ => format!("{keys} keys are copied so far."),
+    }
+}
