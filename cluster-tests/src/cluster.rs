@@ -4,10 +4,12 @@ use std::net::Ipv4Addr;
 use std::process::Command;
 
 use serde_json::Value;
+use sterna_fdb_server::TestDatabase;
 use tempfile::TempDir;
 
 use crate::host::{TIMEOUT, free_port, wait_for, wait_within};
 use crate::network_faults::Network;
+use crate::on_foundationdb::SharedDatabase;
 use crate::programs;
 use crate::server::{DOMAIN, Options, TestServer};
 
@@ -19,6 +21,7 @@ pub struct TestCluster {
     /// The node number of each node: 1, 2 and 3, until a node is replaced.
     pub numbers: [u64; 3],
     shared: Option<TempDir>,
+    _database: Option<SharedDatabase>,
 }
 
 impl TestCluster {
@@ -28,6 +31,21 @@ impl TestCluster {
         let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
         let trio = Self::start_with(accounts, &Options { settings, ..Options::default() });
         Self { shared: Some(bodies), ..trio }
+    }
+
+    /// Starts three nodes on FoundationDB.
+    pub fn on_foundationdb(accounts: &[&str], options: &Options) -> Self {
+        let shared = SharedDatabase::new(TestDatabase::any());
+        let nodes = shared.start(accounts, options);
+        let mut cluster = Self { nodes, numbers: [0; 3], shared: None, _database: Some(shared) };
+        cluster.numbers = [0, 1, 2].map(|node| cluster.status(node)["node"].as_u64().expect("a number"));
+        cluster
+    }
+
+    /// Starts a cluster on each engine in turn.
+    pub fn on_each_engine(accounts: &[&str]) -> impl Iterator<Item = Self> {
+        let on_foundationdb = || Self::on_foundationdb(accounts, &Options::default());
+        std::iter::once_with(|| Self::start(accounts)).chain(std::iter::once_with(on_foundationdb))
     }
 
     /// Starts a cluster with the same options for all nodes. The options must set the location of bodies.
@@ -56,7 +74,7 @@ impl TestCluster {
         let voters = ports.map(|port| format!("\"127.0.0.1:{port}\"")).join(", ");
         let voters = format!("voters = [{voters}]");
         let nodes = ports.map(|port| self_joining_node(folder.path(), port, &voters));
-        Self { nodes, numbers: [1, 2, 3], shared: Some(folder) }
+        Self { nodes, numbers: [1, 2, 3], _database: None, shared: Some(folder) }
     }
 
     /// Prepares a frontend for a cluster that [`Self::of_voters`] has prepared. Does not start it.
@@ -85,7 +103,7 @@ impl TestCluster {
         }
         first.cli(&["domain", "add", DOMAIN]);
         accounts.iter().for_each(|account| first.add_account(account));
-        Self { nodes, numbers: [1, 2, 3], shared: None }
+        Self { nodes, numbers: [1, 2, 3], _database: None, shared: None }
     }
 
     /// Replaces a node that has lost its disk: removes the node from the cluster, deletes its folder, and

@@ -30,6 +30,7 @@ pub mod mail_host;
 pub mod many_connections;
 pub mod needs;
 pub mod network_faults;
+pub mod on_foundationdb;
 pub mod openldap;
 pub mod pebble;
 pub mod policy_host;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
+use sterna_fdb_server::TestDatabase;
 use tempfile::TempDir;
 
 use crate::certificates::{self, Certificates};
@@ -317,6 +318,44 @@ impl TestServer {
         self.data.clone()
     }
 
+    /// Replaces a text in the configuration, for the next start.
+    #[track_caller]
+    pub fn reconfigure(&self, from: &str, to: &str) {
+        let text = fs::read_to_string(self.configuration()).expect("a configuration");
+        assert!(text.contains(from), "{from} is not in {text}");
+        fs::write(self.configuration(), text.replacen(from, to, 1)).expect("a writable folder");
+    }
+
+    /// Stops the server, which must exit with 0.
+    pub fn stop(&mut self) {
+        self.terminate();
+        assert_eq!(self.wait().code(), Some(0), "the server did not exit cleanly");
+    }
+
+    /// Stops the server, replaces a text in its configuration, and starts it again.
+    #[track_caller]
+    pub fn restart_with(&mut self, from: &str, to: &str) {
+        self.stop();
+        self.reconfigure(from, to);
+        self.run();
+    }
+
+    /// Returns the additional sections. With `FDB_CLUSTER_FILE`, a server uses that cluster, unless the test has
+    /// chosen its engine or its data folder.
+    fn with_engine(&self, options: &Options) -> String {
+        let mut text = options.settings.clone();
+        if !TestDatabase::is_real() || text.contains("[metadata]") || options.data.is_some() {
+            return text;
+        }
+        let folder = format!("[bodies]\nfolder = {:?}\n", self.data.join("bodies"));
+        match text.split_once("[bodies]\n").and_then(|(_, rest)| rest.split("\n[").next()) {
+            Some(section) if section.contains("folder =") || section.contains("store =") => {}
+            Some(_) => text = text.replace("[bodies]\n", &folder),
+            None => text += &folder,
+        }
+        text + "[metadata]\nengine = \"foundationdb\"\n" + &TestDatabase::any().settings()
+    }
+
     fn log_path(&self) -> PathBuf {
         self.folder.path().join("log")
     }
@@ -364,7 +403,7 @@ impl TestServer {
         let name_server = options.name_server.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, 9).into());
         text += &format!("[dns]\nservers = [\"{name_server}\"]\n");
         text += &format!("[outbound]\nport = {}\nloopback = true\n", options.outbound_port.unwrap_or(25));
-        text += &options.settings;
+        text += &self.with_engine(options);
         fs::write(self.configuration(), text).expect("a writable folder");
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod clients;
 mod cluster;
 pub(crate) mod disk;
 mod durability;
+mod foundationdb;
 mod imap;
 mod import;
 mod login;

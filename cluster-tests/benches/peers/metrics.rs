@@ -33,7 +33,7 @@ const fn figure(key: &'static str, title: &'static str, unit: &'static str, goal
 const RATE: &str = "messages/s";
 
 /// All figures, in the order of the report.
-pub(crate) const FIGURES: [Figure; 117] = [
+pub(crate) const FIGURES: [Figure; 122] = [
     figure("disk-1", "disk: 4 kB write and fdatasync, 1 thread", "writes/s", Goal::Stated),
     figure("disk-16", "the same, 16 threads", "writes/s", Goal::Stated),
     figure("disk-64", "the same, 64 threads", "writes/s", Goal::Stated),
@@ -162,6 +162,11 @@ pub(crate) const FIGURES: [Figure; 117] = [
     figure("trips-first", "the same, first SELECT", "trips", Goal::AtMost(8.0)),
     figure("trips-list", "the same, LIST with STATUS", "trips", Goal::AtMost(6.0)),
     figure("trips-fetch", "the same, FETCH of 50 bodies", "trips", Goal::AtMost(8.0)),
+    figure("raft-smtp", "mixed mail to three nodes on Raft", RATE, Goal::Stated),
+    figure("raft-smtp-cpu", "CPU of these nodes per message", "ms", Goal::Stated),
+    figure("fdb-smtp", "mixed mail to three nodes on FoundationDB", RATE, Goal::Stated),
+    figure("fdb-smtp-cpu", "CPU of these nodes per message", "ms", Goal::Stated),
+    figure("fdb-server-cpu", "CPU of FoundationDB's processes per message", "ms", Goal::Stated),
     figure("five-smtp", "mixed mail to five nodes, until accepted", RATE, Goal::Stated),
     figure("five-smtp-cpu", "CPU per message meanwhile, node by node", "ms", Goal::Stated),
     figure("five-index", "indexing on five nodes", RATE, Goal::Stated),

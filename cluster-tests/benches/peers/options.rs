@@ -12,7 +12,8 @@ pub(crate) const USAGE: &str = "\
 cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --rows A,B      groups of figures to measure: disk smtp checks outgoing append fetch store search idle memory
                   cluster config written rss
-                  attack crowd queue folder million directory growth growth-mail growth-rebuild (default: all before attack)
+                  attack crowd queue folder million directory growth growth-mail growth-rebuild growth-engines
+                  (default: all before attack)
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating indexing
                   (default: the first three)
@@ -93,8 +94,18 @@ const QUICK: Sizes = Sizes {
 };
 
 /// Groups that run only if `--rows` names them, because they take long.
-const ON_REQUEST: [&str; 9] =
-    ["attack", "crowd", "queue", "folder", "million", "directory", "growth", "growth-mail", "growth-rebuild"];
+const ON_REQUEST: [&str; 10] = [
+    "attack",
+    "crowd",
+    "queue",
+    "folder",
+    "million",
+    "directory",
+    "growth",
+    "growth-mail",
+    "growth-rebuild",
+    "growth-engines",
+];
 
 impl Options {
     /// Parses the program's arguments.

@@ -240,3 +240,17 @@ fn node_with_other_secret_stays_outside() {
     cluster.nodes[2].run();
     assert_eq!(clusters(&cluster).len(), 1);
 }
+
+#[test]
+fn frontend_makes_backups_if_no_voter_does() {
+    let mut cluster = TestCluster::of_voters();
+    cluster.nodes.iter_mut().for_each(TestServer::launch);
+    let mut frontend = cluster.frontend();
+    let folder = cluster.shared_folder().join("backups");
+    frontend
+        .reconfigure("[cluster]", &format!("[backup]\nstore = \"folder\"\nfolder = {folder:?}\n[cluster]"));
+    frontend.run();
+    wait_within(3 * TIMEOUT, "a scheduled backup", || {
+        frontend.log().contains("backup complete").then_some(())
+    });
+}

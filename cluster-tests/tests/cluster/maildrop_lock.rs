@@ -25,16 +25,17 @@ fn assert_locked(nodes: &[TestServer]) {
 
 #[test]
 fn maildrop_lock_holds_on_all_nodes() {
-    let mut cluster = TestCluster::start(&["ann"]);
-    for node in &cluster.nodes {
-        let mut session = log_in(node).expect("the lock is released before QUIT is answered");
+    for mut cluster in TestCluster::on_each_engine(&["ann"]) {
+        for node in &cluster.nodes {
+            let mut session = log_in(node).expect("the lock is released before QUIT is answered");
+            assert_locked(&cluster.nodes);
+            session.ask("QUIT", "+OK");
+        }
+        drop(log_in(&cluster.nodes[0]).expect("free"));
+        let _session = wait_for("the disconnected session to end", || log_in(&cluster.nodes[2]).ok());
         assert_locked(&cluster.nodes);
-        session.ask("QUIT", "+OK");
+        cluster.nodes[2].kill();
+        let _session = wait_for("the killed node's lock to expire", || log_in(&cluster.nodes[1]).ok());
+        assert_locked(&cluster.nodes[..2]);
     }
-    drop(log_in(&cluster.nodes[0]).expect("free"));
-    let _session = wait_for("the disconnected session to end", || log_in(&cluster.nodes[2]).ok());
-    assert_locked(&cluster.nodes);
-    cluster.nodes[2].kill();
-    let _session = wait_for("the killed node's lock to expire", || log_in(&cluster.nodes[1]).ok());
-    assert_locked(&cluster.nodes[..2]);
 }

@@ -2,7 +2,7 @@
 
 mod failover;
 mod formation;
-mod foundationdb;
+
 mod growth;
 mod maildrop_lock;
 mod membership;

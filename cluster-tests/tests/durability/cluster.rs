@@ -1,6 +1,6 @@
 //! Three nodes under SMTP and IMAP load with all kinds of faults, followed by an audit of every message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,13 @@ use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::network_faults::Network;
 use sterna_cluster_tests::s3::S3Server;
-use sterna_cluster_tests::server::Options;
+use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use sterna_cluster_tests::{needs, programs, require, skips};
 
 use super::audit::{self, Counts};
 use super::editor;
+use super::editor::Edits;
 use super::faults::{self, Fault, FaultInjector};
 use super::message::ACCOUNTS;
 use super::shared::SharedState;
@@ -33,6 +34,8 @@ const PACE_MS: u64 = 1000;
 const STEPS: RangeInclusive<u64> = 100..=700;
 /// The default of `STERNA_ZERO_LOSS_SEED`.
 const SEED: u64 = 5321;
+/// Timeout of `bodies verify`, which has many bodies to check after a long run.
+const VERIFIED_WITHIN: Duration = Duration::from_secs(600);
 
 #[test]
 fn cluster_faults_lose_no_acknowledged_mail() {
@@ -63,24 +66,36 @@ fn cluster_faults_lose_no_acknowledged_mail() {
     let (struck, editors) = CROWD
         .around(&world, || strike_again_and_again(&mut injector, &world, seconds.map(Duration::from_secs)));
     let nodes = &injector.trio.nodes;
-    mail::wait_for_empty_queue(&nodes[0]);
-    let found = audit::mailboxes(&world, 0);
-    for at in 1..nodes.len() {
-        assert_eq!(audit::mailboxes(&world, at), found, "nodes 0 and {at} do not agree");
-    }
-    let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), &editors);
-    wait_for("`bodies verify` to succeed", || {
-        // There is no need for `--read`, because each node has just read every message.
-        let verified = programs::run(&mut nodes[1].command(&["bodies", "verify"]));
-        verified.status.success().then_some(())
-    });
-    audit::quotas(2, &nodes[2], &world, &found);
+    let counts = audit_nodes(nodes, &world, &far, &editors);
     report(&world, &struck, &counts);
     say(&editor::report(editors.values()));
 }
 
+/// Checks that all nodes show each acknowledged message once.
+pub(super) fn audit_nodes(
+    nodes: &[TestServer; 3],
+    world: &SharedState,
+    far: &Far,
+    editors: &HashMap<usize, Edits>,
+) -> Counts {
+    mail::wait_for_empty_queue(&nodes[0]);
+    let found = audit::mailboxes(world, 0);
+    for at in 1..nodes.len() {
+        assert_eq!(audit::mailboxes(world, at), found, "nodes 0 and {at} do not agree");
+    }
+    let counts = audit::attempts(&world.ledger, &found, &audit::far(&far.sink), editors);
+    wait_for("`bodies verify` to succeed", || {
+        // There is no need for `--read`, because each node has just read every message.
+        let verified =
+            programs::run_within(&mut nodes[1].command(&["bodies", "verify"]), b"", VERIFIED_WITHIN);
+        verified.status.success().then_some(())
+    });
+    audit::quotas(2, &nodes[2], world, &found);
+    counts
+}
+
 /// Returns the options of nodes that keep their bodies in a bucket and have no long waits.
-fn options(far: &Far, s3: &S3Server) -> Options {
+pub(super) fn options(far: &Far, s3: &S3Server) -> Options {
     let of_bucket = server::options(s3, "");
     let far = far.options();
     // Both sets of options have a section `[bodies]`. Merge the two, because a configuration must not contain
@@ -95,7 +110,7 @@ fn options(far: &Far, s3: &S3Server) -> Options {
 }
 
 /// For each kind of fault: how often it was injected, and the longest time until all nodes were ready again.
-type Struck = BTreeMap<&'static str, (usize, Duration)>;
+pub(super) type Struck = BTreeMap<&'static str, (usize, Duration)>;
 
 /// Injects faults for the given duration. Without a duration, injects each kind once.
 fn strike_again_and_again(
@@ -135,7 +150,7 @@ fn kinds() -> Vec<Fault> {
     names.split(',').map(kind).collect()
 }
 
-fn report(world: &SharedState, struck: &Struck, counts: &Counts) {
+pub(super) fn report(world: &SharedState, struck: &Struck, counts: &Counts) {
     let (waits, refusals) = world.waits_and_refusals();
     for (fault, wait) in &waits {
         let (count, longest) = struck.get(fault).copied().unwrap_or_default();

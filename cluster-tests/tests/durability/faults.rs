@@ -275,7 +275,7 @@ fn days(random: &mut StdRng) -> i64 {
     random.random_range(2 * 86_400..8 * 86_400)
 }
 
-fn lasts(moment: Duration) {
+pub(super) fn lasts(moment: Duration) {
     #[expect(clippy::disallowed_methods, reason = "the sleep is the duration of the fault")]
     thread::sleep(moment);
 }

@@ -6,6 +6,7 @@
 //! `kills` (one server), `cluster` (three nodes, with the faults in `faults`), `old_copies` (old copies of
 //! data folders) and `upgrade` (from earlier releases). `old_copies` and `upgrade` share the cluster set-up
 //! in `trio`. `restart`, `clocks` and `released` (data folders of released versions) stand alone.
+//! `foundationdb` has the faults of that engine, and `moving` moves a cluster there.
 
 mod appender;
 mod audit;
@@ -13,12 +14,14 @@ mod clocks;
 mod cluster;
 mod editor;
 mod faults;
+mod foundationdb;
 mod idler;
 mod imap;
 mod kills;
 mod ledger;
 mod message;
 mod model;
+mod moving;
 mod old_copies;
 mod released;
 mod restart;

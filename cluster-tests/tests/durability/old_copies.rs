@@ -8,7 +8,7 @@ use sterna_cluster_tests::server::TestServer;
 use sterna_cluster_tests::{binary, needs, require};
 
 use super::shared::SharedState;
-use super::trio::{STEPS, keeps_all_mail, stop};
+use super::trio::{STEPS, keeps_all_mail};
 
 /// The log line of a node that has found its data folder to be an old copy.
 const OLD_COPY: &str = "old copy of this node's data";
@@ -18,7 +18,7 @@ fn old_copy_beside_stale_voter_loses_no_mail() {
     require!(needs::program("smtp-sink"));
     keeps_all_mail(binary::sterna(), |trio, world| {
         world.fault_started("a copy");
-        stop(&mut trio.nodes[2]);
+        trio.nodes[2].stop();
         let copy = DataCopy::of(&trio.nodes[2]);
         trio.nodes[2].run();
         world.recovered();
@@ -51,7 +51,7 @@ fn going_back_to_copies_one_by_one_loses_no_mail() {
         let copies = [0, 1, 2].map(|place| {
             world.fault_started("an upgrade");
             let node = &mut trio.nodes[place];
-            stop(node);
+            node.stop();
             let copy = DataCopy::of(node);
             node.install(&new);
             node.run();
@@ -61,7 +61,7 @@ fn going_back_to_copies_one_by_one_loses_no_mail() {
         for (node, copy) in trio.nodes.iter_mut().zip(&copies) {
             world.after_steps(STEPS);
             world.fault_started("an old copy");
-            stop(node);
+            node.stop();
             copy.put_back(node);
             node.install(old);
             node.run();
@@ -77,9 +77,9 @@ fn going_back_to_copies_one_by_one_loses_no_mail() {
 fn put_back_beside_stale_voter(trio: &mut TestCluster, world: &SharedState, copy: &DataCopy) {
     world.after_steps(STEPS);
     world.fault_started("an old copy");
-    stop(&mut trio.nodes[1]);
+    trio.nodes[1].stop();
     world.after_steps(STEPS);
-    stop(&mut trio.nodes[2]);
+    trio.nodes[2].stop();
     copy.put_back(&trio.nodes[2]);
     trio.nodes[0].kill();
     trio.nodes[1].launch();

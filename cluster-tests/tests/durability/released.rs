@@ -10,15 +10,19 @@ use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 use sterna_cluster_tests::{needs, require};
+use sterna_fdb_server::TestDatabase;
+use tempfile::TempDir;
+
+use crate::support::moving;
 
 fn samples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
 }
 
-/// Returns one folder for each released version for which the repository keeps data.
-fn versions() -> Vec<PathBuf> {
+/// Returns one folder for each released version for which the repository keeps data of this engine.
+fn versions(engine: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(samples()).expect("the samples").flatten().map(|entry| entry.path());
-    let versions: Vec<_> = entries.filter(|path| path.is_dir()).collect();
+    let versions: Vec<_> = entries.filter(|path| path.join(format!("{engine}.json")).exists()).collect();
     assert!(!versions.is_empty(), "no samples below {}", samples().display());
     versions
 }
@@ -30,17 +34,22 @@ fn state(server: &TestServer) -> Value {
     serde_json::from_str(&found.succeeded().stdout).expect("JSON")
 }
 
-fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String) {
+/// Prepares a server on a sample. Also returns its folder, and what clients must see.
+fn unpack(version: &Path, engine: &str, settings: impl Fn(&Path) -> String) -> (TempDir, TestServer, Value) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let packed = fs::read(version.join(format!("{engine}.tar.zst"))).expect("a sample");
     let archive = zstd::decode_all(packed.as_slice()).expect("zstd");
     run_with(Command::new("tar").arg("-x").arg("-C").arg(folder.path()), &archive).succeeded();
     let settings = settings(folder.path()) + "[login]\ntrusted_networks = [\"127.0.0.1\"]\n";
     let data = Some(folder.path().join("data"));
-    let mut server = TestServer::prepare(&Options { data, settings, ..Options::default() });
+    let server = TestServer::prepare(&Options { data, settings, ..Options::default() });
 
     let expected = fs::read_to_string(version.join(format!("{engine}.json"))).expect("the expected state");
-    let expected: Value = serde_json::from_str(&expected).expect("JSON");
+    (folder, server, serde_json::from_str(&expected).expect("JSON"))
+}
+
+fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String) {
+    let (_folder, mut server, expected) = unpack(version, engine, settings);
     // The second start opens the data that the current version wrote during the first start.
     for _ in 0..2 {
         server.run();
@@ -58,7 +67,7 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
 #[test]
 fn released_single_server_opens_unchanged() {
     require!(needs::program("python3"));
-    for version in versions() {
+    for version in versions("local") {
         assert_opens(&version, "local", |_| String::new());
     }
 }
@@ -66,7 +75,7 @@ fn released_single_server_opens_unchanged() {
 #[test]
 fn released_cluster_node_opens_unchanged() {
     require!(needs::program("python3"));
-    for version in versions() {
+    for version in versions("raft") {
         assert_opens(&version, "raft", |folder| {
             let port = free_port();
             let bodies = folder.join("bodies");
@@ -76,4 +85,58 @@ fn released_cluster_node_opens_unchanged() {
             )
         });
     }
+}
+
+/// Returns the settings of a single server that uses FoundationDB, or moves there.
+fn with_database(folder: &Path, engines: &str, database: &TestDatabase) -> String {
+    format!(
+        "[metadata]\n{engines}{}[bodies]\nfolder = {:?}\n",
+        database.settings(),
+        folder.join("data/bodies")
+    )
+}
+
+#[test]
+fn released_foundationdb_opens_unchanged() {
+    require!(needs::program("python3"));
+    for version in versions("foundationdb") {
+        let database = TestDatabase::double();
+        assert_opens(&version, "foundationdb", |folder| {
+            let pairs = fs::read(folder.join("pairs.json")).expect("the database");
+            database.server().load(serde_json::from_slice(&pairs).expect("JSON"));
+            with_database(folder, &moving::engine("foundationdb"), &database)
+        });
+    }
+}
+
+/// With `STERNA_WRITE_SAMPLE`, this test also writes the sample of FoundationDB to that folder.
+#[test]
+fn single_server_moves_to_foundationdb_and_back() {
+    require!(needs::program("python3"));
+    let database = TestDatabase::any();
+    let there = moving::engines("local", "foundationdb");
+    let back = moving::engines("foundationdb", "local");
+    let (folder, mut server, expected) =
+        unpack(&samples().join("943daa4"), "local", |folder| with_database(folder, &there, &database));
+    server.run();
+    moving::run(&server);
+    assert_eq!(state(&server), expected);
+    server.stop();
+    if let Some(sample) = std::env::var_os("STERNA_WRITE_SAMPLE").map(PathBuf::from) {
+        let pairs = serde_json::to_vec(&database.server().pairs()).expect("JSON");
+        fs::write(folder.path().join("pairs.json"), pairs).expect("written");
+        fs::write(sample.join("foundationdb.json"), format!("{expected}\n")).expect("written");
+        let mut tar = Command::new("tar");
+        tar.args(["--zstd", "-cf"]).arg(sample.join("foundationdb.tar.zst")).current_dir(folder.path());
+        run(tar.args(["pairs.json", "data/bodies", "data/cluster.key"])).succeeded();
+    }
+    server.reconfigure(&there, &moving::engine("local"));
+    let refusal = run(&mut server.command(&["serve"])).failed().all();
+    assert!(refusal.contains("has moved to foundationdb"), "{refusal}");
+    server.reconfigure(&moving::engine("local"), &back);
+    server.run();
+    moving::run(&server);
+    server.restart_with(&back, &moving::engine("local"));
+    assert_eq!(state(&server), expected);
+    server.cli(&["bodies", "verify", "--read"]);
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs;
-use sterna_cluster_tests::server::{Options, TestServer};
+use sterna_cluster_tests::server::Options;
 use sterna_cluster_tests::test_env::print_uncaptured;
 
 use super::audit;
@@ -16,7 +16,7 @@ use super::shared::SharedState;
 use super::workload::{Crowd, Far};
 use crate::support::mail;
 
-const CROWD: Crowd = Crowd { mx_senders: 8, submitters: 3, appenders: 4, idlers: 3 };
+pub(super) const CROWD: Crowd = Crowd { mx_senders: 8, submitters: 3, appenders: 4, idlers: 3 };
 /// Number of lines that all clients together send and receive between two events.
 pub(super) const STEPS: u64 = 800;
 /// Pause of each client between two messages or edits. Without the pause there would be so many messages that
@@ -62,17 +62,11 @@ pub(super) fn restart(trio: &mut TestCluster, place: usize, binary: &Path, world
     world.fault_started("a restart");
     let begin = Instant::now();
     let node = &mut trio.nodes[place];
-    stop(node);
+    node.stop();
     node.install(binary);
     node.run();
     world.recovered();
     say(&format!("node {} runs {} after {} ms", place + 1, binary.display(), begin.elapsed().as_millis()));
-}
-
-/// Shuts a node down gracefully.
-pub(super) fn stop(node: &mut TestServer) {
-    node.terminate();
-    assert!(node.wait().success(), "{}", node.log());
 }
 
 fn say(text: &str) {

@@ -13,7 +13,7 @@ use sterna_cluster_tests::{binary, needs, require};
 use sterna_storage_kv::DataFormat;
 
 use super::shared::SharedState;
-use super::trio::{self, STEPS, stop};
+use super::trio::{self, STEPS};
 use crate::support::mail;
 
 /// Timeout for garbage collection. Collection runs every minute, but a node may first have to wait until
@@ -131,14 +131,14 @@ fn first_release_keeps_objects_for_upgraded_node() {
         Options { settings: settings + grace, binary: Some(old.clone()), ..Options::default() }
     });
     let [upgraded, other, _] = &mut trio.nodes;
-    stop(upgraded);
+    upgraded.stop();
     upgraded.install(binary::sterna());
     upgraded.run();
     let kept = unreferenced_object(upgraded, bodies.path());
     wait_within(COLLECTED_WITHIN, "the upgraded node to collect garbage", || {
         upgraded.log().contains("garbage collected").then_some(())
     });
-    stop(upgraded);
+    upgraded.stop();
     let deleted = unreferenced_object(other, bodies.path());
     wait_within(COLLECTED_WITHIN, "the first release to delete an object", || {
         (!deleted.exists()).then_some(())

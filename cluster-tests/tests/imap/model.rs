@@ -12,6 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::server::Options;
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 
 use super::naive_account::{Change, DELETED, Flags, MAILBOXES, Message, NaiveAccount, NaiveMailbox};
@@ -33,10 +34,19 @@ const MESSAGES: usize = 30;
 
 #[test]
 fn random_commands_match_naive_account() {
+    compare_with_model(&TestCluster::start(&["ann"]));
+}
+
+#[test]
+fn random_commands_match_model_on_foundationdb() {
+    compare_with_model(&TestCluster::on_foundationdb(&["ann"], &Options::default()));
+}
+
+fn compare_with_model(cluster: &TestCluster) {
     let seed = setting("STERNA_IMAP_MODEL_SEED").unwrap_or(5321);
     let duration = Duration::from_secs(setting("STERNA_IMAP_MODEL_SECONDS").unwrap_or(10));
     print_uncaptured(&format!("IMAP model: STERNA_IMAP_MODEL_SEED={seed}"));
-    let cluster = TestCluster::start(&["ann"]);
+
     let mut rng = StdRng::seed_from_u64(seed);
     let mut clients = CLIENTS.map(|(extensions, mailbox)| SynchronizingClient::new(extensions, mailbox));
     let mut account = NaiveAccount::default();

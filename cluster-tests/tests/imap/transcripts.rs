@@ -44,6 +44,14 @@ fn transcripts_pass_on_three_nodes() {
     play_all(&TestCluster::start_with(&[], &Options { settings, ..Options::default() }).nodes);
 }
 
+#[test]
+fn transcripts_pass_on_foundationdb() {
+    play_all(
+        &TestCluster::on_foundationdb(&[], &Options { settings: SETTINGS.into(), ..Options::default() })
+            .nodes,
+    );
+}
+
 fn play_all(nodes: &[TestServer]) {
     let files = files();
     let next = AtomicUsize::new(0);

@@ -2,3 +2,5 @@
 
 pub(crate) mod load;
 pub(crate) mod mail;
+pub(crate) mod many_accounts;
+pub(crate) mod moving;

@@ -25,7 +25,7 @@ const SINGLE_SERVERS: &[&str] = &["maildir", "sdbox", "baseline", "sterna"];
 
 /// All groups, in the order in which they are measured. The order matters for `rss`, which measures memory.
 /// Its figure reflects only the groups from `cluster` onwards, because `cluster` restarts the server.
-pub(crate) const GROUPS: [Group; 23] = [
+pub(crate) const GROUPS: [Group; 24] = [
     group("disk", &["maildir", "sdbox", "sterna"], disk::measure),
     group("memory", &["hibernating", "baseline", "sterna"], memory::measure),
     Group { needs_mailboxes: true, ..group("fetch", SINGLE_SERVERS, measure_fetch) },
@@ -48,6 +48,7 @@ pub(crate) const GROUPS: [Group; 23] = [
     group("directory", &["sterna"], directory::measure),
     group("growth", &["sterna"], growth::cluster::measure),
     group("growth-mail", &["indexing", "cluster", "baseline", "sterna"], growth::mail::measure),
+    group("growth-engines", &["sterna"], growth::engines::measure),
     group("growth-rebuild", &["sterna"], growth::rebuild::measure),
 ];
 

@@ -1,5 +1,5 @@
-//! Three voters and two frontends, 2 ms from each other and 30 ms from the bucket: who does the background
-//! work, and how fast.
+//! Three voters and two frontends, 2 ms from each other and 30 ms from the bucket: which nodes do the
+//! background work, and how fast.
 
 use std::time::{Duration, Instant};
 

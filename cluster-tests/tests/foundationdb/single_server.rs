@@ -1,0 +1,111 @@
+//! One server on FoundationDB, without a section `[cluster]`. Mail is delivered and read
+//! despite faults and an outage. If the client library is missing, an error says what to install.
+
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::on_foundationdb::SharedDatabase;
+use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::{binary, needs, programs, require};
+use sterna_fdb_server::TestDatabase;
+
+use crate::support::{mail, moving};
+
+fn options(shared: &SharedDatabase) -> Options {
+    let metadata = moving::engine("foundationdb") + &shared.database.settings();
+    let settings = format!("[metadata]\n{metadata}[bodies]\nfolder = {:?}\n", shared.path("bodies"));
+    Options { settings, ..Options::default() }
+}
+
+fn start(shared: &SharedDatabase, accounts: &[&str]) -> TestServer {
+    TestServer::start_with(accounts, &options(shared))
+}
+
+#[test]
+fn database_of_earlier_release_opens_and_gets_stripes() {
+    require!(needs::old_release());
+    for old in binary::old_releases() {
+        let shared = SharedDatabase::new(TestDatabase::any());
+        let mut server =
+            TestServer::start_with(&["ann"], &Options { binary: Some(old.clone()), ..options(&shared) });
+        mail::deliver(&server, "ann", "before");
+        let before = (mail::messages(&server, "ann"), mail::numbers(&server, "ann"));
+        let prefix = &shared.database.prefix;
+        let prepared = format!("move_to = \"foundationdb\"\nnew_prefix = \"{prefix}2\"\nprefix = {prefix:?}");
+        server.install(binary::sterna());
+        server.restart_with(&format!("prefix = {prefix:?}"), &prepared);
+        moving::run(&server);
+        server.restart_with(&prepared, &format!("prefix = \"{prefix}2\""));
+        server.stop();
+        // The key in this data folder is the only one, until this server is a node and has deposited it.
+        for data in [Some(server.data()), None] {
+            let mut node = shared.node(&Options { data, ..Options::default() });
+            node.reconfigure(&format!("prefix = {prefix:?}"), &format!("prefix = \"{prefix}2\""));
+            node.run();
+            assert_eq!((mail::messages(&node, "ann"), mail::numbers(&node, "ann")), before);
+        }
+    }
+}
+
+#[test]
+fn foundationdb_server_delivers_and_reads_mail() {
+    let shared = SharedDatabase::new(TestDatabase::any());
+    let mut server = start(&shared, &["ann", "bob"]);
+    let mut idle = mail::log_in(&server, "ann");
+    mail::command(&mut idle, "SELECT INBOX");
+    idle.send_line("i IDLE");
+    idle.expect("+ ");
+    mail::deliver(&server, "ann", "direct");
+    idle.expect_after("* 1 EXISTS");
+    // A message with two recipients goes through the queue.
+    mail::submit(&server, "ann", &[&address("ann"), &address("bob")], "Subject: queued\r\n\r\nHello.\r\n");
+    idle.expect_after("* 2 EXISTS");
+    wait_for("the second copy", || (mail::count(&server, "bob") == 1).then_some(()));
+    let messages = mail::messages(&server, "ann");
+    assert!(
+        messages[0].contains("Subject: direct") && messages[1].contains("Subject: queued"),
+        "{messages:?}"
+    );
+    server.terminate();
+    assert_eq!(server.wait().code(), Some(0));
+}
+
+#[test]
+fn unknown_commits_neither_lose_nor_duplicate_mail() {
+    let shared = SharedDatabase::new(TestDatabase::double());
+    let server = start(&shared, &["ann"]);
+    shared.database.server().set_faults("seed=11 unknown-applied=15 unknown-lost=15 conflict=10");
+    for number in 0..20 {
+        mail::deliver(&server, "ann", &format!("number {number}"));
+    }
+    shared.database.server().set_faults("");
+    assert_eq!(mail::count(&server, "ann"), 20);
+}
+
+#[test]
+fn unreachable_foundationdb_causes_only_temporary_errors() {
+    let shared = SharedDatabase::new(TestDatabase::double());
+    let server = start(&shared, &["ann"]);
+    mail::deliver(&server, "ann", "before");
+    shared.database.server().set_faults("away");
+    let mut wire = mail::greet(&server);
+    wire.ask("MAIL FROM:<someone@elsewhere.test>", "250");
+    wire.ask("RCPT TO:<nobody-knows@example.test>", "451");
+    wait_for("the node to become not ready", || (!server.is_ready()).then_some(()));
+    shared.database.server().set_faults("");
+    wait_for("the node to become ready", || server.is_ready().then_some(()));
+    mail::deliver(&server, "ann", "after");
+    assert_eq!(mail::count(&server, "ann"), 2);
+}
+
+#[test]
+fn missing_foundationdb_library_error_names_package() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let configuration = folder.path().join("sterna.toml");
+    let metadata = "engine = \"foundationdb\"\nclient_library = \"libfdb_c.so\"\n";
+    let text = format!("[server]\ndata = \"data\"\n[metadata]\n{metadata}[bodies]\nfolder = \"bodies\"\n");
+    std::fs::write(&configuration, text).expect("written");
+    let mut command = std::process::Command::new(binary::sterna());
+    let run = programs::run(command.arg("serve").arg("--config").arg(&configuration)).failed();
+    for word in ["foundationdb-clients", "7.3", "libfdb_c.so"] {
+        assert!(run.stderr.contains(word), "{word} is not in: {}", run.stderr);
+    }
+}
