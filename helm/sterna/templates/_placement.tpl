@@ -35,7 +35,9 @@
 {{- else if not $keys }}
 - topologyKey: kubernetes.io/hostname
   maxSkew: 1
-  whenUnsatisfiable: ScheduleAnyway
+  whenUnsatisfiable: {{ if or .isFrontend (include "sterna.sharesMachines" .) }}ScheduleAnyway{{ else }}DoNotSchedule{{ end }}
+  # Ignores machines with taints, such as lost machines, so that their pods can move.
+  nodeTaintsPolicy: Honor
   labelSelector: {{ toJson $pods }}
 {{- end }}
 {{- if not $keys }}
