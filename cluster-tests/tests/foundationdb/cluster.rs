@@ -46,9 +46,23 @@ fn nodes_without_disks_need_only_the_secret() {
     let mut new = shared.node(&frontend());
     new.launch();
     wait_for("a refusal", || new.log().contains("is not the cluster's secret").then_some(()));
-    fs::write(shared.path("secret"), "another secret for all nodes").expect("written");
+    fs::write(shared.path("secret"), "\u{feff}another secret for all nodes\r\n").expect("written");
     new.await_ready();
     assert!(mail::messages(&new, "ann")[0].contains("Subject: kept"));
+}
+
+#[test]
+fn one_node_cannot_change_the_secret() {
+    let shared = SharedDatabase::new(TestDatabase::any());
+    let [mut right, mut wrong] = shared.start(&[], &frontend());
+    fs::write(shared.path("mistyped"), "a secret of one node only").expect("written");
+    let [secret, mistyped] = ["secret", "mistyped"].map(|name| format!("{:?}", shared.path(name)));
+    wrong.restart_with(&secret, &mistyped);
+    let count = |text: &str| wrong.log().matches(text).count();
+    wait_for("two warnings", || (count("differs from the cluster's secret") == 2).then_some(()));
+    assert_eq!(count("new nodes now join with"), 0);
+    right.stop();
+    wait_for("the only secret to count", || (count("new nodes now join with") == 1).then_some(()));
 }
 
 #[test]

@@ -12,7 +12,11 @@ use super::secret::{ClusterSecret, SecretFile};
 /// Associated data of the encrypted key.
 const CONTEXT: &[u8] = b"sternaK1";
 /// Interval at which a node checks that its current secret opens the deposit.
-const DEPOSIT_INTERVAL: Duration = Duration::from_secs(5);
+const DEPOSIT_INTERVAL: Duration = Duration::from_secs(3);
+/// A node replaces a deposit with another secret after so many checks in which no node has renewed it.
+const UNRENEWED_CHECKS: u32 = 4;
+/// A node whose secret is not the cluster's warns once in so many checks.
+const CHECKS_PER_WARNING: u32 = 10;
 
 /// What the database has.
 pub(super) enum Deposit {
@@ -32,20 +36,40 @@ pub(super) fn write(tx: &mut Transaction, secret: &ClusterSecret, key: &Secret<[
     tx.set(deposited_key(), sealed::seal(&secret.deposit_key(), CONTEXT, key.expose()));
 }
 
-/// Deposits the key, and again whenever the secret has changed. Never returns.
+/// Keeps the key deposited. Nodes whose secret opens the deposit renew it, and another secret replaces it only
+/// when they no longer do. So one node with a wrong secret cannot change the cluster's. Never returns.
 pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: Secret<[u8; 32]>) {
+    let mut last = None;
+    let mut unrenewed = 0;
+    let mut refusals = 0;
     loop {
         let secret = secret.current();
-        let deposit = database.run(async |tx| {
-            let is_current = matches!(read(tx, &secret).await?, Deposit::Key(_));
-            if !is_current {
+        let check = database.run(async |tx| {
+            let is_renewed = tx.get(&deposited_key()).await? != last;
+            let found = read(tx, &secret).await?;
+            let writes = match found {
+                Deposit::Missing => true,
+                Deposit::Key(_) => !is_renewed,
+                Deposit::OtherSecret => !is_renewed && unrenewed >= UNRENEWED_CHECKS,
+            };
+            if writes {
+                // The random nonce makes it a new value.
                 write(tx, &secret, &key);
             }
-            Ok(is_current)
+            Ok((matches!(found, Deposit::Key(_)), writes, tx.get(&deposited_key()).await?))
         });
-        match deposit.await {
-            Ok(true) => {}
-            Ok(false) => tracing::info!("new nodes now join with this node's cluster.secret_file"),
+        match check.await {
+            Ok((was_open, has_written, value)) => {
+                if !was_open && has_written {
+                    tracing::info!("new nodes now join with this node's cluster.secret_file");
+                }
+                refusals = if was_open || has_written { 0 } else { refusals + 1 };
+                if refusals % CHECKS_PER_WARNING == 1 {
+                    tracing::warn!("this node's cluster.secret_file differs from the cluster's secret");
+                }
+                unrenewed = if value == last { unrenewed + 1 } else { 0 };
+                last = value;
+            }
             Err(error) => tracing::debug!(%error, "cannot deposit the cluster key, trying again later"),
         }
         tokio::time::sleep(DEPOSIT_INTERVAL).await;

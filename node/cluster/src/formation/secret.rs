@@ -55,7 +55,7 @@ impl ConnectionId {
 }
 
 impl SecretFile {
-    /// Reads the secret from a file. Spaces and line breaks around the secret are ignored.
+    /// Reads the secret from a file. A byte order mark, spaces and line breaks around the secret are ignored.
     pub(crate) fn load(path: &Path) -> anyhow::Result<Self> {
         Ok(Self { file: path.into(), last: Arc::new(Mutex::new(read(path)?)) })
     }
@@ -93,7 +93,7 @@ impl ClusterSecret {
 fn read(path: &Path) -> anyhow::Result<ClusterSecret> {
     let text = std::fs::read(path).map(Zeroizing::new);
     let text = text.with_context(|| format!("reading cluster.secret_file, {}", path.display()))?;
-    let secret = text.trim_ascii();
+    let secret = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text).trim_ascii();
     if secret.len() < SHORTEST {
         bail!(
             "{} contains {} octets: the secret of a cluster needs at least {SHORTEST} (`openssl rand -hex 32`)",
