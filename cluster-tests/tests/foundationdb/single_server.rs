@@ -109,3 +109,24 @@ fn missing_foundationdb_library_error_names_package() {
         assert!(run.stderr.contains(word), "{word} is not in: {}", run.stderr);
     }
 }
+
+#[test]
+fn unusable_foundationdb_files_are_named() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("marked"), "\u{feff}a:b@127.0.0.1:1").expect("written");
+    let configuration = folder.path().join("sterna.toml");
+    for (setting, cause) in [
+        ("cluster_file = 'marked'", "byte order mark"),
+        ("cluster_file = 'lost'", "metadata.cluster_file"),
+        ("client_library_folder = 'lost'", "metadata.client_library_folder"),
+    ] {
+        let others =
+            "[server]\ndata = 'data'\n[bodies]\nfolder = 'bodies'\n[metadata]\nengine = 'foundationdb'";
+        std::fs::write(&configuration, format!("{others}\n{setting}\n")).expect("written");
+        for action in ["check", "serve"] {
+            let mut command = std::process::Command::new(binary::sterna());
+            let said = programs::run(command.arg(action).arg("--config").arg(&configuration)).all();
+            assert!(said.contains(cause), "{action} with {setting}: {said}");
+        }
+    }
+}

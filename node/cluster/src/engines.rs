@@ -85,7 +85,16 @@ impl Engines {
 
 #[cfg(feature = "foundationdb")]
 async fn connect(section: &MetadataSection) -> Result<Arc<dyn Engine>> {
-    Ok(sterna_storage_kv::FoundationDbEngine::connect(section.foundationdb()).await?)
+    if let Some((setting, path, error)) = section.unusable_files().pop() {
+        return Err(Error::Invalid(format!("{setting}: {}: {error}", path.display()).into()));
+    }
+    let connected = sterna_storage_kv::FoundationDbEngine::connect(section.foundationdb()).await;
+    Ok(connected.map_err(|error| match (&section.client_library_folder, error) {
+        (Some(folder), Error::Unavailable(reason)) if reason.contains("failed to start") => Error::Invalid(
+            format!("{reason}. Each .so file in {} must be a client library", folder.display()).into(),
+        ),
+        (_, error) => error,
+    })?)
 }
 
 #[cfg(not(feature = "foundationdb"))]

@@ -12,7 +12,7 @@ use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::migrate::online::OnlineMove;
-use sterna_storage_transfer::migrate::{MigrationState, standing};
+use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
 use sterna_storage_transfer::standby;
 use sterna_storage_types::{Error, Secret};
 
@@ -140,7 +140,8 @@ impl Metadata {
         if let Some(credentials) = ClusterFolder::below(&config.server.data).credentials()? {
             let identity = credentials.facts.identity;
             bail!(
-                "this machine is a node of a cluster ({identity}): metadata.engine must be \"raft\", or \"foundationdb\" with cluster.listen"
+                "this machine is a node of a cluster ({identity}), as the folder `cluster` in its data folder says: \
+                 metadata.engine must be \"raft\", or \"foundationdb\" with cluster.listen"
             );
         }
         let engines = Engines::open(config, None).await.context("opening the metadata")?;
@@ -149,7 +150,14 @@ impl Metadata {
         let sole_node = config.metadata.is_alone();
         let formats = if sole_node { CommonFormat::single_node() } else { CommonFormat::without_node_list() };
         let database = Database::shared(engines.mail, formats.clone());
-        let cluster_key = cluster_key::load_or_create(&config.server.data.join("cluster.key"));
+        let key_file = config.server.data.join("cluster.key");
+        if database.is_external() && !key_file.exists() && identity(&database).await?.is_some() {
+            bail!(
+                "FoundationDB has an installation under metadata.prefix: copy its cluster.key to {}",
+                key_file.display()
+            );
+        }
+        let cluster_key = cluster_key::load_or_create(&key_file);
         let cluster_key = cluster_key.context("reading the cluster key")?;
         let moving = engines.moving;
         let config =
@@ -208,14 +216,16 @@ async fn refuse_to_serve(config: &Config, database: &Database) -> anyhow::Result
         MigrationState::Active => Ok(()),
         MigrationState::Moving if config.metadata.move_to.is_some() => Ok(()),
         MigrationState::Moving => {
-            bail!("the metadata is being moved: set metadata.move_to as on the other nodes")
+            bail!("the metadata is being moved: set metadata.move_to to the destination of `sterna move`")
         }
         MigrationState::Retired(to) => bail!(
-            "this installation has moved to {to}: start the server there. To go back, see `sterna migrate --undo`"
+            "this installation has moved to {to}: start the server there. After `sterna move`, set metadata.engine \
+             and metadata.prefix accordingly. After `sterna migrate`, `sterna migrate --undo` goes back"
         ),
         MigrationState::Incomplete => {
             bail!(
-                "the migration into this installation is unfinished: run `sterna migrate` again, or wait for `sterna move`"
+                "the migration into this installation is unfinished: run `sterna migrate` again. Until `sterna move` \
+                 has switched, metadata.engine and metadata.prefix must name the old database"
             )
         }
     }

@@ -1,6 +1,7 @@
 //! The section `[metadata]`: the engine, and the engine to move to.
 
 use std::path::PathBuf;
+use std::{fs, io};
 
 use serde::Deserialize;
 use sterna_storage_kv::FoundationDbConfig;
@@ -97,6 +98,28 @@ impl MetadataSection {
         self.engine == MetadataEngine::Local && self.move_to.is_none()
     }
 
+    /// Returns the files that FoundationDB's client cannot use, each with its setting. The client itself ignores a
+    /// missing folder, and does not say why it refuses a cluster file.
+    pub fn unusable_files(&self) -> Vec<(&'static str, PathBuf, io::Error)> {
+        let mut found = Vec::new();
+        if !self.involves(MetadataEngine::FoundationDb) {
+            return found;
+        }
+        if let Some(path) = &self.cluster_file {
+            let error = fs::read(path).map_or_else(Some, |text| {
+                matches!(text.first(), Some(0xef | 0xfe | 0xff))
+                    .then(|| io::Error::other("begins with a byte order mark: save it as plain ASCII"))
+            });
+            found.extend(error.map(|error| ("metadata.cluster_file", path.clone(), error)));
+        }
+        if let Some(path) = &self.client_library_folder
+            && let Err(error) = fs::read_dir(path)
+        {
+            found.push(("metadata.client_library_folder", path.clone(), error));
+        }
+        found
+    }
+
     /// Checks the settings of a move.
     pub(super) fn wrong_move(&self) -> Option<InvalidSetting> {
         let after = self.after_move()?;
@@ -113,14 +136,14 @@ impl MetadataSection {
                 "equals metadata.engine: remove it, or set metadata.new_prefix".into(),
             ));
         }
-        if !is_within && self.new_prefix.is_some() {
-            return Some(("metadata.new_prefix", "is only for a move within FoundationDB".into()));
+        if after.engine != MetadataEngine::FoundationDb && self.new_prefix.is_some() {
+            return Some(("metadata.new_prefix", "is only for a move to FoundationDB".into()));
         }
         after
             .foundationdb()
             .check_prefix()
             .err()
-            .filter(|_| is_within)
+            .filter(|_| self.new_prefix.is_some())
             .map(|error| ("metadata.new_prefix", error.to_string()))
     }
 

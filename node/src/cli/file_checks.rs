@@ -1,4 +1,4 @@
-//! Checks files that the configuration names: certificates with their keys, and files with secrets.
+//! Checks files that the configuration names: certificates with their keys, secrets, and FoundationDB's files.
 
 use std::io;
 use std::path::Path;
@@ -27,6 +27,14 @@ pub(super) struct FileFindings {
 pub(super) fn check(config: &Config, now: Timestamp) -> FileFindings {
     let mut findings = FileFindings::default();
     findings.check_certificates(config, now);
+    for (setting, path, error) in config.metadata.unusable_files() {
+        findings.add_unreadable(setting, &path, &error);
+    }
+    if let Some(path) = &config.metadata.client_library
+        && let Err(error) = std::fs::metadata(path)
+    {
+        findings.add_unreadable("metadata.client_library", path, &error);
+    }
     for (setting, path) in config.secret_files() {
         match std::fs::read(&path) {
             Ok(content) if content.trim_ascii().is_empty() => {

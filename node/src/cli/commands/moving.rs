@@ -56,7 +56,9 @@ fn sentence(MoveView { to, stage, keys, problem }: &MoveView) -> String {
         ("prepared", Some(problem)) => format!("The move to {to} cannot start: {problem}."),
         ("prepared", None) => format!("All nodes are prepared for the move to {to}."),
         ("moved", _) => {
-            format!("The metadata is in {to}. Set metadata.engine to it, and remove metadata.move_to.")
+            format!(
+                "The metadata is in {to}. In [metadata], set engine and prefix accordingly, and remove move_to and new_prefix."
+            )
         }
         (_, Some(problem)) => format!("The move is interrupted, and will be retried: {problem}."),
         ("held", None) => {

@@ -32,7 +32,9 @@ impl OnlineMove {
         let prepared: BTreeSet<_> = registered.iter().flatten().map(|node| &node[..]).collect();
         let text = match nodes.iter().find(|node| !prepared.contains(&node.to_be_bytes()[..])) {
             Some(node) => {
-                format!("node {node} is not prepared: start it with the same metadata.move_to, or remove it")
+                format!(
+                    "node {node} is not prepared: start it with the same [metadata] section, or remove it"
+                )
             }
             None if registered.contains(&None) => {
                 "a server without this metadata.move_to is running, or was killed within the last 30 seconds"
@@ -97,6 +99,8 @@ fn explain_outage(error: Error) -> Error {
 
 fn in_use() -> Error {
     Error::Invalid(
-        "the database of metadata.move_to is not empty: it has data that this move did not write".into(),
+        "the database of metadata.move_to is not empty: it has data that this move did not write. In \
+         FoundationDB, choose another prefix"
+            .into(),
     )
 }
