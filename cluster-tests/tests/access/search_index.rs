@@ -62,11 +62,13 @@ fn search(server: &TestServer) -> Vec<Vec<String>> {
 }
 
 fn wait_for_index(server: &TestServer) {
+    let all = found(server, "ALL");
+    let last: u64 = all.rsplit(' ').next().and_then(|uid| uid.parse().ok()).expect("a UID");
     wait_for("the index", || {
         let status = server.cli(&["search", "status", &address("ann"), "--json"]).stdout;
         let status: Value = serde_json::from_str(&status).expect("JSON");
         let inbox = status["items"].as_array()?.iter().find(|item| item["mailbox"] == "INBOX")?.clone();
-        (inbox["indexed_uid"] == MESSAGES).then_some(())
+        (inbox["indexed_uid"] == last).then_some(())
     });
 }
 

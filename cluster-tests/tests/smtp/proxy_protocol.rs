@@ -1,7 +1,6 @@
 //! Servers behind a load balancer that announces the clients' addresses in a PROXY header. The tests use real
 //! HAProxy, balancers that send no header, and clients that forge a header.
 
-use std::fs;
 use std::net::Ipv4Addr;
 
 use sterna_cluster_tests::haproxy::{self, HaProxy};
@@ -114,9 +113,10 @@ fn balancers_without_header_are_reported() {
 fn header_is_expected_only_at_configured_ports() {
     let mut server = server("");
     server.kill();
-    let configuration = fs::read_to_string(server.configuration()).expect("a configuration");
-    let ports = format!("ports = [{}]\n", server.port(Service::Imap));
-    fs::write(server.configuration(), configuration + &ports).expect("a writable folder");
+    server.reconfigure(
+        "[proxy_protocol]",
+        &format!("[proxy_protocol]\nports = [{}]", server.port(Service::Imap)),
+    );
     server.run();
     LineClient::connect_from(haproxy::ADDRESS, server.port(Service::Mx)).expect("220");
     let mut wire = LineClient::connect_from(haproxy::ADDRESS, server.port(Service::Imap));
