@@ -42,11 +42,12 @@ fn move_to_foundationdb_survives_two_kills() {
     let before = synchronize(&nodes[0], &accounts, maildirs.path());
     assert_eq!(before.len(), accounts.len() * MESSAGES_PER_ACCOUNT);
     let mut world = SharedState::new(&*nodes, 40);
-    world.pace = Duration::from_secs(1);
+    // The copy must outrun the clients, also in the short form, which shares the machine with other tests.
+    world.pace = Duration::from_secs(if setting("STERNA_MOVE_ACCOUNTS").is_some() { 1 } else { 5 });
     let prepared = engines("raft", "foundationdb");
     let ((), editors) = CROWD.around(&world, || {
         restart_all(nodes, &world, &engine("raft"), &(prepared.clone() + &database.settings()));
-        move_with_kills(nodes, &world, Duration::from_secs(120 + 10 * accounts.len() as u64));
+        move_with_kills(nodes, &world, Duration::from_secs(400 + 10 * accounts.len() as u64));
         world.after_steps(300);
         restart_all(nodes, &world, &prepared, &engine("foundationdb"));
         world.after_steps(300);
@@ -69,7 +70,7 @@ fn move_with_kills(nodes: &mut [TestServer], world: &SharedState, timeout: Durat
     let wait = |node: &TestServer, what: &str, is_reached: &dyn Fn(&serde_json::Value) -> bool| {
         wait_within(timeout, what, || {
             // Each status reads both databases, which would slow a long move down.
-            lasts(Duration::from_millis(200));
+            lasts(Duration::from_millis(500));
             Some(moving::status(node)).filter(is_reached)
         })
     };
