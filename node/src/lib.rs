@@ -1,4 +1,5 @@
-//! The command line of `sterna`, and its demo.
+//! The command line of `sterna`, its demo, and the witness.
 
 pub mod cli;
 pub mod demo;
+pub mod witness;

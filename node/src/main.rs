@@ -1,10 +1,12 @@
 //! The `sterna` binary: parses the command line, then runs the server or another command.
 
+use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use sterna_node::cli::{self, Cli, Command, GlobalOptions};
-use sterna_node::demo;
+use sterna_node::{demo, witness};
+use sterna_node_cluster::Restart;
 use sterna_node_server::node::Node;
 use sterna_node_server::telemetry::{self, SpanExport};
 
@@ -49,7 +51,8 @@ fn main() -> ExitCode {
 
 async fn run(options: GlobalOptions, command: Command) -> anyhow::Result<()> {
     match command {
-        Command::Serve => serve(&options).await,
+        Command::Serve => serve(&options).await.map_err(restart_if_due),
+        Command::Witness(arguments) => witness::run(arguments).await,
         Command::Demo(arguments) => demo::run(arguments).await,
         Command::Probe(arguments) => demo::probe(arguments).await,
         command => {
@@ -71,8 +74,22 @@ async fn serve(options: &GlobalOptions) -> anyhow::Result<()> {
     let Some(node) = Node::start(&config).await? else { return Ok(()) };
     tracing::info!("ready");
     let outcome = node.run().await;
-    if let Some(spans) = spans {
+    // A signal that arrived during this wait would not reach the next process.
+    if let Some(spans) = spans.filter(|_| !outcome.as_ref().is_err_and(anyhow::Error::is::<Restart>)) {
         spans.stop().await;
     }
     outcome
+}
+
+/// Replaces this process by a new run of the same command if the node's role has changed. The process keeps its id,
+/// so no supervisor is needed. Returns any other error.
+fn restart_if_due(error: anyhow::Error) -> anyhow::Error {
+    let Some(reason) = error.downcast_ref::<Restart>() else { return error };
+    tracing::info!(%reason, "restarting");
+    // The file may have been replaced by another release, which the operator has not started yet.
+    let program = std::env::current_exe().ok().filter(|path| path.exists());
+    let mut command = std::process::Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
+    let mut arguments = std::env::args_os();
+    command.arg0(arguments.next().unwrap_or_default()).args(arguments);
+    anyhow::Error::new(command.exec()).context("restarting in a new role: start the server again")
 }

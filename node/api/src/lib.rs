@@ -81,8 +81,8 @@ pub use propagation::{PendingNodeView, PropagationView, WithPropagation};
 pub use queue::{CountsView, FailureView, QueueActionResult, QueueQuery, QueueView, RecipientView};
 pub use reference::{ReferenceView, WithReferences};
 pub use region::{
-    BackupView, BodyCopyView, DrillView, MergeView, MergedCountsView, MergedMailboxView, MissingAccountView,
-    RegionView,
+    BackupView, BodyCopyView, DrillView, FailoverView, MergeView, MergedCountsView, MergedMailboxView,
+    MissingAccountView, RegionView, SwitchRequest,
 };
 pub use relay::{RecipientsChange, RecipientsChanged, RelayTarget};
 pub use reply::{Empty, ErrorReply, ErrorView, ProblemView, ProgressLine, ProofView};

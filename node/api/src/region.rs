@@ -14,6 +14,35 @@ pub struct RegionView {
     pub primary_region: Option<String>,
     /// State of the node as part of a backup region; `null` in the primary region.
     pub backup: Option<BackupView>,
+    /// The region to which a switch is under way.
+    #[serde(default)]
+    pub switching_to: Option<String>,
+    /// Whether the node takes part in a promotion, or is about to restart in another role.
+    #[serde(default)]
+    pub is_changing: bool,
+    /// State of automatic failover; `null` without `failover.witness`.
+    #[serde(default)]
+    pub failover: Option<FailoverView>,
+}
+
+/// State of automatic failover on a node.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct FailoverView {
+    /// Why the witness did not answer the last question. Only voters and standbys ask it.
+    pub witness_problem: Option<String>,
+    /// Why the standby would not take over by itself.
+    pub obstacle: Option<String>,
+    /// On a voter, how long its region may go on serving without a renewal.
+    pub lease_seconds: Option<u64>,
+}
+
+/// Names the region that is to be the primary one.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SwitchRequest {
+    /// The region. Default: the only one with standbys.
+    #[serde(default)]
+    pub region: Option<String>,
 }
 
 /// State of a node in a backup region.

@@ -87,8 +87,7 @@ impl ClusterFolder {
         self.0.join("removed")
     }
 
-    /// Marker file of a promoted standby: its region is now the primary region, and its copy of the bodies is
-    /// now the body store.
+    /// Marker file of a node whose body store is `standby.bodies`.
     fn promoted(&self) -> PathBuf {
         self.0.join("promoted")
     }
@@ -181,12 +180,16 @@ impl ClusterFolder {
         data_folder::create(&self.removed(), b"")
     }
 
-    /// Records that this standby's copy of the bodies is the body store from now on.
-    pub fn mark_promoted(&self) -> io::Result<()> {
-        data_folder::create(&self.promoted(), b"")
+    /// Records whether `standby.bodies` is the body store from the next start on.
+    pub fn set_promoted(&self, is_promoted: bool) -> io::Result<()> {
+        if is_promoted {
+            data_folder::create(&self.promoted(), b"")
+        } else {
+            self.delete_file(&self.promoted())
+        }
     }
 
-    /// Returns whether this standby's copy of the bodies has become the body store.
+    /// Returns whether `standby.bodies` is the body store.
     pub fn is_promoted(&self) -> bool {
         self.promoted().exists()
     }
@@ -215,7 +218,11 @@ impl ClusterFolder {
         self.delete_file(&self.new_cluster_file())
     }
 
-    fn delete_file(&self, path: &Path) -> io::Result<()> {
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.0.join(name)
+    }
+
+    pub(super) fn delete_file(&self, path: &Path) -> io::Result<()> {
         match fs::remove_file(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(error),
@@ -255,7 +262,7 @@ pub(super) fn read_keys(keys: &BTreeMap<u64, String>) -> Result<BTreeMap<NodeId,
 
 /// Reads a file. Returns `None` if it does not exist. Fails if the file is larger than
 /// `CLUSTER_FILE_OCTETS`.
-fn read(path: &Path) -> anyhow::Result<Option<Zeroizing<Vec<u8>>>> {
+pub(super) fn read(path: &Path) -> anyhow::Result<Option<Zeroizing<Vec<u8>>>> {
     let within = || format!("reading {}", path.display());
     let file = match fs::File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

@@ -18,6 +18,8 @@
 //! - `engines`: the two databases in the configured engine. `moving` is the part of a node in their move, and
 //!   `mirror` copies the directory from FoundationDB to a backup region.
 //! - [`Standby`]: a copy of all metadata in another region.
+//! - `regions`: switches and promotions, with `placement` and `region_files` as their state. `witness` decides
+//!   about a promotion without an operator.
 //! - `FormerNode`: the data folder of a node of a former primary region.
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
@@ -38,8 +40,11 @@ pub mod node_table;
 mod offline;
 pub mod old_copies;
 pub mod pki;
+mod placement;
 pub mod propagation;
 pub mod recovery;
+mod region_files;
+pub mod regions;
 pub mod renewal;
 pub mod rpc;
 pub mod rpc_server;
@@ -48,6 +53,7 @@ mod startup;
 mod stated_data;
 #[cfg(test)]
 mod tests;
+pub mod witness;
 mod workers;
 
 mod machine;
@@ -66,7 +72,7 @@ pub use old_copies::GROUP_RETRY_INTERVAL;
 pub use pki::certificate::Authority;
 pub use pki::credentials::{CurrentCertificate, NodeCertificate};
 pub use pki::identity::{Identity, Incarnation};
+pub use placement::Restart;
 pub use rpc::client::RpcClient;
 pub use rpc_server::{ExchangeParts, RpcServer};
 pub use standby::Standby;
-pub(crate) use standby::own_bucket_owner;

@@ -11,13 +11,14 @@ use sterna_gateway_net::Drain;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
 use sterna_storage_kv::{CommonFormat, Database, read_replica};
 use sterna_storage_raft::cluster::{NodeAddress, RegionName, Roster, Site};
-use sterna_storage_raft::{Group, GroupRegistry, NodeId, Role};
+use sterna_storage_raft::{Group, GroupRegistry, Lease, NodeId, Role};
 use sterna_storage_transfer::standby::Standbys;
 use sterna_storage_types::{DomainName, Error, Timestamp};
 use tokio::sync::watch;
 
 use super::engines::Engines;
 use super::files::ClusterFolder;
+use super::formation::returning::returns_by_itself;
 use super::formation::secret::SecretFile;
 use super::formation::server::FormationServer;
 use super::generation::Generation;
@@ -27,9 +28,10 @@ use super::node_sync::NodeSync;
 use super::node_table::NodeTable;
 use super::pki::credentials::CurrentCertificate;
 use super::pki::identity::{Identity, Incarnation};
-use super::propagation::{AppliedVersion, OwnVersion, Propagation, RpcHandler};
+use super::placement::{Placement, Restart};
+use super::propagation::{AppliedVersion, OwnVersion, Propagation, RegionCalls, RpcHandler};
 use super::rpc::client::RpcClient;
-use super::standby::Standby;
+use super::standby::{Standby, copy_bucket_owner};
 use super::{mirror, old_copies};
 use crate::old_copies::GROUP_RETRY_INTERVAL;
 use crate::readiness::{Readiness, STORES_CHECK_INTERVAL, is_available};
@@ -74,20 +76,21 @@ pub struct ClusterNode {
     /// `cluster.primary_region`, if FoundationDB is involved.
     pub(super) primary_region: Option<RegionName>,
     pub(super) secret: Option<SecretFile>,
-    /// Present if `cluster.standby` is set.
+    pub(super) placement: Placement,
+    pub(super) region_calls: RegionCalls,
+    /// Present if this node is a standby while its region is not the primary one.
     pub(super) standby: Option<Arc<Standby>>,
     /// Generation of the data in this node's folders; `None` for a frontend, which stores no data.
     pub(super) generation: Option<Arc<Generation>>,
     pub(super) readiness: Readiness,
     /// Tracks which data formats all nodes can read.
     formats: CommonFormat,
-    drain: Drain,
+    pub(super) drain: Drain,
 }
 
 impl ClusterNode {
-    /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. Reports in
-    /// `readiness` what the node is waiting for.
-    pub async fn start(config: &Config, readiness: Readiness) -> anyhow::Result<Arc<Self>> {
+    /// Opens the Raft groups and the cluster port.
+    pub(super) async fn open(config: &Config, readiness: Readiness) -> anyhow::Result<Arc<Self>> {
         let data = &config.server.data;
         let folder = ClusterFolder::below(data);
         let credentials = folder.credentials_at(Timestamp::now())?.context(NOT_A_NODE)?;
@@ -101,29 +104,22 @@ impl ClusterNode {
         let caller = Arc::new(caller);
         let answers = Arc::new(GroupRegistry::default());
 
-        let has_groups = config.metadata.involves(MetadataEngine::Raft);
-        let generation = if config.cluster.frontend || !has_groups {
-            None
-        } else {
-            let generation = Generation::open(config, identity, peers.stated().clone()).await?;
-            let compared = generation.begin(caller.introduce(identity.node)).await;
-            compared.context("comparing the data folder with the bucket")?;
-            Some(Arc::new(generation))
+        let placement = Placement::open(config, &folder, identity.cluster)?;
+        let generation = match placement.is_frozen() {
+            true => None,
+            false => begin_generation(config, identity, &peers, &caller).await?,
         };
         let opening = std::time::Instant::now();
-        let raft = match has_groups {
-            true => Some(Groups::open(config, identity.node, &caller, &answers).await?),
-            false => None,
-        };
+        let raft = open_groups(&placement, identity.node, &caller, &answers).await?;
         let engines = Engines::open(config, raft.as_ref()).await.context("opening the metadata")?;
         for group in raft.iter().flat_map(Groups::both) {
             peers.stated().set_incarnation(group.name(), group.incarnation());
         }
         let formats = CommonFormat::of_cluster();
-        let standby = if config.cluster.standby {
+        let standby = if config.cluster.standby || placement.was_voter(&placement.started) {
             let database = Database::shared(engines.mail.clone(), formats.clone());
             let mail = raft.as_ref().map(|groups| groups.mail.clone());
-            Some(Arc::new(Standby::start(config, identity, mail, database, opening.elapsed()).await?))
+            Some(Arc::new(Standby::open(config, identity.node, mail, database, opening.elapsed()).await?))
         } else {
             None
         };
@@ -146,6 +142,8 @@ impl ClusterNode {
             secret: config.cluster.secret_file.as_deref().map(SecretFile::load).transpose()?,
             raft,
             engines,
+            placement,
+            region_calls: RegionCalls::default(),
             standby,
             generation,
             readiness,
@@ -153,9 +151,23 @@ impl ClusterNode {
             drain: Drain::new(),
         };
         membership.start_mirrors(data).await.context("opening the copy of the directory")?;
+        // A new node does not know yet whether its region is the primary one.
+        if membership.peers.current().primary_region.is_some() {
+            membership.start_standby_copy().await?;
+        }
         membership.exchange(incarnation)?.listen(&config.cluster.listen, &membership.drain)?;
         tracing::info!(cluster = %identity.cluster, node = %identity.node, "running as a node of a cluster");
         Ok(Arc::new(membership))
+    }
+
+    /// Starts to copy the bodies if this node is a standby with a bucket of its own.
+    pub(super) async fn start_standby_copy(&self) -> anyhow::Result<()> {
+        let Placement { config, saved, .. } = &self.placement;
+        let regions = saved.lock().clone().unwrap_or_default();
+        match self.standby().zip(copy_bucket_owner(config, self.identity, &regions)) {
+            Some((standby, owner)) if !self.placement.is_frozen() => standby.start_copy(config, owner).await,
+            _ => Ok(()),
+        }
     }
 
     async fn start_mirrors(&self, data: &Path) -> Result<(), Error> {
@@ -171,13 +183,14 @@ impl ClusterNode {
     fn exchange(&self, incarnation: Incarnation) -> anyhow::Result<Arc<RpcServer>> {
         let formation = self.secret.clone().map(|secret| {
             let cluster = (self.identity.cluster, self.registrar.clone());
-            anyhow::Ok(FormationServer::new(secret, Some(cluster))?)
+            anyhow::Ok(FormationServer::new(secret, Some(cluster), self.placement.epoch())?)
         });
+        let answers = RpcHandler::new(self.answers.clone(), self.progress.clone());
         let parts = ExchangeParts {
             live: self.live.clone(),
             peers: self.peers.clone(),
             incarnation,
-            answers: Arc::new(RpcHandler::new(self.answers.clone(), self.progress.clone())),
+            answers: Arc::new(answers.with_region_calls(self.region_calls.clone())),
             registrar: self.registrar.clone(),
             formation: formation.transpose()?,
             duplicate_grace: DUPLICATE_GRACE,
@@ -208,13 +221,15 @@ impl ClusterNode {
         self.serving_groups().iter().find_map(|group| old_copies::obstacle(group))
     }
 
-    /// Resolves when the node needs a restart, which happens in four cases:
+    /// Resolves when the node needs a restart, which happens in five cases:
+    /// - Its role has changed. The error is a [`Restart`] then.
     /// - A group has stopped because its disk was full, and there is free space again.
     /// - While the node runs, its data folder turns out to be an old copy.
     /// - This node is a frontend and its certificate has expired.
     /// - This node was removed from the cluster. The removal is recorded in its folder for the next start.
     pub async fn restart_required(&self) -> anyhow::Error {
         tokio::select! {
+            restart = self.placement.restart_requested() => restart.into(),
             reason = self.reopening_required() => reason,
             () = self.data_outdated() => {
                 anyhow::anyhow!("the data folder is an old copy of this node's data: restart this node")
@@ -224,13 +239,19 @@ impl ClusterNode {
                     "the certificate of this frontend has expired: restart the frontend to join as a new node"
                 )
             }
-            () = self.peers.wait_for_removal(self.identity.node) => {
-                let noted = self.folder.mark_removed().context("saving that this node was removed");
-                noted.err().unwrap_or_else(|| {
-                    anyhow::anyhow!("node {} was removed from the cluster", self.identity.node)
-                })
-            }
+            () = self.peers.wait_for_removal(self.identity.node) => self.note_removal().unwrap_or_else(|error| error),
         }
+    }
+
+    /// Records the removal in the node's folder, and returns why the process ends.
+    fn note_removal(&self) -> anyhow::Result<anyhow::Error> {
+        let reporter = self.peers.removal_reporter().filter(|_| returns_by_itself(&self.placement.config));
+        let saved = reporter.iter().try_for_each(|reporter| self.folder.save_returning(reporter.clone()));
+        saved.and_then(|()| self.folder.mark_removed()).context("saving that this node was removed")?;
+        Ok(match reporter {
+            Some(_) => Restart("this node was removed from the cluster").into(),
+            None => anyhow::anyhow!("node {} was removed from the cluster", self.identity.node),
+        })
     }
 
     async fn data_outdated(&self) {
@@ -288,7 +309,7 @@ impl ClusterNode {
     /// Transfers leadership, closes the groups, and then closes the cluster port. A frontend also leaves the
     /// cluster.
     pub async fn shutdown(&self) {
-        if self.site.is_frontend {
+        if self.site.is_frontend && !self.placement.is_restarting() {
             self.leave().await;
         }
         if let Some(standby) = &self.standby {
@@ -350,12 +371,18 @@ impl ClusterNode {
     /// Returns whether this node is in a backup region: it has a configured region that differs from the
     /// primary one.
     pub fn is_backup(&self) -> bool {
-        let votes = self.is_voter() || self.voters.contains(&self.address);
-        let is_primary = match &self.primary_region {
-            Some(primary) => self.site.region.as_ref() == Some(primary),
-            None => votes || self.peers.current().primary_region == self.site.region,
-        };
-        self.site.region.is_some() && !self.site.is_frontend && !is_primary
+        !self.site.is_frontend && !self.is_in_primary_region()
+    }
+
+    /// Returns whether this node has no region, or that of the voters.
+    pub fn is_in_primary_region(&self) -> bool {
+        let Some(region) = &self.site.region else { return true };
+        if let Some(primary) = &self.primary_region {
+            return region == primary;
+        }
+        let votes = || self.is_voter() || self.voters.contains(&self.address);
+        self.peers.current().primary_region.as_ref() == Some(region)
+            || (!self.placement.is_decided() && votes())
     }
 
     pub(super) fn is_voter(&self) -> bool {
@@ -373,7 +400,7 @@ impl ClusterNode {
 
     /// Returns this node's standby state, or `None` if the node is not a standby.
     pub fn standby(&self) -> Option<Arc<Standby>> {
-        self.standby.clone()
+        self.standby.clone().filter(|_| self.is_backup())
     }
 
     /// Returns the standbys for which this node keeps the mail that it has handed over.
@@ -471,6 +498,46 @@ impl ClusterNode {
     pub fn warning(&self) -> Option<String> {
         self.caller.rival()
     }
+}
+
+/// Compares the node's folders with the bucket. Returns `None` for a node that has no Raft groups of its own.
+async fn begin_generation(
+    config: &Config,
+    identity: Identity,
+    peers: &NodeTable,
+    caller: &RpcClient,
+) -> anyhow::Result<Option<Arc<Generation>>> {
+    if config.cluster.frontend || !config.metadata.involves(MetadataEngine::Raft) {
+        return Ok(None);
+    }
+    let generation = Generation::open(config, identity, peers.stated().clone()).await?;
+    let compared = generation.begin(caller.introduce(identity.node)).await;
+    compared.context("comparing the data folder with the bucket")?;
+    Ok(Some(Arc::new(generation)))
+}
+
+/// Opens the Raft groups, if the metadata is in Raft or is to be moved there.
+async fn open_groups(
+    placement: &Placement,
+    node: NodeId,
+    caller: &Arc<RpcClient>,
+    answers: &GroupRegistry,
+) -> anyhow::Result<Option<Groups>> {
+    let config = &placement.config;
+    if !config.metadata.involves(MetadataEngine::Raft) {
+        return Ok(None);
+    }
+    let unreachable = GroupRegistry::default();
+    let groups =
+        Groups::open(config, node, caller, if placement.is_frozen() { &unreachable } else { answers })
+            .await?;
+    if config.has_raft_region() {
+        // Another region may have taken over while this node was down.
+        let expired = Lease { until: std::time::Instant::now(), covers_reads: false };
+        groups.config.set_lease(Some(expired));
+        groups.mail.set_lease(Some(Lease { covers_reads: true, ..expired }));
+    }
+    Ok(Some(groups))
 }
 
 fn site(config: &Config) -> Site {

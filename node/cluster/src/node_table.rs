@@ -212,6 +212,12 @@ impl NodeTable {
         self.0.removed_by.send_if_modified(|known| known.replace(by).is_none());
     }
 
+    /// Returns the address of a node that has reported this node's removal.
+    pub(crate) fn removal_reporter(&self) -> Option<NodeAddress> {
+        let reporter = *self.0.removed_by.borrow();
+        self.address(reporter?)
+    }
+
     /// Returns whether this node is known to have been removed. `own` is this node's number.
     pub fn has_left(&self, own: NodeId) -> bool {
         self.0.removed_by.borrow().is_some() || self.0.members.borrow().removed.contains(&own)

@@ -25,6 +25,11 @@ const PROPAGATION_POLLS: usize = 4096;
 
 /// First octet of each message.
 const FORMAT: u8 = 1;
+/// First octet of the calls about regions, which use the same channel.
+pub(crate) const REGION_CALL: u8 = b'R';
+
+/// The handler of the calls about regions. It is set once the node has started.
+pub(crate) type RegionCalls = Arc<OnceLock<Box<dyn RequestHandler>>>;
 
 /// Asks a node to wait for this directory version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,12 +101,23 @@ pub struct RpcHandler {
     groups: Arc<GroupRegistry>,
     progress: AppliedVersion,
     held: Semaphore,
+    region_calls: RegionCalls,
 }
 
 impl RpcHandler {
     /// Creates a handler that passes Raft calls to `groups` and answers version queries from `progress`.
     pub fn new(groups: Arc<GroupRegistry>, progress: AppliedVersion) -> Self {
-        Self { groups, progress, held: Semaphore::new(PROPAGATION_POLLS) }
+        Self {
+            groups,
+            progress,
+            held: Semaphore::new(PROPAGATION_POLLS),
+            region_calls: RegionCalls::default(),
+        }
+    }
+
+    /// Passes the calls about regions on.
+    pub(crate) fn with_region_calls(self, region_calls: RegionCalls) -> Self {
+        Self { region_calls, ..self }
     }
 
     async fn reply(&self, request: &[u8]) -> Bytes {
@@ -117,6 +133,10 @@ impl RpcHandler {
 impl RequestHandler for RpcHandler {
     async fn handle(&self, from: NodeId, lane: Channel, request: Bytes) -> Bytes {
         match lane {
+            Channel::Changes if request.first() == Some(&REGION_CALL) => match self.region_calls.get() {
+                Some(handler) => handler.handle(from, lane, request).await,
+                None => Bytes::new(),
+            },
             Channel::Changes => self.reply(&request).await,
             _ => self.groups.handle(from, lane, request).await,
         }

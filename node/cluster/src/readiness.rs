@@ -4,6 +4,7 @@
 //! even when nothing can be written.
 
 use std::borrow::Cow;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -41,6 +42,7 @@ struct Inner {
     /// Set once the stores are open.
     commits: OnceLock<Arc<CommitActivity>>,
     is_mx_open: watch::Sender<bool>,
+    is_primary: AtomicBool,
 }
 
 impl Default for Inner {
@@ -48,7 +50,13 @@ impl Default for Inner {
         let phase = Mutex::default();
         let cluster = Mutex::default();
         let commits = OnceLock::new();
-        Self { phase, cluster, commits, is_mx_open: watch::Sender::new(true) }
+        Self {
+            phase,
+            cluster,
+            commits,
+            is_mx_open: watch::Sender::new(true),
+            is_primary: AtomicBool::new(false),
+        }
     }
 }
 
@@ -93,6 +101,17 @@ impl Readiness {
     /// Records that all ports are bound and the stores are open.
     pub fn serving(&self) {
         *self.inner.phase.lock() = Phase::Serving;
+    }
+
+    /// Records that this process serves users in the primary region.
+    pub fn mark_primary(&self) {
+        self.inner.is_primary.store(true, Ordering::Relaxed);
+    }
+
+    /// Like [`Self::obstacle`], and a node outside the primary region has one too.
+    pub fn primary_obstacle(&self) -> Option<Cow<'static, str>> {
+        let is_primary = self.inner.is_primary.load(Ordering::Relaxed);
+        self.obstacle().or_else(|| (!is_primary).then(|| "not in the primary region".into()))
     }
 
     /// Marks the node as not ready, permanently. Call this before the listeners close.

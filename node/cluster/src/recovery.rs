@@ -10,7 +10,7 @@ use sterna_storage_kv::{Transaction, read_replica, record_data_loss};
 use sterna_storage_raft::cluster::{NodeAddress, Roster};
 use sterna_storage_raft::membership::quorum_loss;
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
-use sterna_storage_raft::{GroupConfig, ReplicaFolder};
+use sterna_storage_raft::{GroupConfig, NodeId, ReplicaFolder};
 use sterna_storage_transfer::standby::{self, MissingBodies};
 use sterna_storage_types::{Result, Timestamp};
 use tokio::time::timeout;
@@ -23,8 +23,9 @@ use super::pki::certificate::public_key_fingerprint;
 use super::pki::credentials::NodeCertificate;
 use super::pki::identity::Identity;
 use super::pki::tls;
+use super::region_files::Stage;
 use super::rpc::reach::connect_any;
-use super::standby::{open_records, records_folder};
+use super::standby::open_records;
 use crate::rpc::reach::CONNECT_TIMEOUT;
 use crate::stores::open_database;
 
@@ -70,14 +71,16 @@ pub async fn force_single_voter(
         let kept = keep_alone(group_config(config, &group.name, node), group, remains).await;
         kept.with_context(|| format!("making this node the only voter of the Raft group {}", group.name))?;
     }
-    // The other nodes may have newer data than this node, so this node must reject them from its next start
-    // on.
+    keep_only(&folder, |other| other == node)
+}
+
+/// Makes this node reject the nodes that are not kept, from its next start on. They may have newer data.
+pub(crate) fn keep_only(folder: &ClusterFolder, is_kept: impl Fn(NodeId) -> bool) -> anyhow::Result<()> {
     let mut members = folder.members()?;
-    members.removed.extend(members.addresses.keys().filter(|other| **other != node));
-    members.addresses.retain(|other, _| *other == node);
-    members.keys.retain(|other, _| *other == node);
-    folder.save_members(&members)?;
-    Ok(())
+    members.removed.extend(members.addresses.keys().filter(|other| !is_kept(**other)));
+    members.addresses.retain(|other, _| is_kept(*other));
+    members.keys.retain(|other, _| is_kept(*other));
+    Ok(folder.save_members(&members)?)
 }
 
 /// Makes this node the only voter of the group, and keeps the state that is in the folder `accepted.path`.
@@ -116,12 +119,13 @@ pub async fn missing_bodies(
     config: &Config,
     remains: &[(GroupConfig, quorum_loss::SurvivorState)],
 ) -> anyhow::Result<Option<MissingBodies>> {
-    if config.metadata.engine == MetadataEngine::FoundationDb && has_own_bodies(config) {
+    let has_own_bodies = has_own_bodies(config)?;
+    if config.metadata.engine == MetadataEngine::FoundationDb && has_own_bodies {
         let metadata = read_replica(open_database(config).await?.as_replica());
         return compare_bodies(config, Ok(metadata.begin())).await.map(Some);
     }
     let mail = remains.iter().find(|(group, _)| group.name == MAIL_GROUP);
-    let Some((mail, _)) = mail.filter(|_| has_own_bodies(config)) else { return Ok(None) };
+    let Some((mail, _)) = mail.filter(|_| has_own_bodies) else { return Ok(None) };
     let data = SurvivorData::open(mail).await.context("opening the copy of the metadata")?;
     let found = compare_bodies(config, data.begin()).await;
     data.close().await;
@@ -130,7 +134,7 @@ pub async fn missing_bodies(
 
 async fn compare_bodies(config: &Config, metadata: Result<Transaction>) -> anyhow::Result<MissingBodies> {
     let mut metadata = metadata?;
-    let records = open_records(&config.server.data).await?;
+    let records = open_records(config).await?;
     let found = standby::missing_bodies(&mut metadata, &records).await;
     records.close().await;
     found.context("comparing the copy of the bodies with the metadata")
@@ -146,35 +150,56 @@ pub async fn remove_other_nodes(config: &Config) -> anyhow::Result<()> {
     Ok(Roster::new(database, key).remove_lost_nodes(&[node], Timestamp::now()).await?)
 }
 
-fn has_own_bodies(config: &Config) -> bool {
-    config.standby.bodies.is_some() && !config.standby.is_promoted
+/// Returns whether this node copies the bodies to a second bucket that is not the body store yet.
+pub(crate) fn has_own_bodies(config: &Config) -> anyhow::Result<bool> {
+    let folder = ClusterFolder::below(&config.server.data);
+    let is_promoted = match folder.regions()?.filter(|_| config.has_raft_region()) {
+        None => config.standby.is_promoted,
+        Some(_) => {
+            let is_begun = folder.promotion()?.is_some_and(|it| matches!(it.stage, Stage::Applied(_)));
+            is_begun || folder.members()?.primary_region == config.cluster.region
+        }
+    };
+    Ok(config.standby.bodies.is_some() && !is_promoted)
 }
 
-/// Switches the body store to this standby's own copy of the bodies, from the next start on. Returns `false`
-/// if the standby has no such copy.
-pub fn use_own_bodies(config: &Config) -> anyhow::Result<bool> {
-    if !has_own_bodies(config) {
-        return Ok(config.standby.is_promoted);
-    }
-    folder_of_node(config)?.0.mark_promoted().context("saving where the bodies are")?;
-    // Only a standby needs the records of copied bodies.
-    if let Err(error) = std::fs::remove_dir_all(records_folder(&config.server.data)) {
-        tracing::debug!(%error, "cannot delete the records of copied bodies");
-    }
-    Ok(true)
+/// Returns the addresses of the other nodes that vote. `remains` is the result of [`recovery_state`].
+pub fn other_voters(
+    config: &Config,
+    remains: &[(GroupConfig, quorum_loss::SurvivorState)],
+) -> anyhow::Result<Vec<NodeAddress>> {
+    let Some((group, state)) = remains.first() else { return Ok(Vec::new()) };
+    let mut addresses = folder_of_node(config)?.0.members()?.addresses;
+    Ok(state
+        .voters
+        .iter()
+        .filter(|voter| **voter != group.node)
+        .filter_map(|voter| addresses.remove(voter))
+        .collect())
 }
 
 /// Tries the last known address of each other node, and returns the addresses at which a server is still
 /// running.
 pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     let (folder, credentials) = folder_of_node(config)?;
-    let client = tls::join_client_config(public_key_fingerprint(&credentials.authority)?)?;
-    let members = folder.members()?;
-    let own = credentials.facts.identity.node;
-    let others = members.addresses.iter().filter(|(other, _)| **other != own);
-    let asked = others
-        .map(|(_, address)| async { is_running(address, client.clone()).await.then(|| address.to_string()) });
-    Ok(futures::future::join_all(asked).await.into_iter().flatten().collect())
+    let mut others = folder.members()?.addresses;
+    others.remove(&credentials.facts.identity.node);
+    running_among(&credentials, &others.into_values().collect::<Vec<_>>()).await
+}
+
+/// Returns those addresses at which a server is running.
+pub(crate) async fn running_among(
+    own: &NodeCertificate,
+    addresses: &[NodeAddress],
+) -> anyhow::Result<Vec<String>> {
+    let client = tls::join_client_config(public_key_fingerprint(&own.authority)?)?;
+    let running = futures::future::join_all(addresses.iter().map(|at| is_running(at, client.clone()))).await;
+    Ok(addresses
+        .iter()
+        .zip(running)
+        .filter(|(_, is_running)| *is_running)
+        .map(|(at, _)| at.to_string())
+        .collect())
 }
 
 /// Returns whether a server is running at `address`. A server counts as running even if the TLS handshake
@@ -197,7 +222,7 @@ async fn is_running(address: &NodeAddress, client: ClientConfig) -> bool {
     }
 }
 
-fn folder_of_node(config: &Config) -> anyhow::Result<(ClusterFolder, NodeCertificate)> {
+pub(crate) fn folder_of_node(config: &Config) -> anyhow::Result<(ClusterFolder, NodeCertificate)> {
     let folder = ClusterFolder::below(&config.server.data);
     let credentials = folder.credentials()?.context("this machine is not a node of a cluster")?;
     Ok((folder, credentials))

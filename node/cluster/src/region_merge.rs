@@ -3,20 +3,27 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use sterna_gateway_delivery::backup_mx::{MergedQueue, Primary, merge_queue};
 use sterna_gateway_delivery::trace::Trace;
 use sterna_node_config::{Config, body_storage};
+use sterna_storage_stores::bodies::objects::ExpectedOwner;
 use sterna_storage_stores::directory::Account;
 use sterna_storage_transfer::standby::{AccountMerge, FormerPrimary, MergedMailbox, Standbys};
 use sterna_storage_types::{Address, Error, Result};
 use tokio::sync::Mutex;
 
 use super::stores::Stores;
-use crate::{ClusterNode, FormerNode};
+use crate::formation::returning::unmerged;
+use crate::recovery::recovery_state;
+use crate::{ClusterFolder, ClusterNode, FormerNode};
 
 /// Number of deleted accounts that the cleanup processes in one batch.
 pub const CLEANUP_BATCH: usize = 100;
+
+/// First and longest pause before a returned node repeats an incomplete merge.
+const MERGE_RETRY_INTERVALS: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(10 * 60)];
 
 /// Merges regions; cheap to clone.
 #[derive(Clone)]
@@ -70,6 +77,42 @@ impl RegionMerge {
         outcome
     }
 
+    /// Merges the mail that this node had before a promotion removed it, and then deletes that state. Retries
+    /// until nothing is left.
+    pub async fn merge_own_past(self) {
+        let [mut pause, longest] = MERGE_RETRY_INTERVALS;
+        while let Err(error) = Box::pin(self.merge_unmerged()).await {
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "cannot merge all of this node's former mail, retrying"
+            );
+            tokio::time::sleep(pause).await;
+            pause = longest.min(2 * pause);
+        }
+    }
+
+    async fn merge_unmerged(&self) -> anyhow::Result<()> {
+        let mut config = self.0.config.clone();
+        for data in unmerged(&self.0.config.server.data)? {
+            config.server.data.clone_from(&data);
+            if recovery_state(&config).await?.iter().all(|(_, state)| !state.voters.is_empty()) {
+                let MergeReport { mailboxes, missing, queue } = self.run(&data, false, &|_| {}).await?;
+                let failed = queue.failed + mailboxes.iter().map(|(_, mailbox)| mailbox.failed).sum::<u64>();
+                anyhow::ensure!(failed == 0, "{failed} messages in {} were not added", data.display());
+                if let Some((address, _)) = missing.first() {
+                    anyhow::bail!(
+                        "{} accounts do not exist here, such as {address}: create them",
+                        missing.len()
+                    );
+                }
+            }
+            ClusterFolder::below(&data).delete_returning()?;
+            tokio::fs::remove_dir_all(&data).await?;
+            tracing::info!("this node's former state is merged and deleted");
+        }
+        Ok(())
+    }
+
     async fn merge(
         &self,
         node: &FormerNode,
@@ -78,7 +121,9 @@ impl RegionMerge {
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
         let Inner { config, stores, cluster, trace, .. } = &*self.0;
-        let bucket = body_storage::open_former(config, data).await?;
+        let owner =
+            ExpectedOwner::known(&mut node.databases.mail.begin()).await?.map(|owner| owner.cluster.0);
+        let bucket = body_storage::open_former(config, data, owner).await?;
         let key = cluster.registrar().cluster_key().clone();
         let former = FormerPrimary::open(node.databases.clone(), bucket, key, &stores.mail).await?;
         let database = &stores.mail_db;

@@ -3,7 +3,7 @@
 //! (`docs/develop/decisions/0021`).
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, LocalReplica, read_replica};
+use sterna_storage_raft::cluster::Regions;
 use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_transfer::standby::{
@@ -31,6 +32,9 @@ pub(super) const STANDBY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Shortest interval at which a standby looks for hand-overs to confirm.
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Names of the folders with the records of copied bodies: for `standby.bodies` as the target, and for `[bodies]`.
+const RECORDS_FOLDERS: [&str; 2] = ["standby", "standby-reversed"];
+
 /// This node as a standby. Every node in a backup region is a learner of the Raft group `config`. A standby
 /// is also a learner of the group `mail`.
 pub struct Standby {
@@ -41,10 +45,12 @@ pub struct Standby {
     /// Lag of the metadata copy at the last comparison with the primary region, and the time of that
     /// comparison.
     compared: Mutex<Option<(Duration, Instant)>>,
-    /// Present if `standby.bodies` is set.
-    bodies: Option<RunningCopy>,
-    /// The bucket or folder that this node would use after a promotion.
-    bucket: Bucket,
+    /// Set if `standby.bodies` is, once the node knows that its region is not the primary one.
+    bodies: OnceLock<RunningCopy>,
+    /// The body store.
+    home: Bucket,
+    /// The bucket or folder for the copy of the bodies.
+    own: Option<Bucket>,
     /// How long it took to open the Raft groups.
     opened_in: Duration,
 }
@@ -71,38 +77,67 @@ pub(crate) fn own_bucket_owner(config: &Config, identity: Identity) -> Option<[u
     config.cluster.region.as_ref().map(|region| copy_owner(identity.cluster.0, &region.to_string()))
 }
 
-/// Returns the folder of the database that records which bodies were copied. `data` is the data folder.
-pub(crate) fn records_folder(data: &Path) -> PathBuf {
-    data.join("standby")
+/// Returns the id in the marker of the bucket to which this node copies bodies; `None` if it has no second
+/// bucket. The bucket of a former primary region keeps its marker.
+pub(crate) fn copy_bucket_owner(config: &Config, identity: Identity, regions: &Regions) -> Option<[u8; 16]> {
+    config.standby.bodies.as_ref()?;
+    let known = regions.buckets.get(config.cluster.region.as_ref()?).copied();
+    known.or_else(|| own_bucket_owner(config, identity))
+}
+
+/// Returns the folder of the database that records which bodies were copied.
+fn records_folder(config: &Config) -> PathBuf {
+    config.server.data.join(RECORDS_FOLDERS[usize::from(config.standby.is_promoted)])
+}
+
+/// Deletes the records of copied bodies from the data folder. No copy may be running.
+pub(crate) fn delete_records(data: &Path) {
+    for folder in RECORDS_FOLDERS.map(|name| data.join(name)).into_iter().filter(|folder| folder.exists()) {
+        if let Err(error) = std::fs::remove_dir_all(folder) {
+            tracing::warn!(%error, "cannot delete the records of copied bodies");
+        }
+    }
 }
 
 impl Standby {
-    /// Starts the standby. If a bucket for its copy of the bodies is configured, also starts copying the
-    /// bodies.
-    pub(super) async fn start(
+    /// Prepares the standby, without a request to any bucket.
+    pub(super) async fn open(
         config: &Config,
-        identity: Identity,
+        node: NodeId,
         mail: Option<Arc<Group>>,
         database: Database,
         opened_in: Duration,
     ) -> anyhow::Result<Self> {
-        let own = body_storage::open_own(config).await.context("opening standby.bodies")?;
-        let shared = body_storage::open(config, false).await.context("opening the bodies")?;
-        let bodies =
-            match own_bucket_owner(config, identity).zip(own.clone()).filter(|_| !config.standby.is_promoted)
-            {
-                Some((owner, own)) => {
-                    let buckets = CopyBuckets { source: shared.clone(), target: own, owner };
-                    Some(
-                        RunningCopy::start(config, buckets, identity.node, mail.clone(), database.clone())
-                            .await?,
-                    )
-                }
-                None => None,
-            };
-        let bucket = own.unwrap_or(shared);
-        let compared = Mutex::default();
-        Ok(Self { node: identity.node, mail, database, compared, bodies, bucket, opened_in })
+        let own = body_storage::open_other(config).await.context("opening standby.bodies")?;
+        let home = body_storage::open(config, false).await.context("opening the bodies")?;
+        let (compared, bodies) = Default::default();
+        Ok(Self { node, mail, database, compared, bodies, home, own, opened_in })
+    }
+
+    /// Starts to copy the bodies, unless that runs already. `owner` is the id for the marker of the copy.
+    pub(super) async fn start_copy(&self, config: &Config, owner: [u8; 16]) -> anyhow::Result<()> {
+        let Some(target) = self.own.clone().filter(|_| self.bodies.get().is_none()) else { return Ok(()) };
+        let buckets = CopyBuckets { source: self.home.clone(), target, owner };
+        let running =
+            RunningCopy::start(config, buckets, self.node, self.mail.clone(), self.database.clone()).await?;
+        self.bodies.get_or_init(|| running);
+        Ok(())
+    }
+
+    /// Returns the age of the older one of the two copies, or `None` while one of them is not known.
+    pub(crate) fn oldest_copy(&self) -> Option<Duration> {
+        let bodies = if self.own.is_some() { self.bodies()?.status().age? } else { Duration::ZERO };
+        Some(self.copy_age()?.max(bodies))
+    }
+
+    /// Returns whether the copies have everything that was committed before the call.
+    pub(crate) async fn has_everything(&self) -> Result<bool> {
+        let committed = self.database.begin().read_version().await?;
+        let is_current = self.mail.as_ref().is_some_and(|mail| mail.status().version >= committed);
+        let Some(replica) = self.replica().filter(|_| is_current) else { return Ok(false) };
+        let Some(copy) = self.bodies.get() else { return Ok(self.own.is_none()) };
+        Ok(standby::missing_bodies(&mut read_replica(replica).begin(), &copy.records).await?.missing_objects
+            == 0)
     }
 
     /// Returns how long ago the copy of the metadata was last complete. This age is normally a few seconds,
@@ -114,7 +149,7 @@ impl Standby {
 
     /// Returns the copy of the bodies, if there is one.
     pub fn bodies(&self) -> Option<&BodyCopy> {
-        self.bodies.as_ref().map(|bodies| &*bodies.copy)
+        self.bodies.get().map(|bodies| &*bodies.copy)
     }
 
     /// Keeps the copy of the metadata, and confirms the held mail that it contains. Never returns.
@@ -126,7 +161,7 @@ impl Standby {
     async fn confirm_hand_overs(&self) {
         let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
         let node = self.node.0;
-        let records = self.bodies.as_ref().map(|bodies| &bodies.records);
+        let records = self.bodies.get().map(|bodies| &bodies.records);
         loop {
             let begun = Instant::now();
             if let Some(replica) = self.replica().map(read_replica)
@@ -178,9 +213,10 @@ impl Standby {
     pub async fn rehearse(&self, cluster_key: Secret<[u8; 32]>) -> Result<Drill> {
         let metadata = self.replica();
         let metadata = metadata.ok_or_else(|| Error::Unavailable("the copy of the metadata".into()))?;
-        let records = self.bodies.as_ref().map(|bodies| &bodies.records);
+        let records = self.bodies.get().map(|bodies| &bodies.records);
         let begun = Instant::now();
-        let data = RehearsedData { metadata, bucket: self.bucket.clone(), records, cluster_key };
+        let bucket = self.own.as_ref().unwrap_or(&self.home).clone();
+        let data = RehearsedData { metadata, bucket, records, cluster_key };
         let result = standby::rehearse(data).await?;
         // The groups are opened four times: three times by `sterna region promote`, and once when the server
         // starts. The command also compares the bodies.
@@ -190,7 +226,7 @@ impl Standby {
 
     /// Stops copying bodies. Copying continues at the next start.
     pub(super) async fn close(&self) {
-        let Some(RunningCopy { records, task, .. }) = &self.bodies else { return };
+        let Some(RunningCopy { records, task, .. }) = self.bodies.get() else { return };
         let task = task.lock().take();
         if let Some(task) = task {
             task.abort();
@@ -219,8 +255,7 @@ impl RunningCopy {
         database: Database,
     ) -> anyhow::Result<Self> {
         let CopyBuckets { source, target, owner } = buckets;
-        let records =
-            open_records(&config.server.data).await.context("opening the records of copied bodies")?;
+        let records = open_records(config).await.context("opening the records of copied bodies")?;
         let octets_per_second = Some(config.standby.octets_per_second).filter(|octets| *octets > 0);
         let settings = BodyCopyConfig {
             node: node.0,
@@ -238,7 +273,7 @@ impl RunningCopy {
 }
 
 /// Opens the records of the bodies that a standby has copied.
-pub(crate) async fn open_records(data: &Path) -> Result<Database> {
-    let settings = LocalConfig { path: records_folder(data), ..LocalConfig::default() };
+pub(crate) async fn open_records(config: &Config) -> Result<Database> {
+    let settings = LocalConfig { path: records_folder(config), ..LocalConfig::default() };
     Ok(Database::new(LocalEngine::open(settings).await?))
 }

@@ -1,6 +1,9 @@
 //! What a starting node waits for and checks before it opens its stores.
 
+use std::sync::Arc;
+
 use anyhow::bail;
+use sterna_node_config::Config;
 use sterna_storage_kv::Database;
 use sterna_storage_types::{Error, Timestamp};
 use tokio::time::{Instant, sleep};
@@ -10,9 +13,19 @@ use crate::join::bootstrap;
 use crate::node::ClusterNode;
 use crate::node_sync::ROSTER_RETRY_INTERVAL;
 use crate::old_copies::{self, GROUP_RETRY_INTERVAL, WAITING_LOG_INTERVAL};
-use crate::readiness::{ClusterHealth, is_available, no_quorum};
+use crate::readiness::{ClusterHealth, Readiness, is_available, no_quorum};
+use crate::regions::continue_promotion;
 
 impl ClusterNode {
+    /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. Reports in
+    /// `readiness` what the node is waiting for.
+    pub async fn start(config: &Config, readiness: Readiness) -> anyhow::Result<Arc<Self>> {
+        Box::pin(continue_promotion(config)).await?;
+        let node = Box::pin(Self::open(config, readiness)).await?;
+        node.spawn_region_tasks();
+        Ok(node)
+    }
+
     /// Waits until both databases are available. On the first node of a new Raft cluster, it creates the groups
     /// first. There is no timeout, so the call does not return while a group lacks a quorum.
     pub async fn wait_for_quorum(&self) -> anyhow::Result<()> {
@@ -31,10 +44,13 @@ impl ClusterNode {
             }
         }
         self.point_groups_at_peers();
+        self.pause_for_change_of_role().await;
         self.await_answer(CONFIG_GROUP, self.config_database()).await;
         let roster = self.registrar.roster();
         bootstrap::bootstrap(roster, &self.folder, self.address()).await?;
-        if let Some(group) = self.config_group() {
+        if let Some(kept) = self.promoted_members() {
+            roster.remove_lost_nodes(&kept, Timestamp::now()).await?;
+        } else if let Some(group) = self.config_group() {
             let kept: Vec<_> = group.status().members.iter().map(|member| member.node).collect();
             if !has_old_copy && kept.contains(&node) {
                 roster.remove_lost_nodes(&kept, Timestamp::now()).await?;
@@ -48,18 +64,32 @@ impl ClusterNode {
             tracing::warn!(%error, "cannot read the node list, retrying");
             sleep(ROSTER_RETRY_INTERVAL).await;
         }
-        let is_primary = self.is_voter() || self.site.region == self.primary_region;
+        let is_primary = self.claims_primary_region().await?;
         if let Some(region) = self.site.region.as_ref().filter(|_| is_primary && !self.peers.has_left(node)) {
             roster.set_primary_region(region).await?;
             self.follower().sync_once().await?;
         }
         self.point_groups_at_peers();
         self.await_answer(MAIL_GROUP, self.mail_database()).await;
+        Box::pin(self.take_role()).await?;
         // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
         // old copy would count as ready until the first check of `watch_groups`.
         self.readiness
             .set_cluster_health(ClusterHealth { old_copy: self.old_copy(), ..ClusterHealth::default() });
         Ok(())
+    }
+
+    /// Returns whether this node's region is the primary one merely because the node votes, or by its settings.
+    /// A switch or a promotion records the primary region itself.
+    async fn claims_primary_region(&self) -> anyhow::Result<bool> {
+        if !self.placement.config.has_raft_region() {
+            return Ok(self.is_voter() || self.site.region == self.primary_region);
+        }
+        if !self.is_voter() || self.placement.active_promotion().is_some() {
+            return Ok(false);
+        }
+        let topology = self.registrar.roster().topology().await?;
+        Ok(topology.regions.switch.is_none() && !topology.is_any_primary(&topology.regions.voters))
     }
 
     /// Fails if FoundationDB has no cluster under the prefix, or another one.

@@ -13,11 +13,10 @@ use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
-use sterna_storage_transfer::standby;
 use sterna_storage_types::{Error, Secret};
 
 use crate::engines::Engines;
-use crate::{ClusterFolder, ClusterNode, Identity, own_bucket_owner};
+use crate::{ClusterFolder, ClusterNode, Identity};
 
 /// Part size for writing a large body to a local folder, in octets. Parts are small because each upload holds
 /// two of them in memory, and a folder, unlike a bucket, has no minimum part size.
@@ -191,11 +190,6 @@ async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<Bod
         settings.part_octets = FOLDER_UPLOAD_PART_OCTETS;
     }
     let bucket = body_storage::open(config, metadata.sole_node).await?;
-    if let Some(owner) =
-        metadata.node.filter(|_| config.standby.is_promoted).and_then(|node| own_bucket_owner(config, node))
-    {
-        standby::take_over(&metadata.database, owner).await?;
-    }
     let key = metadata.cluster_key.clone();
     let bodies = BodyStore::open(metadata.database.clone(), bucket, key, settings).await?;
     match bodies.check_bucket().await {

@@ -59,7 +59,7 @@ impl ClusterNode {
             tasks.spawn(stop.clone().run_until_cancelled_owned(compress));
             tasks.spawn(async move { token.run_until_cancelled(old_copies::rejoin(&group)).await });
         }
-        if let Some(standby) = self.standby.clone() {
+        if let Some(standby) = self.standby() {
             let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(standby.run()).await });
         }
@@ -123,7 +123,7 @@ impl ClusterNode {
     /// Keeps the voters of the groups in line with `cluster.voters`.
     async fn keep_voters(&self) {
         let Some(groups) = &self.raft else { return };
-        let voters = Voters {
+        let mut voters = Voters {
             listed: self.voters.clone(),
             peers: self.peers.clone(),
             roster: self.registrar.roster().clone(),
@@ -131,6 +131,10 @@ impl ClusterNode {
         };
         while !self.groups().is_empty() {
             tokio::time::sleep(VOTERS_CHECK_INTERVAL).await;
+            if self.placement.config.has_raft_region() {
+                let Some(topology) = self.placement.topology() else { continue };
+                voters.listed = topology.wanted_voters(&self.voters).to_vec();
+            }
             let Some(nodes) = voters.unsettled() else { continue };
             let silent = self.unreachable_nodes(STORES_ANSWER_TIMEOUT).await;
             voters.advance(&nodes, &silent.into_iter().collect()).await;

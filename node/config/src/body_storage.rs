@@ -13,18 +13,23 @@ pub async fn open(config: &Config, is_alone: bool) -> Result<Bucket> {
     open_section(&config.bodies, &config.server.data, is_alone).await
 }
 
-/// Opens a standby's own bucket or folder. Returns `None` if none is configured.
-pub async fn open_own(config: &Config) -> Result<Option<Bucket>> {
-    match &config.standby.bodies {
-        Some(own) => open_section(own, &config.server.data, false).await.map(Some),
+/// Opens the second bucket or folder: of `[bodies]` and `standby.bodies`, the one that is not the body store
+/// now. Returns `None` if only one is configured.
+pub async fn open_other(config: &Config) -> Result<Option<Bucket>> {
+    match config.standby.former_bodies.as_ref().or(config.standby.bodies.as_ref()) {
+        Some(other) => open_section(other, &config.server.data, false).await.map(Some),
         None => Ok(None),
     }
 }
 
 /// Opens the bucket or folder of the former primary region. `data` is the data folder of one of that region's
-/// nodes.
-pub async fn open_former(config: &Config, data: &Path) -> Result<Bucket> {
-    open_section(config.standby.former_bodies.as_ref().unwrap_or(&config.bodies), data, false).await
+/// nodes, and `owner` is the id that its metadata expects in the bucket's marker.
+pub async fn open_former(config: &Config, data: &Path, owner: Option<[u8; 16]>) -> Result<Bucket> {
+    let home = open_section(&config.bodies, data, false).await?;
+    let Some(other) = config.standby.former_bodies.as_ref().or(config.standby.bodies.as_ref()) else {
+        return Ok(home);
+    };
+    if home.owner().await? == owner { Ok(home) } else { open_section(other, data, false).await }
 }
 
 async fn open_section(section: &BodiesSection, data: &Path, is_alone: bool) -> Result<Bucket> {

@@ -2,7 +2,7 @@
 //! line. `sterna.example.toml` in this package documents every setting.
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
-//! `outbound_route`, `bucket`, `bodies`, `standby`, `backup`, `search`, `sharing`, `push`, `reports`,
+//! `outbound_route`, `bucket`, `bodies`, `standby`, `failover`, `backup`, `search`, `sharing`, `push`, `reports`,
 //! `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
 //! `trace` define the sections of the file), `load` (reads a file), `environment` (variables that replace
 //! settings), `validate` (ranges, combinations, warnings), `error`.
@@ -15,6 +15,7 @@ mod bucket;
 mod doctor;
 mod environment;
 mod error;
+mod failover;
 mod ldap;
 mod load;
 mod metadata;
@@ -49,6 +50,7 @@ pub use bodies::{BodiesSection, StoreKind};
 pub use bucket::CredentialsSource;
 pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};
+pub use failover::FailoverSection;
 pub use ldap::LdapSection;
 pub use metadata::{MetadataEngine, MetadataSection, NO_FOUNDATIONDB};
 pub use oidc::OidcSection;

@@ -64,6 +64,7 @@ impl Config {
             &mut self.metadata.client_library,
             &mut self.metadata.client_library_folder,
             &mut self.cluster.secret_file,
+            &mut self.failover.secret_file,
             &mut self.doctor.authority,
             &mut self.push.authority,
             &mut self.filters.learning.rspamd_password_file,

@@ -13,6 +13,7 @@ use super::audit::AuditSection;
 use super::backup::BackupSection;
 use super::bodies::BodiesSection;
 use super::doctor::DoctorSection;
+use super::failover::FailoverSection;
 use super::ldap::LdapSection;
 use super::metadata::{MetadataEngine, MetadataSection};
 use super::oidc::OidcSection;
@@ -94,6 +95,8 @@ pub struct Config {
     pub bodies: BodiesSection,
     /// Copy of the message bodies in a standby's own region.
     pub standby: StandbySection,
+    /// Automatic promotion of the standby.
+    pub failover: FailoverSection,
     /// Backups.
     pub backup: BackupSection,
     /// Memory budget and timeouts of all sessions.
@@ -141,8 +144,16 @@ impl Config {
         self.metadata.engine != MetadataEngine::Local || !self.bodies.is_within(&self.server.data)
     }
 
-    /// Switches the body store to this standby's own copy of the bodies. Called after the standby's region
-    /// has become the primary region.
+    /// Returns whether this is a node with a region, in a cluster that uses only Raft. Such regions can change
+    /// their roles while they run.
+    pub fn has_raft_region(&self) -> bool {
+        self.cluster.region.is_some()
+            && self.metadata.engine == MetadataEngine::Raft
+            && self.metadata.move_to.is_none()
+    }
+
+    /// Makes `standby.bodies` the body store, and `[bodies]` the place of the standby's copy. Called while the
+    /// region of `standby.bodies` is the primary region.
     pub fn use_own_bodies(&mut self) {
         if let Some(own) = &self.standby.bodies {
             let own = self.bodies.moved_to(own);
@@ -160,6 +171,7 @@ impl Config {
     pub fn secret_files(&self) -> Vec<(&'static str, PathBuf)> {
         let fixed = [
             ("cluster.secret_file", &self.cluster.secret_file),
+            ("failover.secret_file", &self.failover.secret_file),
             ("bodies.credentials_file", &self.bodies.credentials_file),
             ("backup.credentials_file", &self.backup.credentials_file),
             ("filters.learning.rspamd_password_file", &self.filters.learning.rspamd_password_file),

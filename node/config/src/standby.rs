@@ -16,7 +16,7 @@ pub struct StandbySection {
     pub bodies: Option<BodiesSection>,
     /// Rate limit for copying bodies; 0 means no limit.
     pub octets_per_second: u64,
-    /// Whether this node's region has become the primary region, so that the copy is now the body store.
+    /// Whether `bodies` is the body store now, because its region has become the primary region.
     #[serde(skip)]
     pub is_promoted: bool,
     /// After a promotion, the original section `[bodies]`, which names the bucket of the former primary

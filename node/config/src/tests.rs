@@ -237,6 +237,7 @@ fn contradicting_route_settings_are_refused() {
 #[test]
 fn standby_needs_region() {
     assert_wrong("[cluster]\nstandby = true\n", 2, "cluster.standby", "needs cluster.region");
+    assert_wrong("[failover]\nwitness = \"w:1\"\n", 2, "failover.witness", "needs failover.secret_file");
 }
 
 #[test]

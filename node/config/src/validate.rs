@@ -130,6 +130,7 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
             60..=365 * DAY_SECONDS,
         ),
         ("standby.octets_per_second", config.standby.octets_per_second, 0..=1024 * GIB),
+        ("failover.max_lag_seconds", config.failover.max_lag_seconds, 30..=DAY_SECONDS),
         ("backup.interval_seconds", config.backup.interval_seconds, 0..=365 * DAY_SECONDS),
         ("backup.octets_per_second", config.backup.octets_per_second, 0..=1024 * GIB),
         ("backup.keep_last", config.backup.keep_last as u64, 1..=100_000),
@@ -265,6 +266,7 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     wrong.extend(config.acme.check());
     wrong.extend(config.bodies.wrong_bucket());
     wrong.extend(config.standby.wrong(&config.bodies));
+    wrong.extend(config.failover.wrong(config.has_raft_region()));
     wrong.extend(config.backup.wrong());
     wrong.extend(config.proxy_protocol.check(&client_ports(config)));
     wrong.extend(level(&config.log.level));

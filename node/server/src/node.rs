@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use futures::FutureExt;
 use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
@@ -17,8 +18,9 @@ use sterna_node_admin::acme::Acme;
 use sterna_node_admin::backups::{self, BackupService};
 use sterna_node_admin::metrics;
 use sterna_node_cluster::readiness::Readiness;
+use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_cluster::stores::{Metadata, Stores};
-use sterna_node_cluster::{ClusterNode, formation};
+use sterna_node_cluster::{ClusterNode, Restart, formation};
 use sterna_node_config::{Config, cluster_key, data_folder};
 use sterna_node_jmap::PushWorker;
 use sterna_node_jmap::web_push::PushClient;
@@ -118,7 +120,8 @@ impl Node {
 
     /// Serves until SIGTERM or SIGINT, then shuts down in order: readiness becomes false, listeners close
     /// after the configured delay, sessions finish their current command, background tasks stop, Raft
-    /// leadership is transferred, and the stores close. SIGHUP reloads the certificates.
+    /// leadership is transferred, and the stores close. SIGHUP reloads the certificates. Fails with
+    /// [`Restart`] after the same steps if the node's role has changed.
     pub async fn run(mut self) -> anyhow::Result<()> {
         let cluster = self.context.cluster.clone();
         let mut broken = std::pin::pin!(restart_required(cluster.as_ref()));
@@ -138,8 +141,8 @@ impl Node {
             // A second signal cuts the delay short.
             let _ = tokio::time::timeout(self.closing_delay, self.signals.end.recv()).await;
         }
-        self.shutdown().await;
-        outcome
+        let mut signals = self.shutdown().await;
+        outcome.or_else(|reason| signals.unless_stopped(reason))
     }
 
     /// Reads the certificate files again, and retries failed ACME orders.
@@ -150,7 +153,7 @@ impl Node {
         }
     }
 
-    async fn shutdown(self) {
+    async fn shutdown(self) -> ShutdownSignals {
         tracing::info!(grace_s = self.grace.as_secs(), "shutting down");
         let finishing = async {
             if !self.context.drain.shut_down(self.grace).await {
@@ -173,6 +176,7 @@ impl Node {
         }
         self.monitoring.close().await;
         tracing::info!("stopped");
+        self.signals.end
     }
 }
 
@@ -190,7 +194,12 @@ impl NodeStart<'_> {
         };
         let opened = tokio::select! {
             opened = self.open_stores(early.is_none()) => Some(opened?),
-            reason = restart_required(self.cluster.as_ref()) => return Err(reason),
+            reason = restart_required(self.cluster.as_ref()) => {
+                if reason.is::<Restart>() {
+                    self.shut_down(early).await;
+                }
+                return signals.end.unless_stopped(reason).map(|()| None);
+            }
             () = signals.end.recv() => None,
         };
         let Some((stores, late)) = opened else {
@@ -369,6 +378,11 @@ impl Signals {
 }
 
 impl ShutdownSignals {
+    /// Fails with `reason`, except if that is a [`Restart`] and the operator has stopped the server meanwhile.
+    fn unless_stopped(&mut self, reason: anyhow::Error) -> anyhow::Result<()> {
+        if reason.is::<Restart>() && self.recv().now_or_never().is_some() { Ok(()) } else { Err(reason) }
+    }
+
     async fn recv(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
@@ -426,8 +440,13 @@ impl Workers {
         }
         if let Some(cluster) = &context.cluster {
             cluster.spawn_workers(&tasks, &stop);
+            let merge = RegionMerge::new(config, stores.clone(), cluster.clone(), context.trace.clone());
+            tasks.spawn(stop.clone().run_until_cancelled_owned(merge.merge_own_past()));
         }
         if !is_backup {
+            if context.cluster.as_ref().is_none_or(|cluster| cluster.is_in_primary_region()) {
+                context.readiness.mark_primary();
+            }
             let watching = context.readiness.clone().watch(stores.mail_db.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
         }

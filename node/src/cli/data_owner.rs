@@ -16,7 +16,7 @@ pub fn assume_owner(options: &GlobalOptions, command: &mut Command) -> anyhow::R
     let writes = matches!(
         command,
         Command::Cluster(ClusterCommand::Init | ClusterCommand::Join { .. } | ClusterCommand::Recover { .. })
-            | Command::Region(RegionCommand::Promote { .. })
+            | Command::Region(RegionCommand::Promote { .. } | RegionCommand::Rejoin { .. })
             | Command::Backup(BackupCommand::Restore(BackupRestoreArgs { all: true, .. }))
             | Command::Restored
             | Command::Migrate(_)

@@ -1,5 +1,8 @@
 //! Runs the subcommand that was typed.
 
+use sterna_node_api::client::requests;
+use sterna_node_cluster::formation::returning::prepare_return;
+use sterna_node_config::Config;
 use sterna_node_server::recovery::mark_restored;
 
 use super::api_client::connect;
@@ -11,7 +14,7 @@ use super::commands::{backup, check, cluster, migrate, recovery, sieve};
 use super::mail_export;
 use super::output::{Output, must_finish};
 
-/// Runs any command except `serve`, `demo` and `probe`.
+/// Runs any command except `serve`, `witness`, `demo` and `probe`.
 pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()> {
     let config = options.configuration()?;
     let output = Output { json: options.json };
@@ -31,7 +34,11 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
             return recovery::recover(&config, *accept_loss, &output).await;
         }
         Command::Region(RegionCommand::Promote { accept_loss }) => {
-            return recovery::promote(&config, *accept_loss, &output).await;
+            return promote(options, &config, *accept_loss, output).await;
+        }
+        Command::Region(RegionCommand::Rejoin { node, token, authority }) => {
+            prepare_return(&config, node).await?;
+            return cluster::join(&config, node, token, *authority, &output).await;
         }
         Command::Sieve(SieveCommand::Check { file }) => return sieve::check(file, &output),
         Command::Migrate(arguments) => return migrate::run(&config, arguments, &output).await,
@@ -47,7 +54,31 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         }
         _ => {}
     }
-    let commands = ApiCommands { client: connect(options, &config)?, output };
+    Box::pin(run_on_server(ApiCommands { client: connect(options, &config)?, output }, config, command)).await
+}
+
+/// Promotes through the server if it runs, and otherwise in its data folder.
+async fn promote(
+    options: &GlobalOptions,
+    config: &Config,
+    is_accepted: bool,
+    output: Output,
+) -> anyhow::Result<()> {
+    let asked = async {
+        let client = connect(options, config)?;
+        let status = client.send(&requests::region()).await?.parse()?;
+        anyhow::Ok((client, status))
+    };
+    match asked.await {
+        Ok((client, status)) => ApiCommands { client, output }.region_promote(status, is_accepted).await,
+        // A server that is named in this way is on another machine.
+        Err(error) if options.server.is_some() && config.cluster.region.is_none() => Err(error),
+        Err(_) => recovery::promote(config, is_accepted, &output).await,
+    }
+}
+
+/// Runs a command through the admin API.
+async fn run_on_server(commands: ApiCommands, config: Config, command: Command) -> anyhow::Result<()> {
     match command {
         Command::Cluster(command) => commands.cluster(command).await,
         Command::Doctor(given) => commands.doctor(&config, given).await,
@@ -82,6 +113,6 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         Command::Serve | Command::Demo(_) | Command::Probe(_) | Command::Migrate(_) | Command::Restored => {
             Ok(())
         }
-        Command::DocumentText => Ok(()),
+        Command::DocumentText | Command::Witness(_) => Ok(()),
     }
 }

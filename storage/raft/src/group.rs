@@ -30,6 +30,15 @@ use crate::transport::NodeId;
 /// `CommitUnknown`.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The time for which a member may act as the leader.
+#[derive(Debug, Clone, Copy)]
+pub struct Lease {
+    /// When it runs out.
+    pub until: Instant,
+    /// Whether reads stop then too, and not only commits.
+    pub covers_reads: bool,
+}
+
 /// A group on this node, which is a voter, a learner or not a member yet. Implements
 /// [`sterna_storage_kv::Engine`].
 pub struct Group {
@@ -53,6 +62,7 @@ pub struct Group {
     pub(super) redirect_until: Mutex<Option<Instant>>,
     /// When a leader's last request arrived; at first, when the group was opened.
     pub(super) leader_heard: tokio::sync::watch::Sender<tokio::time::Instant>,
+    pub(super) lease: Mutex<Option<Lease>>,
     pub(super) is_closed: AtomicBool,
     /// Held during a membership change.
     pub(super) membership_lock: Arc<tokio::sync::Mutex<()>>,

@@ -17,7 +17,7 @@
 //!   log damaged) gives the reason in its status, and its engine sends requests to the other voters. Close
 //!   such a group, and open it again once the cause is fixed.
 //! - After the permanent loss of a majority, `inspect` and `force_single_voter` let the group continue with
-//!   one survivor.
+//!   one survivor, and `GroupPromotion` with several learners.
 //! - If a node has acknowledged data that its folder no longer contains, the folder is called an old copy.
 //!   [`ReplicaFolder`] replaces an old copy with an empty folder before the group is opened.
 //!   [`Group::add_voter`] then removes the node from the group and adds it again.
@@ -44,6 +44,7 @@ pub mod fuzzing;
 mod group;
 mod leader;
 mod leader_contact;
+mod lease;
 mod local_replica;
 pub mod membership;
 mod open;
@@ -60,7 +61,7 @@ mod voters;
 pub mod cluster;
 
 pub use config::{ElectionTiming, GroupConfig};
-pub use group::Group;
+pub use group::{Group, Lease};
 pub use remote::RemoteEngine;
 pub use server::GroupRegistry;
 pub use status::{MemberStatus, Role, Status};

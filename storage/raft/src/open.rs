@@ -117,6 +117,7 @@ impl Group {
             disk_silent_since: Mutex::default(),
             redirect_until: Mutex::default(),
             leader_heard: tokio::sync::watch::Sender::new(tokio::time::Instant::now()),
+            lease: Mutex::default(),
             is_closed: AtomicBool::new(false),
             membership_lock: Arc::default(),
             closing: tokio::sync::Mutex::default(),

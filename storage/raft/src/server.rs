@@ -224,7 +224,10 @@ impl Group {
             },
             Request::Part(part) => answer(self.receive(part).await, Response::Received),
             Request::Introduce(()) => answer(self.replica_info(), Response::Introduced),
-            Request::ReadIndex(()) => self.read_index_local().await,
+            Request::ReadIndex(()) => match self.read_index_local().await {
+                Response::ReadIndex(next) => answer(self.check_read_lease(), |()| Response::ReadIndex(next)),
+                refused => refused,
+            },
             Request::Manage(manage) => self.run_as_leader(manage).await,
             Request::Commit(commit) => self.commit_local(commit).await,
             Request::ReadVersion(())
@@ -289,10 +292,13 @@ impl Group {
     /// Submits a transaction to the proposer. Returns `None` if this node is not the leader.
     async fn resolve(&self, commit: CommitRequest) -> Result<Option<sterna_storage_kv::Committed>> {
         commit.check()?;
+        self.check_lease()?;
         self.state.store().check_clears(&commit)?;
         let (pending, outcome) = PendingCommit::new(commit);
         self.state.inbox.push(pending)?;
         match tokio::time::timeout(COMMIT_TIMEOUT, outcome).await {
+            // Another region may have taken over while the commit was under way.
+            Ok(Ok(Ok(_))) if self.check_lease().is_err() => Err(Error::CommitUnknown),
             Ok(Ok(Ok(committed))) => Ok(Some(committed)),
             Ok(Ok(Err(CommitError::NotLeader))) => Ok(None),
             Ok(Ok(Err(CommitError::Error(error)))) => Err(error),

@@ -39,7 +39,12 @@ pub(super) fn describe() {
         "sterna_standby_bodies_age_seconds",
         "How long ago this standby's copy of all message bodies was complete"
     );
+    describe_gauge!(
+        "sterna_failover_blocked",
+        "1 if this standby has a witness, but would not take over by itself"
+    );
     for name in [
+        "sterna_failover_blocked",
         "sterna_held_messages",
         "sterna_kept_messages",
         "sterna_leader_silence_seconds",
@@ -66,6 +71,9 @@ pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>
             gauge!("sterna_kept_messages").set(kept as f64);
         }
         if let Some(standby) = cluster.standby() {
+            let is_blocked =
+                cluster.region_status().failover.is_some_and(|failover| failover.obstacle.is_some());
+            gauge!("sterna_failover_blocked").set(f64::from(u8::from(is_blocked)));
             let age = standby.copy_age().unwrap_or_else(|| began.elapsed());
             gauge!("sterna_standby_copy_age_seconds").set(age.as_secs_f64());
             if let Some(copy) = standby.bodies() {

@@ -21,9 +21,9 @@ use crate::{
     NewHoldView, NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult, QueueQuery, QueueView,
     RecentLoginView, RecipientsChanged, RegionView, ReportQuery, ResolutionView, RestoreQuery, RestoredView,
     RevokedTokensView, RoleView, ScriptEntryView, ScriptView, SecondFactorView, SettingsChange, SettingsView,
-    ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView, TlsResultView, TokenView,
-    TraceQuery, TraceView, TypedAddress, UndeleteRequest, UndeletedView, VerifyView, WithPropagation,
-    WithReferences,
+    ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView, SwitchRequest, TlsResultView,
+    TokenView, TraceQuery, TraceView, TypedAddress, UndeleteRequest, UndeletedView, VerifyView,
+    WithPropagation, WithReferences,
 };
 
 type Changed<T> = WithPropagation<T>;
@@ -223,6 +223,8 @@ requests! {
     verify_bodies() query(read: bool) -> ProgressLine<VerifyView> = POST "/bodies/verify";
 
     region() -> RegionView = GET "/region";
+    switch_region() body(SwitchRequest) -> SwitchRequest = POST "/region/switch";
+    promote_region() -> Empty = POST "/region/promote";
     drill() -> DrillView = GET "/region/drill";
     held() -> Page<QueueView> = GET "/region/held";
     cancel_held(id: QueueId) -> Empty = DELETE "/region/held/{id}";

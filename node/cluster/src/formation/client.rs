@@ -38,9 +38,17 @@ pub(crate) async fn cluster_of(
     address: &NodeAddress,
     secret: &ClusterSecret,
 ) -> Result<Option<ClusterId>, AskError> {
+    Ok(epoch_of(address, secret).await?.map(|(cluster, _)| cluster))
+}
+
+/// Like [`cluster_of`], with the epoch of that node's data.
+pub(crate) async fn epoch_of(
+    address: &NodeAddress,
+    secret: &ClusterSecret,
+) -> Result<Option<(ClusterId, u64)>, AskError> {
     let asked = tokio::time::timeout(FORMATION_TIMEOUT, ask(address, secret, None)).await;
-    let asked = asked.unwrap_or_else(|_| Err(AskError::Unavailable("no response".into())));
-    asked?.cluster().map_err(AskError::Unavailable)
+    let answer = asked.unwrap_or_else(|_| Err(AskError::Unavailable("no response".into())))?;
+    Ok(answer.cluster().map_err(AskError::Unavailable)?.map(|cluster| (cluster, answer.epoch)))
 }
 
 /// Asks the node at `address` to take a new node into its cluster.
@@ -59,28 +67,39 @@ async fn ask(
     secret: &ClusterSecret,
     join: Option<NewMember>,
 ) -> Result<Answer, AskError> {
+    let question = |proof| Question { hello: Hello::new(Incarnation::random()), proof, join };
+    let (octets, connection) = exchange(address, secret, protocol::PATH, question).await?;
+    let answer: Answer = serde_json::from_slice(&octets)
+        .map_err(|error| AskError::Unavailable(handshake::where_wrong(&error)))?;
+    match secret.verify(Side::Server, &connection, &answer.proof) {
+        true => Ok(answer),
+        false => Err(AskError::OtherSecret),
+    }
+}
+
+/// Sends one question on a new connection. `question` gets this side's proof of the secret. The caller must check
+/// the other side's proof in the returned answer.
+pub(crate) async fn exchange<Q: serde::Serialize>(
+    address: &NodeAddress,
+    secret: &ClusterSecret,
+    path: &str,
+    question: impl FnOnce(String) -> Q,
+) -> Result<(Zeroizing<Vec<u8>>, ConnectionId), AskError> {
     let unavailable = AskError::Unavailable;
     let config = tls::secret_client_config().map_err(|error| unavailable(error_chain(&error)))?;
     let stream = connect_tls(address, config).await.map_err(unavailable)?;
     let connection = ConnectionId::of_client(stream.get_ref().1);
     let connection = connection.map_err(|error| unavailable(error_chain(&error)))?;
-    let proof = secret.prove(Side::Client, &connection);
-    let question = Question { hello: Hello::new(Incarnation::random()), proof, join };
-    let question = serde_json::to_vec(&question).map_err(|error| unavailable(error.to_string()))?;
+    let question = serde_json::to_vec(&question(secret.prove(Side::Client, &connection)));
+    let question = question.map_err(|error| unavailable(error.to_string()))?;
     let mut sender = start_http(stream).await.map_err(unavailable)?;
-    let response = send_request(&mut sender, protocol::PATH, question.into()).await.map_err(unavailable)?;
+    let response = send_request(&mut sender, path, question.into()).await.map_err(unavailable)?;
     let (status, octets) = read_response(response, JOIN_OCTETS).await.map_err(unavailable)?;
     let octets = Zeroizing::new(octets.to_vec());
     match status {
-        StatusCode::OK => {}
-        StatusCode::UNAUTHORIZED => return Err(AskError::OtherSecret),
-        StatusCode::FORBIDDEN => return Err(AskError::Rejected(handshake::sanitize(&octets))),
-        _ => return Err(unavailable(handshake::sanitize(&octets))),
-    }
-    let answer: Answer =
-        serde_json::from_slice(&octets).map_err(|error| unavailable(handshake::where_wrong(&error)))?;
-    match secret.verify(Side::Server, &connection, &answer.proof) {
-        true => Ok(answer),
-        false => Err(AskError::OtherSecret),
+        StatusCode::OK => Ok((octets, connection)),
+        StatusCode::UNAUTHORIZED => Err(AskError::OtherSecret),
+        StatusCode::FORBIDDEN => Err(AskError::Rejected(handshake::sanitize(&octets))),
+        _ => Err(unavailable(handshake::sanitize(&octets))),
     }
 }

@@ -29,6 +29,9 @@ pub(crate) struct Answer {
     /// Id of the node's cluster, if it has one.
     #[serde(default)]
     pub(crate) cluster: Option<String>,
+    /// Number of promotions in the history of the node's data.
+    #[serde(default)]
+    pub(crate) epoch: u64,
     /// What a new node needs, if it asked to join.
     #[serde(default)]
     pub(crate) joined: Option<JoinResponse>,

@@ -92,7 +92,7 @@ impl ClusterSecret {
 
 fn read(path: &Path) -> anyhow::Result<ClusterSecret> {
     let text = std::fs::read(path).map(Zeroizing::new);
-    let text = text.with_context(|| format!("reading cluster.secret_file, {}", path.display()))?;
+    let text = text.with_context(|| format!("reading the secret in {}", path.display()))?;
     let secret = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text).trim_ascii();
     if secret.len() < SHORTEST {
         bail!(

@@ -37,6 +37,8 @@ pub(crate) struct FormationServer {
     tls: Arc<ServerConfig>,
     /// This node's cluster, if it has one.
     cluster: Option<(ClusterId, Registrar)>,
+    /// The epoch of this node's data.
+    epoch: u64,
     admissions: Semaphore,
     refusals: LogRateLimit,
 }
@@ -48,11 +50,13 @@ impl FormationServer {
     pub(crate) fn new(
         secret: SecretFile,
         cluster: Option<(ClusterId, Registrar)>,
+        epoch: u64,
     ) -> Result<Arc<Self>, rustls::Error> {
         Ok(Arc::new(Self {
             secret,
             tls: Arc::new(tls::secret_server_config()?),
             cluster,
+            epoch,
             admissions: Semaphore::new(CONCURRENT_JOINS),
             refusals: LogRateLimit::new(REFUSALS_LOG_INTERVAL),
         }))
@@ -142,8 +146,12 @@ impl FormationServer {
             return Err((StatusCode::UNAUTHORIZED, "another cluster secret".into()));
         }
         question.hello.check_version().map_err(|reason| (StatusCode::FORBIDDEN, reason))?;
-        let mut answer =
-            Answer { proof: secret.prove(Side::Server, connection), cluster: None, joined: None };
+        let mut answer = Answer {
+            proof: secret.prove(Side::Server, connection),
+            cluster: None,
+            epoch: self.epoch,
+            joined: None,
+        };
         if let Some((cluster, registrar)) = &self.cluster {
             answer.cluster = Some(cluster.to_string());
             if let Some(new) = &question.join {

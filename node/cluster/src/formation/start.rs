@@ -15,6 +15,7 @@ use super::client::{self, AskError};
 use super::decision::{Facts, Step};
 use super::founding::Founding;
 use super::removed_state::{has_left, leave_behind};
+use super::returning::{self, Succeeded};
 use super::secret::SecretFile;
 use super::server::FormationServer;
 use super::through_database;
@@ -42,12 +43,18 @@ const FORMATION_GRACE: Duration = Duration::from_millis(500);
 pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);
+    if returning::returns_by_itself(config) {
+        Box::pin(Formation::new(config, readiness)?.return_after_promotion()).await?;
+    }
     let is_external = config.metadata.engine == MetadataEngine::FoundationDb;
     let joins_itself =
         if is_external { config.cluster.secret_file.is_some() } else { !config.cluster.voters.is_empty() };
     if has_left(&folder)? {
         if !joins_itself {
-            bail!("this node was removed from the cluster: to join again, use an empty data folder");
+            bail!(
+                "this node was removed from the cluster: to join again, use an empty data folder, or `sterna region \
+                 rejoin` after a promotion"
+            );
         }
         leave_behind(data)?;
     }
@@ -56,19 +63,12 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
     }
     // Fails if the data folder contains a single server's mail.
     Candidate::prepare(data)?;
-    let secret = config.cluster.secret_file.as_deref().context("cluster.secret_file is not set")?;
-    let own = config.cluster.address.as_ref().context("cluster.address is not set")?;
-    let starting = Formation {
-        config,
-        own,
-        secret: SecretFile::load(secret)?,
-        waiting: Waiting { readiness, last: None },
-    };
+    let starting = Formation::new(config, readiness)?;
     if is_external {
         return starting.run_with_database().await;
     }
     let drain = Drain::new();
-    listen(config, FormationServer::new(starting.secret.clone(), None)?, &drain)?;
+    listen(config, FormationServer::new(starting.secret.clone(), None, 0)?, &drain)?;
     let formed = starting.run().await;
     // Releases the cluster port, because the node's regular server opens it next.
     drain.shut_down(FORMATION_GRACE).await;
@@ -94,7 +94,49 @@ struct Formation<'a> {
     waiting: Waiting<'a>,
 }
 
-impl Formation<'_> {
+impl<'a> Formation<'a> {
+    fn new(config: &'a Config, readiness: &'a Readiness) -> anyhow::Result<Self> {
+        let secret = config.cluster.secret_file.as_deref().context("cluster.secret_file is not set")?;
+        let own = config.cluster.address.as_ref().context("cluster.address is not set")?;
+        Ok(Self {
+            config,
+            own,
+            secret: SecretFile::load(secret)?,
+            waiting: Waiting { readiness, last: None },
+        })
+    }
+
+    /// Joins the new primary region if a promotion has removed this node. Otherwise does nothing.
+    async fn return_after_promotion(mut self) -> anyhow::Result<()> {
+        let data = &self.config.server.data;
+        let own = ClusterFolder::below(data);
+        loop {
+            let is_aside = own.credentials()?.is_none();
+            let former = match is_aside {
+                true => returning::unmerged(data)?.pop().map(|aside| ClusterFolder::below(&aside)),
+                false => own.is_removed().then(|| own.clone()),
+            };
+            let Some(former) = former else { return Ok(()) };
+            let (reason, errors) = match returning::find_successors(&former, &self.secret.current()).await? {
+                Succeeded::By(nodes) => {
+                    if !is_aside {
+                        returning::set_aside(data)?;
+                    }
+                    let Some(errors) = self.join(&nodes).await? else { return Ok(()) };
+                    ("waiting to be admitted by the new primary region".to_owned(), errors)
+                }
+                Succeeded::No if is_aside => return Ok(()),
+                Succeeded::No => return Ok(own.delete_returning()?),
+                Succeeded::Unknown(node) => (
+                    format!("removed from the cluster, waiting for {node}: or run `sterna region rejoin`"),
+                    String::new(),
+                ),
+            };
+            self.waiting.note(reason, &errors);
+            tokio::time::sleep(FORMATION_INTERVAL).await;
+        }
+    }
+
     async fn run(mut self) -> anyhow::Result<()> {
         tracing::info!("this machine has no cluster yet, asking cluster.voters");
         loop {

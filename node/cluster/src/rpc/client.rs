@@ -49,10 +49,15 @@ impl RpcClient {
     /// Connects to all other nodes once, for at most `INTRODUCTION_TIMEOUT`. If this node was
     /// removed from the cluster, their answers reveal the removal.
     pub(crate) async fn introduce(&self, own: NodeId) {
+        self.introduce_within(own, INTRODUCTION_TIMEOUT).await;
+    }
+
+    /// Like [`Self::introduce`], with another timeout.
+    pub(crate) async fn introduce_within(&self, own: NodeId, timeout: Duration) {
         let members = self.dialer.peers.current();
         let others = members.addresses.iter().filter(|(node, _)| **node != own);
         let dialed = others.map(|(node, address)| self.dialer.dial(*node, address));
-        let _ = tokio::time::timeout(INTRODUCTION_TIMEOUT, futures::future::join_all(dialed)).await;
+        let _ = tokio::time::timeout(timeout, futures::future::join_all(dialed)).await;
     }
 
     fn queue(&self, to: NodeId, lane: Channel) -> Result<Arc<CallQueue>, String> {

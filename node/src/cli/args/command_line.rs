@@ -25,7 +25,7 @@ use super::search::SearchCommand;
 use super::settings::SettingsCommand;
 use super::sieve::SieveCommand;
 use super::trace::TraceArgs;
-use crate::demo;
+use crate::{demo, witness};
 
 /// The whole command line.
 #[derive(Debug, Parser)]
@@ -141,9 +141,11 @@ pub enum Command {
     /// Create, join and manage a cluster of servers
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Show the region of a node, and the mail that a backup region holds
+    /// Show the region of a node and the mail that it holds, or change the primary region
     #[command(subcommand)]
     Region(RegionCommand),
+    /// Run the witness, with which a standby region takes over by itself. It stores no mail
+    Witness(witness::Arguments),
     /// Migrate all mail to another metadata engine or body storage; stop all servers first
     Migrate(MigrateArgs),
     /// Run once after restoring a backup, before the server starts. The server then skips the ids that were

@@ -3,20 +3,41 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use sterna_storage_raft::cluster::{Fingerprint, NodeAddress};
 use sterna_storage_types::QueueId;
+
+use super::cluster::TokenSource;
 
 /// `sterna region`
 #[derive(Debug, Subcommand)]
 pub enum RegionCommand {
     /// Show the region of this node, and the mail that it holds for the primary region
     Status,
-    /// Make this region the primary one after the old primary region is permanently lost. Run this on a
-    /// standby, and stop its server first. Without --accept-loss the command only shows what data the standby
-    /// has
+    /// Make the standby region the primary one while both work, and the primary region the standby. Loses nothing.
+    /// All servers restart by themselves
+    Switch {
+        /// The region that is to be the primary one. Default: the one with standbys
+        region: Option<String>,
+    },
+    /// Make this region the primary one after the old primary region is lost. Run this on a standby. If its server
+    /// runs, all nodes of the region continue; if it is stopped, only this one. Without --accept-loss the command
+    /// only shows what data the standby has
     Promote {
-        /// Continue with this node as the whole cluster. Data that the node has not copied yet is lost
+        /// Continue without the old primary region. Data that the standby has not copied yet is lost
         #[arg(long)]
         accept_loss: bool,
+    },
+    /// Join a stopped node of the former primary region to the promoted region. Once started, the node adds the mail
+    /// that only it has, and is a standby. The arguments are those that `sterna cluster token` prints
+    Rejoin {
+        /// Address of a node of the promoted region
+        #[arg(value_name = "HOST:PORT")]
+        node: NodeAddress,
+        /// Join token. `-` reads it from standard input
+        token: TokenSource,
+        /// Hash of the cluster's CA key
+        #[arg(value_name = "CA-HASH")]
+        authority: Fingerprint,
     },
     /// Rehearse the promotion of this standby without changing anything. Shows what would be lost now, how
     /// long a promotion would take, and what other mail servers would find. Fails if there are problems

@@ -4,6 +4,7 @@
 use anyhow::{Context, bail};
 use serde_json::json;
 use sterna_node_cluster::recovery;
+use sterna_node_cluster::regions::record_promotion;
 use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_raft::GroupConfig;
 use sterna_storage_raft::membership::quorum_loss::SurvivorState;
@@ -80,14 +81,15 @@ pub(in crate::cli) async fn promote(
         ))?;
         return Ok(());
     }
+    let former_voters = recovery::other_voters(config, &remains)?;
     continue_alone(config, &remains, output).await?;
-    if recovery::use_own_bodies(config)? {
-        output.say("Message bodies are read from standby.bodies and stored there from now on.")?;
+    if record_promotion(config, former_voters)? {
+        output.say("Message bodies are read from this region's bucket and stored there from now on.")?;
     }
     output.say(format!(
         "Region {region} is the primary one now, with this node alone. Start this node. It also delivers the \
-         mail that it has held. Then join other nodes with empty data folders. Never start the nodes of the \
-         old primary region with their old data folders."
+         mail that it has held. Other nodes return with `sterna region rejoin`. Until then, keep the nodes of \
+         the old primary region stopped."
     ))?;
     Ok(())
 }

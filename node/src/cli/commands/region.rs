@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use sterna_node_api::client::requests;
-use sterna_node_api::{BackupView, BodyCopyView, RegionView};
+use sterna_node_api::{BackupView, BodyCopyView, FailoverView, RegionView};
 
 use super::queue::QUEUE_COLUMNS;
 use crate::cli::api_commands::ApiCommands;
@@ -22,7 +22,10 @@ impl ApiCommands {
             }
             RegionCommand::Merge { data, dry_run } => self.region_merge(&data, dry_run).await,
             // Unreachable: these subcommands are dispatched elsewhere.
-            RegionCommand::Promote { .. } | RegionCommand::Drill { .. } => Ok(()),
+            RegionCommand::Promote { .. } | RegionCommand::Rejoin { .. } | RegionCommand::Drill { .. } => {
+                Ok(())
+            }
+            RegionCommand::Switch { region } => self.region_switch(region).await,
             RegionCommand::Held => self.show_all(&requests::held(), QUEUE_COLUMNS).await,
             RegionCommand::Retry { id } => {
                 let result = self.client.send(&requests::retry_held(id)).await?;
@@ -36,7 +39,25 @@ impl ApiCommands {
     }
 }
 
-fn sentences(status: &RegionView) -> Vec<String> {
+pub(super) fn sentences(status: &RegionView) -> Vec<String> {
+    let mut lines = role(status);
+    lines.extend(status.switching_to.iter().map(|region| format!("A switch to {region} is under way.")));
+    if status.is_changing {
+        lines.push("This node is changing its role.".into());
+    }
+    if let Some(FailoverView { witness_problem, obstacle, lease_seconds }) = &status.failover {
+        let state = match (witness_problem, obstacle) {
+            (Some(problem), _) => format!("NOT POSSIBLE: the witness does not answer: {problem}"),
+            (None, Some(obstacle)) => format!("NOT POSSIBLE: {obstacle}"),
+            (None, None) => "automatic".into(),
+        };
+        lines.push(format!("Failover:        {state}"));
+        lines.extend(lease_seconds.map(|seconds| format!("Lease:           {seconds} seconds left")));
+    }
+    lines
+}
+
+fn role(status: &RegionView) -> Vec<String> {
     let name = |region: &Option<String>| region.clone().unwrap_or_else(|| "without a name".into());
     let Some(backup) = &status.backup else {
         return vec![format!("Region {}, the primary one.", name(&status.region))];

@@ -5,6 +5,7 @@ use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
 use sterna_storage_types::Result;
 
 use super::records::{self, ClusterRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
+use super::regions::{Abilities, Regions};
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[
@@ -13,6 +14,8 @@ pub const CHECKS: &[Check] = &[
     record::<TokenRecord>,
     last_node,
     record::<PrimaryRegionRecord>,
+    record::<Regions>,
+    record::<Abilities>,
 ];
 
 fn last_node(octets: &Bytes) -> Result<()> {

@@ -3,17 +3,19 @@
 //! protocol are in higher layers.
 //!
 //! Reading order: [`model`] (ids, addresses, tokens), `records` (stored forms), `ca_key` (encrypts the CA
-//! key), [`roster`] (changes and queries).
+//! key), [`roster`] (changes and queries), `regions` (switches, promotions, standbys).
 
 mod ca_key;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod model;
 mod records;
+mod regions;
 pub mod roster;
 #[cfg(test)]
 mod tests;
 
 pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
 pub use records::{deposited_key, frontends_lease};
+pub use regions::{Abilities, Regions, Succession, Switch, Topology};
 pub use roster::{ClusterBootstrap, NewNode, Roster, TrustedNode};

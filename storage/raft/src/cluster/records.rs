@@ -18,6 +18,8 @@ const CHANGED: u8 = 5;
 const PRIMARY_REGION: u8 = 6;
 const DEPOSITED_KEY: u8 = 7;
 const FRONTENDS_LEASE: u8 = 8;
+const REGIONS: u8 = 20;
+const ABILITIES: u8 = 21;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ClusterRecord {
@@ -140,9 +142,26 @@ pub(super) fn tokens() -> KeyRange {
 
 /// Decodes a node from a key-value pair in the range [`nodes`].
 pub(super) fn node(key: &[u8], value: &[u8]) -> Result<Node> {
+    Ok(NodeRecord::decode(value)?.into_node(node_in(key)?))
+}
+
+/// Returns the node id in a key of the range [`nodes`] or [`abilities`].
+pub(super) fn node_in(key: &[u8]) -> Result<NodeId> {
     let mut reader = KeyReader::new(key, subspace::CLUSTER)?;
     reader.u8()?;
-    Ok(NodeRecord::decode(value)?.into_node(NodeId(reader.u64()?)))
+    Ok(NodeId(reader.u64()?))
+}
+
+pub(super) fn regions_key() -> Bytes {
+    below(REGIONS).finish()
+}
+
+pub(super) fn abilities_key(id: NodeId) -> Bytes {
+    below(ABILITIES).u64(id.0).finish()
+}
+
+pub(super) fn abilities() -> KeyRange {
+    KeyRange::prefix(&below(ABILITIES).finish())
 }
 
 pub(super) fn node_id(value: &[u8]) -> Result<NodeId> {

@@ -343,7 +343,7 @@ async fn existing(tx: &mut Transaction, id: NodeId) -> Result<Node> {
     Ok(NodeRecord::decode(&value)?.into_node(id))
 }
 
-async fn all(tx: &mut Transaction) -> Result<Vec<Node>> {
+pub(super) async fn all(tx: &mut Transaction) -> Result<Vec<Node>> {
     let pairs = tx.range(records::nodes(), RangeOptions::default()).collect().await?;
     pairs.iter().map(|(key, value)| records::node(key, value)).collect()
 }

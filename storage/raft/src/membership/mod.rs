@@ -2,5 +2,6 @@
 
 pub(crate) mod change;
 mod offline_group;
+pub mod promotion;
 pub mod quorum_loss;
 pub mod survivor_data;

@@ -35,6 +35,17 @@ pub struct SurvivorState {
     pub voters: Vec<NodeId>,
 }
 
+/// The entries with which a group continues.
+pub(super) struct Recovery {
+    /// Index of the first one.
+    pub(super) index: u64,
+    /// A term in which no remaining node has an entry.
+    pub(super) term: u64,
+    pub(super) voters: BTreeSet<u64>,
+    /// The incarnation of each voter and learner.
+    pub(super) members: BTreeMap<u64, u64>,
+}
+
 /// Returns the state that this node holds. The group must be closed on this node.
 pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
     let mut closed = OfflineGroup::open(config).await?;
@@ -72,7 +83,14 @@ impl OfflineGroup {
                 "the survivor's state has changed since it was inspected: inspect it again".into(),
             ));
         }
-        self.append_recovery(node).await
+        let voted = self.log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);
+        let recovery = Recovery {
+            index: accepted.log_entries,
+            term: voted.max(accepted.last_term) + 1,
+            voters: BTreeSet::from([node.0]),
+            members: BTreeMap::from([(node.0, self.incarnation)]),
+        };
+        self.append_recovery(node.0, recovery).await
     }
 
     async fn members(&mut self) -> Result<GroupMembership> {
@@ -82,22 +100,25 @@ impl OfflineGroup {
         Ok(members.effective().membership().clone())
     }
 
-    /// Appends two entries in a new term: a record of the data loss, then a membership with only this node.
+    /// Appends two entries in a new term, unless the log has them: a record of the data loss, then the new
+    /// membership. They depend only on `recovery` and the log before them.
+    ///
     /// If a crash leaves only the first entry, the recovery must be repeated before any other voter starts.
     /// After such a crash, this node's log has the highest term. The node could therefore win an election
     /// among the old voters, although it may lack entries that they acknowledged.
-    async fn append_recovery(&mut self, NodeId(node): NodeId) -> Result<()> {
-        let last = self.log.get_log_state().await?.last_log_id;
-        let voted = self.log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);
-        let term = voted.max(last.map_or(0, |last| last.leader_id.term)) + 1;
+    pub(super) async fn append_recovery(&mut self, node: u64, recovery: Recovery) -> Result<()> {
+        let Recovery { index, term, voters, members } = recovery;
+        let next = self.log.get_log_state().await?.last_log_id.map_or(0, |last| last.index + 1);
+        if next > index + 1 {
+            return Ok(());
+        }
         let era = era_of(&self.members().await?) + 1;
-        let voter = MemberInfo { incarnation: self.incarnation, era };
-        let members = GroupMembership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, voter)]));
+        let members = members.into_iter().map(|(node, incarnation)| (node, MemberInfo { incarnation, era }));
+        let members = GroupMembership::new(vec![voters], members.collect::<BTreeMap<_, _>>());
         let members = members.map_err(|error| Error::Invalid(error.to_string().into()))?;
         let payloads = [EntryPayload::Normal(self.noted_loss(term)?), EntryPayload::Membership(members)];
-        let next = last.map_or(0, |last| last.index + 1);
-        let entries =
-            (next..).zip(payloads).map(|(index, payload)| LogEntry { log_id: log_id(term, index), payload });
+        let entries = (index..).zip(payloads).filter(|(index, _)| *index >= next);
+        let entries = entries.map(|(index, payload)| LogEntry { log_id: log_id(term, index), payload });
         self.log.save_vote(&Vote::new(term, node)).await?;
         let appended = self.log.blocking_append(entries.collect::<Vec<_>>()).await;
         appended.map_err(|error| Error::Unavailable(error.to_string().into()))

@@ -15,6 +15,9 @@ use crate::upload_records::UploadRecords;
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
 pub(super) const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 
+/// Placeholder hash of an object that was found in the target, and not read.
+const ADOPTED: [u8; 32] = [1; 32];
+
 /// The name that error messages use for the target of a backup.
 pub(super) const BACKUP_TARGET: &str = "the backup target";
 
@@ -60,6 +63,22 @@ impl RecordedCopier {
             self.uploads.forget(name).await?;
         }
         Ok(Some(CopiedObject { octets, hash }))
+    }
+
+    /// Like [`Self::copy`], but keeps an object that the target has with the same length. Objects never change,
+    /// and appear only when they are complete.
+    pub(crate) async fn adopt_or_copy(
+        &self,
+        name: ObjectName,
+        octets: Option<u64>,
+    ) -> Result<Option<CopiedObject>> {
+        if let Some(present) = self.copier.target.size(name).await.map_err(|error| self.at_target(error))? {
+            let expected = if octets.is_some() { octets } else { self.copier.source.size(name).await? };
+            if expected == Some(present) {
+                return Ok(Some(CopiedObject { octets: present, hash: ADOPTED }));
+            }
+        }
+        self.copy(name, octets).await
     }
 
     /// Replaces a damaged copy if the source still has the content that `copied` describes. Returns whether

@@ -213,8 +213,15 @@ impl BodyCopy {
         if is_copied(&self.records, name).await? {
             return Ok(true);
         }
+        // Another standby may have copied the object, or the bucket is that of a former primary region. An
+        // object that this node has begun to copy may have failed its check, so it is written again.
+        let is_begun = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
         self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
-        let Some(copied) = self.copier.copy(name, octets).await? else {
+        let copied = match is_begun {
+            true => self.copier.copy(name, octets).await?,
+            false => self.copier.adopt_or_copy(name, octets).await?,
+        };
+        let Some(copied) = copied else {
             let is_gone = !is_known(&mut self.replica()?.begin(), name).await?;
             if !is_gone && origin != Origin::Uploading {
                 let text = format!("object {} is missing in the primary region's bucket", name.path());

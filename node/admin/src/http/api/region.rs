@@ -5,13 +5,18 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::State;
 use sterna_gateway_delivery::backup_mx::BackupMx;
-use sterna_node_api::{BackupView, BodyCopyView, DrillView, Empty, Page, PageQuery, QueueView, RegionView};
+use sterna_node_api::{
+    BackupView, BodyCopyView, DrillView, Empty, FailoverView, Page, PageQuery, QueueView, RegionView,
+    SwitchRequest,
+};
+use sterna_node_cluster::ClusterNode;
+use sterna_node_cluster::regions::{FailoverStatus, RegionStatus};
 use sterna_storage_transfer::standby::{BodyCopyStatus, Rehearsal};
 use sterna_storage_types::QueueId;
 
 use super::queue;
 use crate::http::error::{ApiError, ApiResult};
-use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::state::RegionState;
 
 fn backup(state: &RegionState) -> ApiResult<&BackupMx> {
@@ -49,11 +54,40 @@ pub(in crate::http) async fn status(State(state): State<RegionState>) -> ApiResu
         }),
         None => None,
     };
+    let RegionStatus { switching_to, is_changing, failover } =
+        cluster.map(|cluster| cluster.region_status()).unwrap_or_default();
     Ok(Json(RegionView {
+        switching_to: switching_to.map(|region| region.to_string()),
+        is_changing,
+        failover: failover.map(|FailoverStatus { witness_problem, obstacle, lease }| FailoverView {
+            witness_problem,
+            obstacle,
+            lease_seconds: lease.map(|lease| lease.as_secs()),
+        }),
         region: region.map(ToString::to_string),
         primary_region: primary_region.map(|region| region.to_string()),
         backup,
     }))
+}
+
+fn cluster(state: &RegionState) -> ApiResult<&ClusterNode> {
+    state.cluster.as_deref().ok_or_else(|| ApiError::invalid("this server is not a node of a cluster"))
+}
+
+/// Begins to switch the primary region, and names the new one.
+pub(in crate::http) async fn switch(
+    State(state): State<RegionState>,
+    given: ApiJson<SwitchRequest>,
+) -> ApiResult<Json<SwitchRequest>> {
+    let region = given.0.region.map(|name| name.parse()).transpose()?;
+    let region = Box::pin(cluster(&state)?.begin_switch(region)).await?;
+    Ok(Json(SwitchRequest { region: Some(region.to_string()) }))
+}
+
+/// Begins to promote this node's region.
+pub(in crate::http) async fn promote(State(state): State<RegionState>) -> ApiResult<Json<Empty>> {
+    Box::pin(cluster(&state)?.begin_promotion()).await?;
+    Ok(Json(Empty {}))
 }
 
 /// Performs a dry run of promoting this region to the primary region. Changes nothing.

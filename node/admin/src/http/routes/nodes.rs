@@ -19,6 +19,17 @@ where
         get("/region/drill", Server, Free, "Rehearses the promotion of this standby", region::drill)
             .details("Takes some seconds.")
             .errors("400 on a node that is not a standby; 503 if the standby's bucket does not answer."),
+        post(
+            "/region/promote",
+            Server,
+            Free,
+            "Begins to promote the region of this standby",
+            region::promote,
+        )
+        .details(
+            "What its standbys have not copied is lost. Its nodes restart; `GET /region` shows the result.",
+        )
+        .errors("400 on a node that is not a standby, or while the primary region runs."),
         get("/region/held", Server, Free, "Lists messages held for the primary region", region::held)
             .details("The state `held` means that the primary region has refused the message.")
             .errors("400 on a node outside a backup region."),
@@ -32,6 +43,11 @@ where
 
 pub(super) fn regions() -> Section {
     let mut routes = region();
+    routes.push(
+        post("/region/switch", Server, Free, "Begins to switch the primary region", region::switch)
+            .details("All nodes restart; `GET /region` shows the result.")
+            .errors("400 without a standby, or if the nodes have different buckets; 503 if a node is not ready for it."),
+    );
     routes.push(
         post(
             "/region/merge",

@@ -35,6 +35,8 @@ const WITHOUT_RIGHT: &[&str] = &[
     "POST /checks/runs",
     "POST /checks/accepted",
     "DELETE /checks/accepted/{id}",
+    "POST /region/promote",
+    "POST /region/switch",
     "DELETE /region/held/{id}",
     "POST /region/held/{id}/retry",
     "DELETE /cluster/tokens",

@@ -210,6 +210,8 @@ const SERVER: &[&str] = &[
     "POST /bodies/verify",
     "GET /region",
     "GET /region/drill",
+    "POST /region/promote",
+    "POST /region/switch",
     "GET /region/held",
     "DELETE /region/held/{id}",
     "POST /region/held/{id}/retry",

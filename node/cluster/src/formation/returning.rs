@@ -1,0 +1,112 @@
+//! A node that a promotion has removed joins the new primary region. Its old state stays beside the new one until
+//! its mail is merged.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use sterna_node_config::Config;
+use sterna_storage_raft::cluster::NodeAddress;
+
+use super::client;
+use super::removed_state::leave_behind;
+use super::secret::ClusterSecret;
+use crate::files::ClusterFolder;
+use crate::node_table::NodeTable;
+use crate::pki::credentials::CurrentCertificate;
+use crate::pki::identity::Incarnation;
+use crate::rpc::client::RpcClient;
+use crate::{recovery, standby};
+
+/// How long `sterna region rejoin` waits for a node that confirms the removal.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the former peers of a removed node say.
+pub(super) enum Succeeded {
+    /// These nodes continue the cluster after a promotion.
+    By(Vec<NodeAddress>),
+    /// An operator has removed the node.
+    No,
+    /// The node that has reported the removal does not answer.
+    Unknown(NodeAddress),
+}
+
+/// Returns whether this node joins again by itself after a promotion has removed it.
+pub(crate) fn returns_by_itself(config: &Config) -> bool {
+    let cluster = &config.cluster;
+    let takes_turns = cluster.standby || config.failover.witness.is_some();
+    config.has_raft_region() && takes_turns && cluster.secret_file.is_some() && !cluster.frontend
+}
+
+/// Asks the nodes that `folder` lists. Those of its own epoch may not know of the promotion yet, and would admit
+/// the node to a history that has ended.
+pub(super) async fn find_successors(
+    folder: &ClusterFolder,
+    secret: &ClusterSecret,
+) -> anyhow::Result<Succeeded> {
+    let Some(returning) = folder.returning()? else { return Ok(Succeeded::No) };
+    let cluster = folder.credentials()?.context("the folder belongs to no node")?.facts.identity.cluster;
+    let epoch = folder.epoch()?;
+    let asked = folder.members()?.addresses.into_values().map(|address| async move {
+        let (_, theirs) = client::epoch_of(&address, secret).await.ok()?.filter(|(id, _)| *id == cluster)?;
+        Some((address, theirs))
+    });
+    let answers: Vec<_> = futures::future::join_all(asked).await.into_iter().flatten().collect();
+    let latest = answers.iter().map(|(_, theirs)| *theirs).max().filter(|latest| *latest > epoch);
+    Ok(match latest {
+        Some(latest) => {
+            Succeeded::By(answers.into_iter().filter(|it| it.1 == latest).map(|it| it.0).collect())
+        }
+        None if answers.iter().any(|(address, _)| *address == returning.reporter) => Succeeded::No,
+        None => Succeeded::Unknown(returning.reporter),
+    })
+}
+
+/// Returns the folders in `data` whose mail is not merged yet, the latest last.
+pub(crate) fn unmerged(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(data).with_context(|| format!("reading {}", data.display()))? {
+        let entry = entry?;
+        let folder = ClusterFolder::below(&entry.path());
+        if entry.file_name().as_encoded_bytes().starts_with(b"removed-") && folder.returning()?.is_some() {
+            found.push((folder.epoch()?, entry.path()));
+        }
+    }
+    found.sort();
+    Ok(found.into_iter().map(|(_, path)| path).collect())
+}
+
+/// Moves the state of a returning node aside.
+pub(super) fn set_aside(data: &Path) -> anyhow::Result<()> {
+    // The region's bucket may have been lost or replaced meanwhile.
+    standby::delete_records(data);
+    leave_behind(data)
+}
+
+/// Prepares this stopped node to join again through `successor`. Fails unless it was removed from its cluster.
+/// May be repeated until the node has joined.
+pub async fn prepare_return(config: &Config, successor: &NodeAddress) -> anyhow::Result<()> {
+    let data = &config.server.data;
+    let folder = ClusterFolder::below(data);
+    let Some(credentials) = folder.credentials()? else {
+        anyhow::ensure!(!unmerged(data)?.is_empty(), "this machine was no node: use `sterna cluster join`");
+        return Ok(());
+    };
+    if !folder.is_removed() {
+        // Fails while the server runs.
+        recovery::recovery_state(config).await?;
+        let node = credentials.facts.identity.node;
+        let peers = NodeTable::new(folder.members()?);
+        let caller =
+            RpcClient::new(CurrentCertificate::new(credentials), peers.clone(), Incarnation::random());
+        caller.introduce_within(node, CONFIRMATION_TIMEOUT).await;
+        if !peers.has_left(node) {
+            bail!(
+                "no node says that node {node} was removed: start it as it is, or check the link to the other region"
+            );
+        }
+    }
+    folder.save_returning(successor.clone())?;
+    folder.mark_removed()?;
+    set_aside(data)
+}

@@ -1,0 +1,108 @@
+//! Keeps the primary region's lease. Each voter renews its own, so that a new leader has one. It needs the
+//! witness, or a majority of the standbys.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use sterna_storage_raft::Lease;
+
+use super::calls::Call;
+use crate::groups::MAIL_GROUP;
+use crate::node::ClusterNode;
+use crate::placement::Observation;
+use crate::witness::protocol::{LEASE, Wish};
+
+/// Pause between two renewals at one grantor.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+/// A voter renews only while it has read from a quorum within this time. A region without one cannot serve, and
+/// must not keep the standby from taking over.
+const QUORUM_AGE: Duration = Duration::from_secs(5);
+
+impl ClusterNode {
+    /// Renews the lease at the witness, and never returns.
+    pub(super) async fn renew_at_witness(&self) {
+        let Some(witness) = &self.placement.witness else { return };
+        loop {
+            let successors = self.next_renewal().await;
+            let asked = Instant::now();
+            let epoch = self.placement.epoch();
+            let Some(standing) = witness.ask(epoch, Wish::Lease { successors }).await else { continue };
+            if standing.is_granted {
+                self.extend_lease(asked);
+            }
+            let taker = standing.successor.filter(|_| standing.epoch > epoch);
+            self.set_obstacle(
+                taker.map(|node| format!("the witness has given the primary role to node {node}")),
+            );
+        }
+    }
+
+    /// Renews the lease at the standbys, and never returns.
+    pub(super) async fn renew_at_standbys(&self) {
+        loop {
+            let successors = self.next_renewal().await;
+            let asked = Instant::now();
+            let call = Call::Lease { epoch: self.placement.epoch() };
+            let mut answers: FuturesUnordered<_> =
+                successors.iter().map(|node| self.ask_node(*node, call)).collect();
+            let mut granted = 0;
+            while let Some(answer) = answers.next().await {
+                granted += usize::from(answer.is_some_and(|(_, report)| report.is_granted));
+                if 2 * granted > successors.len() {
+                    self.extend_lease(asked);
+                }
+            }
+        }
+    }
+
+    /// Waits until a renewal is due, and returns the standbys that may take over.
+    async fn next_renewal(&self) -> BTreeSet<u64> {
+        loop {
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
+            let observation = self.placement.observed.borrow().clone();
+            if let Some(observation) = observation.filter(|it| it.at.elapsed() < QUORUM_AGE)
+                && self.votes_anywhere()
+            {
+                return self.successors(&observation);
+            }
+        }
+    }
+
+    fn successors(&self, observation: &Observation) -> BTreeSet<u64> {
+        // Until a promotion is recorded, the topology still lists its nodes as standbys.
+        let is_promoted = self.placement.epoch() > observation.topology.regions.epoch;
+        if is_promoted { BTreeSet::new() } else { observation.topology.successors() }
+    }
+
+    fn extend_lease(&self, asked: Instant) {
+        let mut until = self.placement.leased_until.lock();
+        *until = (asked + LEASE).max(*until);
+        drop(until);
+        self.apply_lease();
+    }
+
+    /// Passes the lease on to the groups. The topology stays readable without one, since renewals need it.
+    pub(super) fn apply_lease(&self) {
+        let placement = &self.placement;
+        let mut until = placement.leased_until.lock();
+        let observation = placement.observed.borrow().clone();
+        // No node can take over within a lease of the moment at which there was no standby.
+        let unrivalled = observation.filter(|it| self.successors(it).is_empty()).map(|it| it.at + LEASE);
+        *until = unrivalled.map_or(*until, |end| end.max(*until));
+        let is_needed = placement.witness.is_some() || unrivalled.is_none();
+        for group in self.groups() {
+            let covers_reads = group.name() == MAIL_GROUP;
+            group.set_lease(is_needed.then_some(Lease { until: *until, covers_reads }));
+        }
+    }
+
+    /// Records and logs why failover does not work.
+    pub(super) fn set_obstacle(&self, obstacle: Option<String>) {
+        let before = std::mem::replace(&mut *self.placement.obstacle.lock(), obstacle.clone());
+        if let (None, Some(reason)) = (before, obstacle) {
+            tracing::warn!(reason, "automatic failover is not possible");
+        }
+    }
+}

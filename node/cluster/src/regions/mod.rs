@@ -1,0 +1,20 @@
+//! Changes the primary region while the nodes run (`docs/develop/decisions/0030`, `docs/develop/decisions/0031`).
+//! A node takes a new role by restarting, so each step is also the recovery from a crash at that step.
+//!
+//! Reading order: `calls` (between nodes), `bodies_home` (which bucket is in use), `observe` (follows the
+//! topology), `switch`, `promotion` and `offline_steps`, `lease`, `takeover` (promotion without an operator),
+//! `tasks`, `status`.
+
+mod bodies_home;
+mod calls;
+mod lease;
+mod observe;
+mod offline_steps;
+mod promotion;
+mod status;
+mod switch;
+mod takeover;
+mod tasks;
+
+pub use offline_steps::{continue_promotion, record_promotion};
+pub use status::{FailoverStatus, RegionStatus};

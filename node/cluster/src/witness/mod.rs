@@ -1,0 +1,11 @@
+//! The witness: a small server at a third place that leases the primary role, and lets one standby take over
+//! once the lease has run out (`docs/develop/decisions/0030`). It stores no mail, and is no node of the cluster.
+//!
+//! Reading order: `protocol`, `ledger` (its decisions), `server`, `client`.
+
+pub(crate) mod client;
+mod ledger;
+pub(crate) mod protocol;
+mod server;
+
+pub use server::Witness;

@@ -1,0 +1,192 @@
+//! The roles of a cluster's regions: what switches and promotions have decided, and which nodes are standbys.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_types::Result;
+
+use super::model::{Node, NodeAddress, RegionName};
+use super::records::{self, PrimaryRegionRecord};
+use super::roster::{self, Roster};
+use crate::NodeId;
+
+/// What switches and promotions have decided. The default value means that there was none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Regions {
+    /// Number of promotions. Nodes of different epochs have different histories.
+    pub epoch: u64,
+    /// Rises when a switch begins, and when it ends. Each node restarts then.
+    pub turn: u64,
+    /// The nodes that were chosen as voters.
+    pub voters: Vec<NodeAddress>,
+    /// The voters before them. They are standbys now, whatever their configuration says.
+    pub former_voters: Vec<NodeAddress>,
+    /// The id in the ownership marker of each former primary region's bucket.
+    pub buckets: BTreeMap<RegionName, [u8; 16]>,
+    /// The switch that is under way.
+    pub switch: Option<Switch>,
+}
+
+impl Record for Regions {
+    const VERSION: u8 = 1;
+}
+
+/// A region that is to become the primary one. Stored inside [`Regions`], so it must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Succession {
+    /// The region.
+    pub region: RegionName,
+    /// Its standbys, which become the voters.
+    pub voters: Vec<NodeAddress>,
+    /// The voters until then.
+    pub former_voters: Vec<NodeAddress>,
+    /// The id in the ownership marker of the region's own bucket; `None` if the regions share one.
+    pub bucket: Option<[u8; 16]>,
+}
+
+/// A switch that is under way. Stored inside [`Regions`], so it must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Switch {
+    /// The region that takes over.
+    pub to: Succession,
+    /// Set once all nodes have paused and the region has all bodies. The switch cannot be called off then.
+    pub is_decided: bool,
+}
+
+/// A node's settings that other nodes must know.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Abilities {
+    /// Whether the node keeps a copy of all metadata while its region is not the primary one.
+    pub is_standby: bool,
+    /// Whether the node has a witness.
+    pub has_witness: bool,
+}
+
+impl Record for Abilities {
+    const VERSION: u8 = 1;
+}
+
+/// The nodes and regions of a cluster at one moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Topology {
+    /// All nodes, also removed ones.
+    pub nodes: Vec<Node>,
+    /// Lacks nodes without a region, and those of earlier releases.
+    pub abilities: BTreeMap<NodeId, Abilities>,
+    /// The primary region, if it has a name.
+    pub primary: Option<RegionName>,
+    /// What switches and promotions have decided.
+    pub regions: Regions,
+}
+
+impl Topology {
+    /// Returns the nodes that were not removed.
+    pub fn current(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().filter(|node| node.removed.is_none())
+    }
+
+    /// Returns the standbys of all backup regions.
+    pub fn standbys(&self) -> impl Iterator<Item = &Node> {
+        let is_standby = |node: &Node| self.abilities.get(&node.id).is_some_and(|it| it.is_standby);
+        self.current().filter(move |node| {
+            node.site.region.is_some() && node.site.region != self.primary && is_standby(node)
+        })
+    }
+
+    /// Returns whether the node has a witness.
+    pub fn has_witness(&self, node: NodeId) -> bool {
+        self.abilities.get(&node).is_some_and(|abilities| abilities.has_witness)
+    }
+
+    /// Returns the standbys that may take over by themselves.
+    pub fn successors(&self) -> BTreeSet<u64> {
+        self.standbys().filter(|node| self.has_witness(node.id)).map(|node| node.id.0).collect()
+    }
+
+    /// Returns whether a node of the primary region has one of these addresses.
+    pub fn is_any_primary(&self, addresses: &[NodeAddress]) -> bool {
+        self.current().any(|node| node.site.region == self.primary && addresses.contains(&node.address))
+    }
+
+    /// Returns the nodes that should vote. `listed` is `cluster.voters`, which may still name the nodes of a
+    /// former primary region.
+    pub fn wanted_voters<'a>(&'a self, listed: &'a [NodeAddress]) -> &'a [NodeAddress] {
+        let is_outdated = !self.is_any_primary(listed) && self.is_any_primary(&self.regions.voters);
+        if is_outdated { &self.regions.voters } else { listed }
+    }
+
+    /// Makes a region the primary one. `old_bucket` is the id in the marker of the bucket in use until now.
+    pub fn succeed(&mut self, to: &Succession, old_bucket: Option<[u8; 16]>) {
+        self.remember_bucket(to, old_bucket);
+        self.primary = Some(to.region.clone());
+        self.regions.voters.clone_from(&to.voters);
+        self.regions.former_voters.clone_from(&to.former_voters);
+        self.regions.switch = None;
+    }
+
+    /// Records `bucket` as that of the present primary region, unless `to` goes on using it.
+    pub fn remember_bucket(&mut self, to: &Succession, bucket: Option<[u8; 16]>) {
+        if to.bucket.is_some() && to.bucket != bucket {
+            self.regions.buckets.extend(self.primary.clone().zip(bucket));
+        }
+    }
+}
+
+impl Roster {
+    /// Returns a handle on another copy of the database, such as the local replica.
+    pub fn within(&self, database: Database) -> Self {
+        let mut roster = self.clone();
+        roster.database = database;
+        roster
+    }
+
+    /// Returns the nodes and regions.
+    pub async fn topology(&self) -> Result<Topology> {
+        self.database.run(async |tx| read(tx).await).await
+    }
+
+    /// Stores the primary region and the decisions as `change` leaves them. `change` may run again after it
+    /// has taken effect.
+    pub async fn change_regions(
+        &self,
+        change: impl Fn(&mut Topology) -> Result<()> + Send + Sync,
+    ) -> Result<()> {
+        let write = async |tx: &mut Transaction| {
+            let before = read(tx).await?;
+            let mut after = before.clone();
+            change(&mut after)?;
+            if after != before {
+                tx.set(records::regions_key(), after.regions.encode());
+                if let Some(region) = after.primary {
+                    tx.set(records::primary_region_key(), PrimaryRegionRecord { region }.encode());
+                }
+                tx.add(records::changed_key(), 1);
+            }
+            Ok(())
+        };
+        self.database.run_idempotent(write).await
+    }
+
+    /// Stores a node's abilities.
+    pub async fn set_abilities(&self, node: NodeId, abilities: Abilities) -> Result<()> {
+        let write = async |tx: &mut Transaction| {
+            tx.set(records::abilities_key(node), abilities.encode());
+            Ok(())
+        };
+        self.database.run_idempotent(write).await
+    }
+}
+
+async fn read(tx: &mut Transaction) -> Result<Topology> {
+    let nodes = roster::all(tx).await?;
+    let pairs = tx.range(records::abilities(), RangeOptions::default()).collect().await?;
+    let abilities = pairs.iter().map(|(key, value)| Ok((records::node_in(key)?, Abilities::decode(value)?)));
+    let abilities = abilities.collect::<Result<_>>()?;
+    let primary = tx.get(&records::primary_region_key()).await?;
+    let primary = primary.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?;
+    let regions = tx.get(&records::regions_key()).await?.map(|value| Regions::decode(&value)).transpose()?;
+    let regions = regions.unwrap_or_default();
+    Ok(Topology { nodes, abilities, primary: primary.map(|record| record.region), regions })
+}
