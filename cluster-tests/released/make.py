@@ -102,6 +102,8 @@ def fill(command):
         with smtplib.SMTP("127.0.0.1", MX) as mx:
             for number in range(start, start + 130):
                 mx.sendmail("someone@example.com", [BOB], message(number, 60))
+        # Each batch of messages, and the mail after them, gets a domain key of its own.
+        command("cluster", "key", "rotate")
     indexes = lambda: json.loads(command("search", "status", BOB, "--json").stdout)
     wait_for("the search index", lambda: any(mailbox["indexed"] for mailbox in indexes()["items"]))
     with smtplib.SMTP("127.0.0.1", MX) as mx:

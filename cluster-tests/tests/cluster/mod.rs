@@ -4,6 +4,7 @@ mod failover;
 mod formation;
 
 mod growth;
+mod key_rotation;
 mod maildrop_lock;
 mod membership;
 mod recovery;

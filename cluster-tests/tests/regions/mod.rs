@@ -3,6 +3,7 @@
 pub(crate) mod backup_mx;
 mod equal_mx;
 mod faults;
+mod key_rotation;
 mod loss;
 mod merge;
 mod two_regions;

@@ -35,6 +35,19 @@ pub struct RevokedTokensView {
     pub tokens: u64,
 }
 
+/// Result of a rotation of the cluster key.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct KeyRotationView {
+    /// Number of rotations so far, including this one.
+    pub rotations: u16,
+    /// Number of domains that have got a new key for their mail.
+    pub domains: u64,
+    /// Number of other records whose secrets were encrypted again.
+    pub secrets: u64,
+    /// Nodes that have not confirmed the new key. They receive it when they return.
+    pub pending_nodes: Vec<u64>,
+}
+
 /// A cluster as seen by one of its nodes.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterView {

@@ -57,7 +57,9 @@ pub use backups::{
 };
 pub use bodies::{BodiesView, RequestsView, VerifyView};
 pub use checks::{AcceptanceView, ChecksQuery, FindingsQuery, LastRunView, StoredFindingView, SubjectView};
-pub use cluster::{ClusterView, GroupView, NewTokenView, NodeView, RevokedTokensView, TokenView};
+pub use cluster::{
+    ClusterView, GroupView, KeyRotationView, NewTokenView, NodeView, RevokedTokensView, TokenView,
+};
 pub use deleted::{
     DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,
 };

@@ -47,6 +47,11 @@ impl ClusterFolder {
         Self(data.join("cluster"))
     }
 
+    /// Returns the data folder that contains this folder.
+    pub(crate) fn data(&self) -> &Path {
+        self.0.parent().expect("the folder is below the data folder")
+    }
+
     /// Creates the folder.
     pub fn make(&self) -> io::Result<()> {
         durable_fs::create_folder(&self.0)

@@ -14,6 +14,8 @@
 //!   `propagation` waits until all nodes have applied a change.
 //! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
 //!   their state to this node again.
+//! - `key_rotation` replaces the cluster key. `key_announcement` encrypts the new key for each node,
+//!   `key_distribution` brings it there, and `key_file` saves it.
 //! - `frontends`: nodes that have no disk of their own. Such a node leaves the cluster when it stops.
 //! - `engines`: the two databases in the configured engine. `moving` is the part of a node in their move, and
 //!   `mirror` copies the directory from FoundationDB to a backup region.
@@ -32,6 +34,10 @@ mod frontends;
 mod generation;
 pub mod groups;
 pub mod join;
+mod key_announcement;
+mod key_distribution;
+mod key_file;
+pub mod key_rotation;
 mod mirror;
 mod moving;
 pub mod node;

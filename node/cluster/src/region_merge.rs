@@ -120,11 +120,11 @@ impl RegionMerge {
         is_dry_run: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
-        let Inner { config, stores, cluster, trace, .. } = &*self.0;
+        let Inner { config, stores, trace, .. } = &*self.0;
         let owner =
             ExpectedOwner::known(&mut node.databases.mail.begin()).await?.map(|owner| owner.cluster.0);
         let bucket = body_storage::open_former(config, data, owner).await?;
-        let key = cluster.registrar().cluster_key().clone();
+        let key = crate::key_file::for_reading(data, &stores.cluster_key);
         let former = FormerPrimary::open(node.databases.clone(), bucket, key, &stores.mail).await?;
         let database = &stores.mail_db;
         let mail = &stores.mail;

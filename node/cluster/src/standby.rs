@@ -17,7 +17,7 @@ use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_transfer::standby::{
     self, BodyCopy, BodyCopyConfig, Confirmer, Rehearsal, RehearsedData, copy_owner,
 };
-use sterna_storage_types::{Error, Result, Secret};
+use sterna_storage_types::{ClusterKey, Error, Result};
 use tokio::task::JoinHandle;
 
 use super::pki::identity::Identity;
@@ -210,7 +210,7 @@ impl Standby {
     }
 
     /// Rehearses a promotion, without changing anything.
-    pub async fn rehearse(&self, cluster_key: Secret<[u8; 32]>) -> Result<Drill> {
+    pub async fn rehearse(&self, cluster_key: ClusterKey) -> Result<Drill> {
         let metadata = self.replica();
         let metadata = metadata.ok_or_else(|| Error::Unavailable("the copy of the metadata".into()))?;
         let records = self.bodies.get().map(|bodies| &bodies.records);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use sterna_node_config::Config;
 use sterna_storage_kv::Database;
 use sterna_storage_types::{Error, Timestamp};
@@ -10,6 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, bootstrap_group};
 use crate::join::bootstrap;
+use crate::key_distribution::KeyDistribution;
+use crate::key_file::KeyFile;
 use crate::node::ClusterNode;
 use crate::node_sync::ROSTER_RETRY_INTERVAL;
 use crate::old_copies::{self, GROUP_RETRY_INTERVAL, WAITING_LOG_INTERVAL};
@@ -30,6 +32,7 @@ impl ClusterNode {
     /// first. There is no timeout, so the call does not return while a group lacks a quorum.
     pub async fn wait_for_quorum(&self) -> anyhow::Result<()> {
         let node = self.identity.node;
+        self.drain.spawn_until_shutdown(Box::pin(self.key_distribution().follow()));
         // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
         // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may
         // never reach a quorum.
@@ -56,7 +59,9 @@ impl ClusterNode {
                 roster.remove_lost_nodes(&kept, Timestamp::now()).await?;
             }
         } else {
-            self.check_cluster().await?;
+            // The check needs the current key. If the database is another cluster's, the check says so.
+            let received = self.receive_key().await;
+            self.check_cluster().await.and(received)?;
         }
         // Read the current node list, so that this node rejects the nodes that were removed while it was
         // down.
@@ -71,6 +76,10 @@ impl ClusterNode {
         }
         self.point_groups_at_peers();
         self.await_answer(MAIL_GROUP, self.mail_database()).await;
+        self.receive_key().await?;
+        if let Err(error) = self.key_distribution().confirm().await {
+            tracing::debug!(%error, "cannot publish this node's public key, trying again later");
+        }
         Box::pin(self.take_role()).await?;
         // Set the health status before the node starts to serve. Otherwise a node whose data folder was an
         // old copy would count as ready until the first check of `watch_groups`.
@@ -90,6 +99,32 @@ impl ClusterNode {
         }
         let topology = self.registrar.roster().topology().await?;
         Ok(topology.regions.switch.is_none() && !topology.is_any_primary(&topology.regions.voters))
+    }
+
+    /// Returns this node's part in rotations of the cluster key.
+    pub(crate) fn key_distribution(&self) -> KeyDistribution {
+        KeyDistribution {
+            node: self.identity.node,
+            certificate: self.live.clone(),
+            file: KeyFile::new(self.folder.data(), self.registrar.cluster_key().clone()),
+            roster: self.registrar.roster().clone(),
+            mail: self.mail_database(),
+            secret: self.secret.clone(),
+            has_deposit: !self.engines.external.is_empty(),
+        }
+    }
+
+    /// Catches up with the rotations of the cluster key that this node has missed.
+    async fn receive_key(&self) -> anyhow::Result<()> {
+        loop {
+            match self.key_distribution().receive().await {
+                Err(error) if error.is_temporary() => {
+                    tracing::warn!(%error, "cannot check for a new cluster key, retrying");
+                    sleep(ROSTER_RETRY_INTERVAL).await;
+                }
+                received => return received.map(drop).context("receiving the rotated cluster key"),
+            }
+        }
     }
 
     /// Fails if FoundationDB has no cluster under the prefix, or another one.

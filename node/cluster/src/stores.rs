@@ -13,7 +13,7 @@ use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
-use sterna_storage_types::{Error, Secret};
+use sterna_storage_types::{ClusterKey, Error};
 
 use crate::engines::Engines;
 use crate::{ClusterFolder, ClusterNode, Identity};
@@ -39,6 +39,8 @@ pub struct Stores {
     pub directory: Directory,
     /// TLS certificates that are ordered through ACME.
     pub certificates: CertificateStore,
+    /// The key that all these stores share.
+    pub cluster_key: ClusterKey,
     /// Present if `metadata.move_to` is set.
     pub moving: Option<OnlineMove>,
 }
@@ -69,7 +71,7 @@ impl Stores {
         // migration.
         refuse_to_serve(config, &database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
-        let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key);
+        let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
         Ok(Self {
             mail_db: database,
             directory_db: config_database,
@@ -78,6 +80,7 @@ impl Stores {
             queue,
             directory,
             certificates,
+            cluster_key,
             moving,
         })
     }
@@ -93,15 +96,25 @@ impl Stores {
     pub async fn in_memory(folder: &std::path::Path) -> Self {
         let database = Database::new(sterna_storage_kv::MemoryEngine::new());
         let objects = BodyStore::local_folder(folder).await.expect("a folder");
-        let (key, settings) = (Secret::new([7; 32]), BodyStoreConfig::default());
+        let (key, settings) = (ClusterKey::random(), BodyStoreConfig::default());
         let certificates = CertificateStore::new(database.clone(), key.clone(), None, true);
         let bodies = BodyStore::open(database.clone(), objects, key.clone(), settings).await.expect("opens");
         let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
         let queue =
             Queue::open(database.clone(), bodies.clone(), QueueConfig::default()).await.expect("opens");
-        let directory = Directory::open(database.clone()).await.expect("opens").with_cluster_key(key);
+        let directory = Directory::open(database.clone()).await.expect("opens").with_cluster_key(key.clone());
         let directory_db = database.clone();
-        Self { directory_db, mail_db: database, bodies, mail, queue, directory, certificates, moving: None }
+        Self {
+            directory_db,
+            mail_db: database,
+            bodies,
+            mail,
+            queue,
+            directory,
+            certificates,
+            cluster_key: key,
+            moving: None,
+        }
     }
 }
 
@@ -110,7 +123,7 @@ pub struct Metadata {
     database: Database,
     config: Database,
     /// Encrypts the keys of message bodies.
-    cluster_key: Secret<[u8; 32]>,
+    cluster_key: ClusterKey,
     /// Whether no other process uses the database.
     sole_node: bool,
     /// Cluster and node number; `None` without a cluster.

@@ -9,6 +9,7 @@ use sterna_node_admin::client_setup::ClientSetup;
 use sterna_node_admin::doctor::{CheckSettings, Doctor, run_daily};
 use sterna_node_admin::host_records::HostRecords;
 use sterna_node_admin::http::{ApiServices, ApiState, RegionState, auth};
+use sterna_node_cluster::key_rotation::KeyRotation;
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_config::Config;
 use sterna_node_jmap::JmapContext;
@@ -47,6 +48,8 @@ pub(super) fn api_state(
         bodies: context.stores.bodies.clone(),
         backups: context.backups.clone(),
         merge,
+        key_rotation: is_primary
+            .then(|| KeyRotation::new(config, context.stores.clone(), context.cluster.clone())),
         moving: context.stores.moving.clone(),
         budget: context.budget.clone(),
         message_octets: config.smtp.message_octets,

@@ -21,7 +21,7 @@ use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
-use sterna_node_config::{Config, cluster_key, data_folder};
+use sterna_node_config::{Config, data_folder};
 use sterna_node_jmap::PushWorker;
 use sterna_node_jmap::web_push::PushClient;
 use sterna_node_mailbox::search::Indexer;
@@ -269,7 +269,7 @@ impl NodeStart<'_> {
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let backups = match is_backup {
             true => None,
-            false => Some(backup_service(config, &stores, cluster.as_ref())?),
+            false => Some(backup_service(config, &stores, cluster.as_ref())),
         };
         let Stores { mail_db: database, bodies, mail, queue, .. } = stores.clone();
         let parts =
@@ -335,20 +335,10 @@ fn push_client(config: &Config) -> anyhow::Result<PushClient> {
 }
 
 /// Returns the service that makes backups of these stores.
-fn backup_service(
-    config: &Config,
-    stores: &Stores,
-    cluster: Option<&Arc<ClusterNode>>,
-) -> anyhow::Result<BackupService> {
-    let (cluster_key, node_id) = match cluster {
-        Some(cluster) => (cluster.registrar().cluster_key().clone(), Some(cluster.identity().node.0)),
-        None => {
-            let key = cluster_key::load(&config.server.data.join("cluster.key"));
-            (key.context("reading the cluster key")?, None)
-        }
-    };
+fn backup_service(config: &Config, stores: &Stores, cluster: Option<&Arc<ClusterNode>>) -> BackupService {
+    let node_id = cluster.map(|cluster| cluster.identity().node.0);
     let is_alone = config.metadata.is_alone();
-    Ok(BackupService::new(config, stores.clone(), cluster_key, node_id, is_alone))
+    BackupService::new(config, stores.clone(), stores.cluster_key.clone(), node_id, is_alone)
 }
 
 /// Like [`ClusterNode::restart_required`]; never completes on a single server.

@@ -29,7 +29,7 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         Command::Cluster(ClusterCommand::Join { node, token, authority }) => {
             return cluster::join(&config, node, token, *authority, &output).await;
         }
-        Command::Cluster(ClusterCommand::Key) => return cluster::key(&config, &output),
+        Command::Cluster(ClusterCommand::Key { command: None }) => return cluster::key(&config, &output),
         Command::Cluster(ClusterCommand::Recover { accept_loss }) => {
             return recovery::recover(&config, *accept_loss, &output).await;
         }

@@ -41,8 +41,10 @@ impl DataFormat {
     pub const COMPRESSED_TABLES: Self = Self(6);
     /// Flags can be stored for a range of messages.
     pub const FLAG_RANGES: Self = Self(6);
+    /// The cluster key can be rotated, which gives domains several keys. Only a rotation writes this format.
+    pub const KEY_ROTATION: Self = Self(7);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::SHARDED_WORK;
+    pub const CURRENT: Self = Self::KEY_ROTATION;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {

@@ -3,6 +3,7 @@
 mod address;
 mod backoff;
 pub mod calendar;
+mod cluster_key;
 mod credential;
 mod flags;
 mod ids;
@@ -16,6 +17,7 @@ pub mod spans;
 
 pub use address::{Address, AddressError, DomainName};
 pub use backoff::Backoff;
+pub use cluster_key::ClusterKey;
 pub use credential::{Credential, Login};
 pub use error::{Error, Result};
 pub use flags::{FlagMask, Flags, Keyword, KeywordError, SystemFlag, SystemFlags};

@@ -11,7 +11,7 @@ use sterna_storage_transfer::backup::{
     BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
-use sterna_storage_types::{Error, Result, Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
 use tokio::sync::{Mutex, OnceCell, watch};
 
 use super::target::open_target;
@@ -23,7 +23,7 @@ pub struct BackupService(Arc<Inner>);
 struct Inner {
     config: BackupSection,
     stores: Stores,
-    cluster_key: Secret<[u8; 32]>,
+    cluster_key: ClusterKey,
     /// Number of this node in its cluster.
     node_id: Option<u64>,
     /// Whether this process is the only one that uses the metadata.
@@ -39,7 +39,7 @@ impl BackupService {
     pub fn new(
         config: &Config,
         stores: Stores,
-        cluster_key: Secret<[u8; 32]>,
+        cluster_key: ClusterKey,
         node_id: Option<u64>,
         single_node: bool,
     ) -> Self {

@@ -2,11 +2,11 @@
 
 use sterna_node_config::{BackupLocation, BackupSection};
 use sterna_storage_transfer::backup::BackupTarget;
-use sterna_storage_types::{Error, Result, Secret};
+use sterna_storage_types::{ClusterKey, Error, Result};
 
 /// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if no target is
 /// configured.
-pub async fn open_target(config: &BackupSection, cluster_key: Secret<[u8; 32]>) -> Result<BackupTarget> {
+pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Result<BackupTarget> {
     match config.location() {
         None => Err(Error::Invalid("no place for backups is configured: set backup.store".into())),
         Some(BackupLocation::Folder(path)) => BackupTarget::folder(&path, cluster_key).await,

@@ -11,6 +11,7 @@ use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_cluster::ClusterNode;
+use sterna_node_cluster::key_rotation::KeyRotation;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::region_merge::RegionMerge;
@@ -60,6 +61,8 @@ pub struct ApiServices {
     pub backups: Option<BackupService>,
     /// Merges a former primary region; `None` on a single server and in a backup region.
     pub merge: Option<RegionMerge>,
+    /// Rotates the cluster key; `None` in a backup region.
+    pub key_rotation: Option<KeyRotation>,
     /// The move that `metadata.move_to` prepares.
     pub moving: Option<OnlineMove>,
     /// Memory budget of all sessions. Imported messages count against it too.

@@ -15,15 +15,15 @@ use crate::{
     BrowserSessionView, ClusterView, CountsView, DeletedMailView, DeletedMessageView, DeletedView,
     DmarcSourceView, DnsRecord, DomainChange, DomainScriptsChange, DomainView, DrillView, Empty, GroupChange,
     GroupMemberView, HoldView, IdentityView, ImportLookup, ImportOutcomesView, ImportTargetView, ImportView,
-    ImportedAccountView, ImportedView, IndexingView, LastRunView, MailboxIndexView, MailboxView,
-    MembersChange, MembersChanged, MergeView, MoveRequest, MoveView, NewAccountView, NewApiTokenReply,
-    NewApiTokenView, NewAppPasswordReply, NewAppPasswordView, NewDkimView, NewDomainView, NewGroupView,
-    NewHoldView, NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult, QueueQuery, QueueView,
-    RecentLoginView, RecipientsChanged, RegionView, ReportQuery, ResolutionView, RestoreQuery, RestoredView,
-    RevokedTokensView, RoleView, ScriptEntryView, ScriptView, SecondFactorView, SettingsChange, SettingsView,
-    ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView, SwitchRequest, TlsResultView,
-    TokenView, TraceQuery, TraceView, TypedAddress, UndeleteRequest, UndeletedView, VerifyView,
-    WithPropagation, WithReferences,
+    ImportedAccountView, ImportedView, IndexingView, KeyRotationView, LastRunView, MailboxIndexView,
+    MailboxView, MembersChange, MembersChanged, MergeView, MoveRequest, MoveView, NewAccountView,
+    NewApiTokenReply, NewApiTokenView, NewAppPasswordReply, NewAppPasswordView, NewDkimView, NewDomainView,
+    NewGroupView, NewHoldView, NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult,
+    QueueQuery, QueueView, RecentLoginView, RecipientsChanged, RegionView, ReportQuery, ResolutionView,
+    RestoreQuery, RestoredView, RevokedTokensView, RoleView, ScriptEntryView, ScriptView, SecondFactorView,
+    SettingsChange, SettingsView, ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView,
+    SwitchRequest, TlsResultView, TokenView, TraceQuery, TraceView, TypedAddress, UndeleteRequest,
+    UndeletedView, VerifyView, WithPropagation, WithReferences,
 };
 
 type Changed<T> = WithPropagation<T>;
@@ -236,6 +236,7 @@ requests! {
     cluster() -> ClusterView = GET "/cluster";
     create_join_token() body(NewTokenView) -> TokenView = POST "/cluster/tokens";
     revoke_join_tokens() -> RevokedTokensView = DELETE "/cluster/tokens";
+    rotate_cluster_key() -> ProgressLine<KeyRotationView> = POST "/cluster/key/rotate";
     remove_node(id: u64) -> Empty = DELETE "/cluster/nodes/{id}";
     add_voter(id: u64) -> Empty = POST "/cluster/nodes/{id}/voter";
     add_learner(id: u64) -> Empty = POST "/cluster/nodes/{id}/copy";

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_raft::cluster::deposited_key;
-use sterna_storage_types::{Result, Secret, sealed};
+use sterna_storage_types::{ClusterKey, Error, Result, sealed};
 
 use super::secret::{ClusterSecret, SecretFile};
+use crate::key_announcement::announced_rotations;
 
 /// Associated data of the encrypted key.
 const CONTEXT: &[u8] = b"sternaK1";
@@ -22,23 +23,42 @@ const CHECKS_PER_WARNING: u32 = 10;
 pub(super) enum Deposit {
     Missing,
     OtherSecret,
-    Key(Secret<[u8; 32]>),
+    Key(ClusterKey),
 }
 
 pub(super) async fn read(tx: &mut Transaction, secret: &ClusterSecret) -> Result<Deposit> {
     let Some(value) = tx.get(&deposited_key()).await? else { return Ok(Deposit::Missing) };
     let key = sealed::open(&secret.deposit_key(), CONTEXT, &value);
-    let key = key.and_then(|key| key.expose().as_slice().try_into().ok());
-    Ok(key.map_or(Deposit::OtherSecret, |key| Deposit::Key(Secret::new(key))))
+    let key = key.and_then(|key| ClusterKey::from_octets(key.expose()));
+    Ok(key.map_or(Deposit::OtherSecret, Deposit::Key))
 }
 
-pub(super) fn write(tx: &mut Transaction, secret: &ClusterSecret, key: &Secret<[u8; 32]>) {
-    tx.set(deposited_key(), sealed::seal(&secret.deposit_key(), CONTEXT, key.expose()));
+pub(super) fn write(tx: &mut Transaction, secret: &ClusterSecret, key: &ClusterKey) {
+    tx.set(deposited_key(), sealed::seal(&secret.deposit_key(), CONTEXT, key.to_octets().expose()));
+}
+
+/// Deposits a rotated key. Fails with `Invalid` unless `secret` is the cluster's, because nodes without a disk
+/// could then lose the key.
+pub(crate) async fn replace(
+    tx: &mut Transaction,
+    secret: Option<&ClusterSecret>,
+    key: &ClusterKey,
+) -> Result<()> {
+    match secret {
+        Some(secret) if !matches!(read(tx, secret).await?, Deposit::OtherSecret) => {
+            write(tx, secret, key);
+            Ok(())
+        }
+        None if tx.get(&deposited_key()).await?.is_none() => Ok(()),
+        _ => Err(Error::Invalid(
+            "rotate the key on a node whose cluster.secret_file has the cluster's secret".into(),
+        )),
+    }
 }
 
 /// Keeps the key deposited. Nodes whose secret opens the deposit renew it, and another secret replaces it only
 /// when they no longer do. So one node with a wrong secret cannot change the cluster's. Never returns.
-pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: Secret<[u8; 32]>) {
+pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: ClusterKey) {
     let mut last = None;
     let mut unrenewed = 0;
     let mut refusals = 0;
@@ -47,7 +67,10 @@ pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: 
         let check = database.run(async |tx| {
             let is_renewed = tx.get(&deposited_key()).await? != last;
             let found = read(tx, &secret).await?;
+            // A node that has not received the last rotation yet must not deposit its key.
+            let is_behind = announced_rotations(tx).await? > key.rotations();
             let writes = match found {
+                _ if is_behind => false,
                 Deposit::Missing => true,
                 Deposit::Key(_) => !is_renewed,
                 Deposit::OtherSecret => !is_renewed && unrenewed >= UNRENEWED_CHECKS,

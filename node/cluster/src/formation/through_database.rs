@@ -7,7 +7,7 @@ use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_raft::cluster::{ClusterId, ClusterIdentity, Roster};
 use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
-use sterna_storage_types::{Error, Result, Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
 
 use super::key_deposit::{self, Deposit};
 use super::secret::ClusterSecret;
@@ -69,16 +69,18 @@ pub(super) async fn join(config: &Config, database: &Database, secret: &ClusterS
 async fn find_key(
     database: &Database,
     secret: &ClusterSecret,
-    known: Option<Secret<[u8; 32]>>,
+    known: Option<ClusterKey>,
     is_new: bool,
-) -> Result<Secret<[u8; 32]>> {
+) -> Result<ClusterKey> {
     let find =
         database.run_idempotent(async |tx| match (key_deposit::read(tx, secret).await?, known.clone()) {
             (Deposit::Missing, known) if is_new => {
-                let key = known.unwrap_or_else(|| Secret::new(rand::random()));
+                let key = known.unwrap_or_else(ClusterKey::random);
                 key_deposit::write(tx, secret, &key);
                 Ok(key)
             }
+            // The database may have lost a rotation in a failover.
+            (Deposit::Key(key), Some(known)) if known.continues(&key) => Ok(known),
             (Deposit::Key(key), _) | (_, Some(key)) => Ok(key),
             (Deposit::OtherSecret, None) => {
                 Err(Error::Invalid("cluster.secret_file is not the cluster's secret".into()))

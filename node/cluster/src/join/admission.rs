@@ -10,9 +10,11 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::DataFormat;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NewNode, NodeAddress, Roster, TrustedNode};
-use sterna_storage_types::{Error, Secret, Timestamp};
+use sterna_storage_stores::auxiliary::key_arrival::wait_for_rotation;
+use sterna_storage_types::{ClusterKey, Error, Timestamp};
 use zeroize::Zeroize;
 
+use crate::key_announcement::announced_rotations;
 use crate::node_table::NodeList;
 use crate::pki::certificate::{
     Authority, CertificateError, CertificateRequest, certificate_lifetime, certified_until,
@@ -29,7 +31,7 @@ pub(crate) struct JoinRequest {
     pub(crate) request: String,
     /// Address at which other nodes will reach the new one.
     pub(crate) address: NodeAddress,
-    /// Hash of the cluster key that the new node already has, if any.
+    /// Hash of the newest cluster key that the new node already has, if any.
     #[serde(default)]
     pub(crate) known_key: Option<String>,
 }
@@ -82,7 +84,7 @@ impl Drop for JoinRequest {
 #[derive(Clone)]
 pub struct Registrar {
     roster: Roster,
-    cluster_key: Secret<[u8; 32]>,
+    cluster_key: ClusterKey,
 }
 
 /// A join token, with what the new node needs to verify the cluster.
@@ -95,8 +97,8 @@ pub struct JoinToken {
 
 impl Registrar {
     /// Creates the registrar. New nodes receive `cluster_key`.
-    pub fn new(roster: Roster, cluster_key: Secret<[u8; 32]>) -> Self {
-        Self { roster, cluster_key }
+    pub fn new(roster: Roster, cluster_key: impl Into<ClusterKey>) -> Self {
+        Self { roster, cluster_key: cluster_key.into() }
     }
 
     /// Returns the stored node list.
@@ -105,7 +107,7 @@ impl Registrar {
     }
 
     /// Returns the cluster key, which encrypts the keys of message bodies.
-    pub fn cluster_key(&self) -> &Secret<[u8; 32]> {
+    pub fn cluster_key(&self) -> &ClusterKey {
         &self.cluster_key
     }
 
@@ -165,10 +167,12 @@ impl Registrar {
         self.certify(node, &request, now, life).await
     }
 
-    /// Fails if the new node has another cluster's key.
+    /// Fails if the new node has a cluster key that this cluster has never had.
     fn check_known_key(&self, known: Option<&str>) -> Result<(), Error> {
-        let own_key = Fingerprint::of(self.cluster_key.expose()).to_string();
-        if known.is_some_and(|known| known != own_key) {
+        let own_keys = self.cluster_key.all();
+        let is_own =
+            |known: &str| own_keys.iter().any(|key| Fingerprint::of(key.expose()).to_string() == known);
+        if known.is_some_and(|known| !is_own(known)) {
             return Err(Error::Invalid(
                 "the data folder contains another cluster's cluster.key: move it away".into(),
             ));
@@ -190,6 +194,9 @@ impl Registrar {
         let Some(address) = members.addresses.get(&node).filter(|_| !members.removed.contains(&node)) else {
             return Err(Error::Invalid(format!("node {node} was removed from the cluster").into()));
         };
+        // A rotation from before the node was added is not announced to it, so the response must have that key.
+        let rotations = self.roster.database().run(async |tx| announced_rotations(tx).await).await?;
+        wait_for_rotation(&self.cluster_key, rotations).await?;
         let authority = Authority::of(&self.roster.cluster().await?).map_err(corrupt)?;
         let certificate = authority.issue(node, request, now, life).map_err(corrupt)?;
         tracing::info!(%node, %address, "new node joined");
@@ -197,7 +204,7 @@ impl Registrar {
             node: node.0,
             certificate: STANDARD.encode(&certificate),
             authority: STANDARD.encode(authority.certificate()),
-            cluster_key: STANDARD.encode(self.cluster_key.expose()),
+            cluster_key: STANDARD.encode(self.cluster_key.to_octets().expose()),
             addresses: members.addresses.into_iter().map(|(node, address)| (node.0, address)).collect(),
             keys: members.keys.into_iter().map(|(node, key)| (node.0, key.to_string())).collect(),
             removed: members.removed.into_iter().map(|node| node.0).collect(),

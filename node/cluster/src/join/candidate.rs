@@ -11,7 +11,7 @@ use rcgen::KeyPair;
 use sterna_node_config::cluster_key;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Fingerprint, NodeAddress};
-use sterna_storage_types::Secret;
+use sterna_storage_types::ClusterKey;
 use zeroize::Zeroizing;
 
 use super::admission::{JoinResponse, NewMember};
@@ -26,7 +26,7 @@ pub(crate) struct Candidate {
     folder: ClusterFolder,
     cluster_key_file: PathBuf,
     key: KeyPair,
-    known_key: Option<Secret<[u8; 32]>>,
+    known_key: Option<ClusterKey>,
 }
 
 impl Candidate {
@@ -48,7 +48,7 @@ impl Candidate {
         Ok(NewMember {
             request: STANDARD.encode(CertificateRequest::make(&self.key)?),
             address: address.clone(),
-            known_key: self.known_key.as_ref().map(|key| Fingerprint::of(key.expose()).to_string()),
+            known_key: self.known_key.as_ref().map(|key| Fingerprint::of(key.newest().expose()).to_string()),
             frontend: false,
         })
     }
@@ -69,11 +69,9 @@ impl Candidate {
             bail!("the CA certificate in the response does not match the expected fingerprint");
         }
         let credentials = NodeCertificate::of_key(certificate, &self.key, found)?;
-        let cluster_key: [u8; 32] = match decode(&granted.cluster_key)?.as_slice().try_into() {
-            Ok(key) => key,
-            Err(_) => bail!("the response contains no valid cluster key"),
-        };
-        cluster_key::save(&self.cluster_key_file, &Secret::new(cluster_key))?;
+        let cluster_key = ClusterKey::from_octets(&decode(&granted.cluster_key)?);
+        let cluster_key = cluster_key.context("the response contains no valid cluster key")?;
+        cluster_key::save(&self.cluster_key_file, &cluster_key)?;
         let addresses =
             granted.addresses.iter().map(|(node, address)| (NodeId(*node), address.clone())).collect();
         let removed = granted.removed.iter().copied().map(NodeId).collect();

@@ -46,7 +46,7 @@ async fn join_token_creates_node_files() {
     let joined = ask(&realm, node.address, data.path(), None).await.expect("admitted");
     assert_eq!(joined.facts.identity, Identity { cluster: realm.cluster, node: NodeId(2) });
     let key = cluster_key::load_or_create(&data.path().join("cluster.key")).expect("there");
-    assert_eq!(key.expose(), realm.cluster_key.expose());
+    assert_eq!(key.newest().expose(), realm.cluster_key.expose());
     let folder = ClusterFolder::below(data.path());
     let members = folder.members().expect("there");
     assert_eq!(members.addresses[&NodeId(1)].as_str(), "localhost:1");

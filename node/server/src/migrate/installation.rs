@@ -11,7 +11,7 @@ use sterna_node_cluster::{ClusterFolder, OfflineGroups};
 use sterna_node_config::{Config, MetadataEngine, cluster_key, data_folder};
 use sterna_storage_kv::Database;
 use sterna_storage_transfer::migrate::InstallationDatabases;
-use sterna_storage_types::{Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, Timestamp};
 
 use super::body_storage::is_same_folder;
 
@@ -40,7 +40,7 @@ impl Installation {
     }
 
     /// Opens the new installation. Creates its cluster if the configuration describes a cluster.
-    pub(super) async fn target(config: &Config, key: &Secret<[u8; 32]>) -> anyhow::Result<Self> {
+    pub(super) async fn target(config: &Config, key: &ClusterKey) -> anyhow::Result<Self> {
         let data = &config.server.data;
         data_folder::make_folder(data)
             .with_context(|| format!("creating the data folder {}", data.display()))?;

@@ -17,7 +17,7 @@ use sterna_storage_transfer::migrate::{
     InstallationDatabases, MetadataMigration, ObjectMigration, ObjectProgress, ObjectTotals, PassProgress,
     PassResult, ResumePoint, Side, SubspaceChecksum, identity, reactivate_source,
 };
-use sterna_storage_types::{Error, Secret};
+use sterna_storage_types::{ClusterKey, Error};
 
 use super::body_storage::BodyStorage;
 use super::installation::{self, Installation, Name};
@@ -137,7 +137,7 @@ struct MigrationRun<'a> {
     mover: MetadataMigration,
     /// `None` if bodies are not moved.
     objects: Option<Objects>,
-    key: Secret<[u8; 32]>,
+    key: ClusterKey,
     watcher: Watcher<'a>,
 }
 

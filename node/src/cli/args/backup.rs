@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use sterna_node_config::cluster_key;
-use sterna_storage_types::{Address, Secret};
+use sterna_storage_types::{Address, ClusterKey};
 
 use crate::cli::moment::Moment;
 
@@ -46,7 +46,7 @@ pub struct BackupRestoreArgs {
     pub cluster_key: Option<PathBuf>,
     /// The key from the `--cluster-key` file, if it was read before the command dropped root privileges.
     #[arg(skip)]
-    pub loaded_key: Option<Secret<[u8; 32]>>,
+    pub loaded_key: Option<ClusterKey>,
     /// Only this mailbox and those below it, such as INBOX or Work/2026
     #[arg(long)]
     pub folder: Option<String>,
@@ -63,7 +63,7 @@ pub struct BackupRestoreArgs {
 
 impl BackupRestoreArgs {
     /// Returns the key from the file that `--cluster-key` names; `None` without that option.
-    pub(in crate::cli) fn given_key(&self) -> anyhow::Result<Option<Secret<[u8; 32]>>> {
+    pub(in crate::cli) fn given_key(&self) -> anyhow::Result<Option<ClusterKey>> {
         match (&self.loaded_key, &self.cluster_key) {
             (None, Some(file)) => {
                 cluster_key::load(file).map(Some).with_context(|| format!("reading {}", file.display()))

@@ -54,7 +54,11 @@ pub enum ClusterCommand {
     /// Show the nodes, the voters and the leaders
     Status,
     /// Print the key that decrypts all mail, to keep a copy outside the cluster
-    Key,
+    Key {
+        /// What to do instead
+        #[command(subcommand)]
+        command: Option<KeyCommand>,
+    },
     /// Make a node a voter, which stores all metadata
     Add {
         /// Node number
@@ -81,4 +85,12 @@ pub enum ClusterCommand {
         #[arg(long)]
         accept_loss: bool,
     },
+}
+
+/// `sterna cluster key`
+#[derive(Debug, Subcommand)]
+pub enum KeyCommand {
+    /// Replace the key while the servers run, so that the old key opens no new mail. Afterwards, keep a copy of
+    /// the new key. Works on a single server too
+    Rotate,
 }

@@ -34,7 +34,7 @@ pub use apply::ApplyArgs;
 pub use audit::AuditArgs;
 pub use backup::{BackupCommand, BackupRestoreArgs};
 pub use bodies::BodiesCommand;
-pub use cluster::{ClusterCommand, TokenSource};
+pub use cluster::{ClusterCommand, KeyCommand, TokenSource};
 pub use command_line::{CheckArgs, Cli, Command, GlobalOptions};
 pub use doctor::DoctorArgs;
 pub use domain::{

@@ -14,7 +14,7 @@ use sterna_storage_raft::cluster::{Fingerprint, NodeAddress};
 use sterna_storage_types::Timestamp;
 
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::args::{ClusterCommand, TokenSource};
+use crate::cli::args::{ClusterCommand, KeyCommand, TokenSource};
 use crate::cli::output::{ApiColumn, Output, shown};
 use crate::cli::password;
 
@@ -107,6 +107,7 @@ impl ApiCommands {
                 self.changed(&format!("Tokens revoked: {}.", shown!(result, tokens)), &result)
             }
             ClusterCommand::Token { uses, hours, withdraw: false } => self.token(uses, hours).await,
+            ClusterCommand::Key { command: Some(KeyCommand::Rotate) } => self.rotate_key().await,
             ClusterCommand::Status => self.status().await,
             ClusterCommand::Add { node, copy } => {
                 let (request, told) = match copy {
@@ -127,7 +128,7 @@ impl ApiCommands {
             // These subcommands run without a server; see `cli::run`.
             ClusterCommand::Init
             | ClusterCommand::Join { .. }
-            | ClusterCommand::Key
+            | ClusterCommand::Key { command: None }
             | ClusterCommand::Recover { .. } => Ok(()),
         }
     }

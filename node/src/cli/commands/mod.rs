@@ -21,6 +21,7 @@ mod import_preview;
 mod import_public_folders;
 mod import_remarks;
 mod import_rules;
+mod key_rotation;
 pub(in crate::cli) mod migrate;
 pub(in crate::cli) mod moving;
 pub(in crate::cli) mod queue;

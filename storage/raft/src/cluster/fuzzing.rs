@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
 use sterna_storage_types::Result;
 
-use super::records::{self, ClusterRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
+use super::records::{self, ClusterRecord, KeyHolderRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
 use super::regions::{Abilities, Regions};
 
 /// Checks of this module's decoders.
@@ -16,6 +16,7 @@ pub const CHECKS: &[Check] = &[
     record::<PrimaryRegionRecord>,
     record::<Regions>,
     record::<Abilities>,
+    record::<KeyHolderRecord>,
 ];
 
 fn last_node(octets: &Bytes) -> Result<()> {

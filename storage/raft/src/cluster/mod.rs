@@ -3,11 +3,13 @@
 //! protocol are in higher layers.
 //!
 //! Reading order: [`model`] (ids, addresses, tokens), `records` (stored forms), `ca_key` (encrypts the CA
-//! key), [`roster`] (changes and queries), `regions` (switches, promotions, standbys).
+//! key), [`roster`] (changes and queries), `key_holders` (the nodes' part in key rotations), `regions` (switches,
+//! promotions, standbys).
 
 mod ca_key;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
+mod key_holders;
 pub mod model;
 mod records;
 mod regions;
@@ -15,6 +17,7 @@ pub mod roster;
 #[cfg(test)]
 mod tests;
 
+pub use key_holders::{KeyHolder, key_holders};
 pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
 pub use records::{deposited_key, frontends_lease};
 pub use regions::{Abilities, Regions, Succession, Switch, Topology};

@@ -18,6 +18,7 @@ const CHANGED: u8 = 5;
 const PRIMARY_REGION: u8 = 6;
 const DEPOSITED_KEY: u8 = 7;
 const FRONTENDS_LEASE: u8 = 8;
+const KEY_HOLDER: u8 = 9;
 const REGIONS: u8 = 20;
 const ABILITIES: u8 = 21;
 
@@ -75,6 +76,16 @@ impl Record for PrimaryRegionRecord {
     const VERSION: u8 = 1;
 }
 
+#[derive(Serialize, Deserialize)]
+pub(super) struct KeyHolderRecord {
+    pub(super) public_key: Vec<u8>,
+    pub(super) rotations: u16,
+}
+
+impl Record for KeyHolderRecord {
+    const VERSION: u8 = 1;
+}
+
 impl NodeRecord {
     pub(super) fn into_node(self, id: NodeId) -> Node {
         let Self {
@@ -126,6 +137,10 @@ pub(super) fn changed_key() -> Bytes {
 
 pub(super) fn node_key(id: NodeId) -> Bytes {
     below(NODE).u64(id.0).finish()
+}
+
+pub(super) fn key_holder_key(id: NodeId) -> Bytes {
+    below(KEY_HOLDER).u64(id.0).finish()
 }
 
 pub(super) fn nodes() -> KeyRange {

@@ -3,7 +3,7 @@
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction, Watch, idempotency};
-use sterna_storage_types::{Error, OperationId, Result, Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, Error, OperationId, Result, Timestamp};
 
 use super::ca_key;
 use super::model::{ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
@@ -19,7 +19,7 @@ pub(super) const CLUSTER_TOKENS: usize = 100;
 #[derive(Clone)]
 pub struct Roster {
     pub(super) database: Database,
-    cluster_key: Secret<[u8; 32]>,
+    cluster_key: ClusterKey,
 }
 
 /// Initial content of the roster.
@@ -62,8 +62,13 @@ pub struct TrustedNode {
 
 impl Roster {
     /// Creates a handle on the database that all nodes share. `cluster_key` encrypts the CA key.
-    pub fn new(database: Database, cluster_key: Secret<[u8; 32]>) -> Self {
-        Self { database, cluster_key }
+    pub fn new(database: Database, cluster_key: impl Into<ClusterKey>) -> Self {
+        Self { database, cluster_key: cluster_key.into() }
+    }
+
+    /// Returns the database that holds the roster.
+    pub fn database(&self) -> &Database {
+        &self.database
     }
 
     /// Creates the cluster. Does nothing if this cluster exists already. Fails with `Exists` if the database
@@ -98,6 +103,20 @@ impl Roster {
         let ClusterRecord { id, authority, sealed_key, founded } = ClusterRecord::decode(&value)?;
         let authority_key = ca_key::open(&self.cluster_key, id, &sealed_key)?;
         Ok(ClusterIdentity { id, ca_certificate: authority, authority_key, founded })
+    }
+
+    /// Encrypts the CA key with the newest cluster key. Returns the number of changed records.
+    pub async fn reseal(&self) -> Result<u64> {
+        let reseal = async |tx: &mut Transaction| {
+            let Some(value) = tx.get(&records::cluster_key()).await? else { return Ok(0) };
+            let mut record = ClusterRecord::decode(&value)?;
+            let is_changed = ca_key::reseal(&self.cluster_key, record.id, &mut record.sealed_key);
+            if is_changed {
+                tx.set(records::cluster_key(), record.encode());
+            }
+            Ok(u64::from(is_changed))
+        };
+        self.database.run_idempotent(reseal).await
     }
 
     /// Returns all nodes, sorted by id, including removed ones.
@@ -265,6 +284,7 @@ impl Roster {
             for node in all(tx).await? {
                 if node.site.is_frontend && node.removed.is_some() && node.certified_until < now {
                     tx.clear(records::node_key(node.id));
+                    tx.clear(records::key_holder_key(node.id));
                     tx.add(records::changed_key(), 1);
                     forgotten += 1;
                 }

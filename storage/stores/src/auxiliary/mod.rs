@@ -3,6 +3,7 @@
 pub mod certificates;
 pub mod counters;
 pub mod doctor;
+pub mod key_arrival;
 pub mod observations;
 pub mod policy_cache;
 pub mod reports;

@@ -1,112 +1,164 @@
-//! Domain keys. Each is stored in wrapped form in the metadata. A copy in the object store allows recovery
-//! without the metadata. Erasing a key deletes both copies.
+//! Domain keys. They are stored in wrapped form in the metadata. A copy in the object store allows recovery
+//! without the metadata. Erasing a domain's keys deletes both copies. After a rotation of the cluster key, a
+//! domain gets a new key before its next body is written.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{DomainId, Error, Result, Secret, Timestamp};
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestamp};
 
-use super::encryption::keys::{ClusterKey, DomainKey, WRAPPED_DOMAIN_KEY_OCTETS, WrappedDomainKey};
+use super::config::BODIES_BATCH;
+use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
+use super::records::wrapped_keys::{WrappedKeys, no_key};
+use crate::auxiliary::key_arrival::wait_for_rotation;
 use crate::bodies::objects::ObjectClient;
-use crate::bodies::records::body::corrupt;
 use crate::bodies::records::keys;
 use crate::bodies::records::pending_object::PendingObject;
 
-/// Maximum domain keys in the cache, about 100 octets each.
+/// Maximum domains in the cache, about 100 octets each, and 32 more for each rotation.
 const DOMAIN_KEYS_CACHED: u64 = 10_000;
 
 /// How long an unwrapped key is cached. After a key is erased, other nodes can still use it for this long.
 const KEPT: Duration = Duration::from_secs(60);
-/// First octets of a domain key's copy in the object store.
-const MAGIC: &[u8; 8] = b"sternaK1";
 
-/// Length of a domain key's copy: magic number, domain, wrapped key, CRC-32C.
-pub(in crate::bodies) const DOMAIN_KEY_COPY_OCTETS: u64 =
-    (MAGIC.len() + 8 + WRAPPED_DOMAIN_KEY_OCTETS + 4) as u64;
-const VERSION: u8 = 1;
+/// Domain id of the check value. The check value is a wrapped key that is stored only to detect a wrong
+/// cluster key. No real domain has this id.
+const NO_DOMAIN: DomainId = DomainId(u64::MAX);
 
 /// Creates, caches and erases domain keys.
 pub(in crate::bodies) struct DomainKeys {
     db: Database,
-    cluster: ClusterKey,
-    opened: moka::sync::Cache<DomainId, Arc<DomainKey>>,
-    copied: Mutex<HashSet<DomainId>>,
+    cluster_key: ClusterKey,
+    opened: moka::sync::Cache<DomainId, Arc<OpenedKeys>>,
+    /// [`WrappedKeys::rotations`] of the copies that this process has written.
+    copied: Mutex<HashMap<DomainId, u16>>,
+}
+
+/// The plain keys of a domain.
+struct OpenedKeys {
+    rotations: u16,
+    /// Newest first; never empty.
+    keys: Vec<DomainKey>,
 }
 
 impl DomainKeys {
-    /// Checks the cluster key against the store. Fails with `Invalid` if the store was created with another
-    /// cluster key.
-    pub(in crate::bodies) async fn open(db: Database, cluster_key: &Secret<[u8; 32]>) -> Result<Self> {
-        let cluster = ClusterKey::new(cluster_key);
-        check(&db, &cluster).await?;
+    /// Checks the cluster key against the store. Fails with `Invalid` if the store needs another cluster key.
+    pub(in crate::bodies) async fn open(db: Database, cluster_key: ClusterKey) -> Result<Self> {
+        check(&db, &cluster_key).await?;
         let opened = moka::sync::Cache::builder().max_capacity(DOMAIN_KEYS_CACHED).time_to_live(KEPT).build();
-        Ok(Self { db, cluster, opened, copied: Mutex::default() })
+        Ok(Self { db, cluster_key, opened, copied: Mutex::default() })
     }
 
-    /// Returns the domain's key; creates it if there is none. Fails with `NotFound` if it was erased.
-    pub(in crate::bodies) async fn get_or_create(&self, domain: DomainId) -> Result<Arc<DomainKey>> {
-        if let Some(key) = self.opened.get(&domain) {
-            return Ok(key);
-        }
-        let wrapped = self.db.run_idempotent(async |tx| self.load_or_make(tx, domain).await).await?;
-        self.keep(domain, &wrapped)
+    /// Creates a key for a body, and wraps it with a domain key that no replaced cluster key has ever
+    /// wrapped. Fails with `NotFound` if the domain's keys were erased.
+    pub(in crate::bodies) async fn new_body_key(
+        &self,
+        domain: DomainId,
+        body: BodyId,
+    ) -> Result<(BodyKey, WrappedKey)> {
+        let cached = self.opened.get(&domain).filter(|it| it.rotations >= self.cluster_key.rotations());
+        let opened = match cached {
+            Some(opened) => opened,
+            None => {
+                let key = keys::domain_key(domain);
+                let wrapped = self.db.run_idempotent(async |tx| self.renew(tx, &key, domain).await).await?;
+                self.keep(domain, &wrapped).await?
+            }
+        };
+        Ok(opened.keys[0].new_body_key(body))
     }
 
-    async fn load_or_make(&self, tx: &mut Transaction, domain: DomainId) -> Result<WrappedDomainKey> {
-        if let Some(value) = tx.get(&keys::domain_key(domain)).await? {
-            return decode(domain, &value);
-        }
-        let wrapped = self.cluster.wrap(domain, &DomainKey::random());
-        tx.set(keys::domain_key(domain), encode(Some(&wrapped)));
+    /// Returns the keys that are stored under `key`. First adds a new one if there is none since the last
+    /// rotation.
+    async fn renew(&self, tx: &mut Transaction, key: &[u8], domain: DomainId) -> Result<WrappedKeys> {
+        let earlier = match tx.get(key).await?.map(|value| WrappedKeys::decode(domain, &value)).transpose()? {
+            Some(stored) if stored.rotations >= self.cluster_key.rotations() => return Ok(stored),
+            Some(stored) => stored.open(&self.cluster_key, domain)?,
+            None => Vec::new(),
+        };
+        let wrapped = WrappedKeys::with_new_key(&self.cluster_key, domain, earlier);
+        tx.set(key.to_vec(), wrapped.encode());
         Ok(wrapped)
     }
 
-    /// Returns the domain's key. Fails with `NotFound` if it was erased or never created.
-    pub(in crate::bodies) async fn get(&self, domain: DomainId) -> Result<Arc<DomainKey>> {
-        if let Some(key) = self.opened.get(&domain) {
+    /// Unwraps a body's key. Fails with `NotFound` if the domain's keys were erased or never created.
+    pub(in crate::bodies) async fn open_body_key(
+        &self,
+        domain: DomainId,
+        body: BodyId,
+        wrapped: &WrappedKey,
+    ) -> Result<BodyKey> {
+        // The cache may lack a key that another node has added.
+        if let Some(Ok(key)) = self.opened.get(&domain).map(|it| open_with_any(&it.keys, body, wrapped)) {
             return Ok(key);
         }
-        let wrapped = self.load(domain).await?;
-        self.keep(domain, &wrapped)
+        let opened = self.keep(domain, &self.load(domain).await?).await?;
+        open_with_any(&opened.keys, body, wrapped)
     }
 
-    async fn load(&self, domain: DomainId) -> Result<WrappedDomainKey> {
+    async fn load(&self, domain: DomainId) -> Result<WrappedKeys> {
         match self.db.begin().get_snapshot(&keys::domain_key(domain)).await? {
-            Some(value) => decode(domain, &value),
-            None => Err(erased(domain)),
+            Some(value) => WrappedKeys::decode(domain, &value),
+            None => Err(no_key(domain)),
         }
     }
 
-    fn keep(&self, domain: DomainId, wrapped: &WrappedDomainKey) -> Result<Arc<DomainKey>> {
-        let key = Arc::new(self.cluster.unwrap(domain, wrapped)?);
-        self.opened.insert(domain, key.clone());
-        Ok(key)
+    async fn keep(&self, domain: DomainId, wrapped: &WrappedKeys) -> Result<Arc<OpenedKeys>> {
+        wait_for_rotation(&self.cluster_key, wrapped.rotations).await?;
+        let keys = wrapped.open(&self.cluster_key, domain)?;
+        let opened = Arc::new(OpenedKeys { rotations: wrapped.rotations, keys });
+        self.opened.insert(domain, opened.clone());
+        Ok(opened)
     }
 
-    /// Copies the wrapped key to the object store, once per domain and process. Must be called before the
-    /// domain's first body is written to the object store, because bodies cannot be recovered from the bucket
-    /// without the key.
+    /// Copies the wrapped keys to the object store, once per domain, rotation and process. Must be called
+    /// before a body of the domain is written to the object store, because bodies cannot be recovered from the
+    /// bucket without the keys.
     pub(in crate::bodies) async fn back_up(&self, objects: &ObjectClient, domain: DomainId) -> Result<()> {
-        if self.copied.lock().contains(&domain) {
+        let mut copied = self.copied.lock().get(&domain).copied();
+        if copied >= Some(self.cluster_key.rotations()) {
             return Ok(());
         }
-        let wrapped = self.load(domain).await?;
-        let mut octets = MAGIC.to_vec();
-        octets.extend_from_slice(&domain.0.to_be_bytes());
-        octets.extend_from_slice(&wrapped.0);
-        let crc = crc32c::crc32c(&octets);
-        octets.extend_from_slice(&crc.to_be_bytes());
-        objects.put(ObjectName::DomainKey(domain), octets.into()).await?;
-        self.copied.lock().insert(domain);
-        Ok(())
+        // The keys are read again after a write, because that write may have replaced a newer copy.
+        loop {
+            let wrapped = self.load(domain).await?;
+            if copied == Some(wrapped.rotations) {
+                self.copied.lock().insert(domain, wrapped.rotations);
+                return Ok(());
+            }
+            objects.put(ObjectName::DomainKey(domain), wrapped.encode_copy(domain).into()).await?;
+            copied = Some(wrapped.rotations);
+        }
     }
 
-    /// Erases the domain's key in the metadata and in the object store, which makes its bodies unreadable for
+    /// Gives each domain a new key, and wraps its keys with the newest cluster key, unless that was done
+    /// before. From then on the store opens only with that cluster key. Returns the domains that have keys.
+    pub(in crate::bodies) async fn renew_all(&self) -> Result<Vec<DomainId>> {
+        let check = keys::key_check_value();
+        self.db.run_idempotent(async |tx| self.renew(tx, &check, NO_DOMAIN).await).await?;
+        let mut domains = Vec::new();
+        let mut rest = keys::domain_keys();
+        loop {
+            let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
+            let page = self.db.run(async |tx| tx.range(rest.clone(), options).collect().await).await?;
+            let Some((last, _)) = page.last() else { return Ok(domains) };
+            rest.begin = KeyRange::key(last).end;
+            for (key, _) in &page {
+                let domain = keys::domain_of(key)?;
+                match self.db.run_idempotent(async |tx| self.renew(tx, key, domain).await).await {
+                    Ok(_) => domains.push(domain),
+                    Err(Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+    }
+
+    /// Erases the domain's keys in the metadata and in the object store, which makes its bodies unreadable for
     /// good. Other nodes may use a cached copy for up to another minute.
     pub(in crate::bodies) async fn erase(
         &self,
@@ -117,7 +169,7 @@ impl DomainKeys {
         let name = ObjectName::DomainKey(domain);
         self.db
             .run(async |tx| {
-                tx.set(keys::domain_key(domain), encode(None));
+                tx.set(keys::domain_key(domain), WrappedKeys::erased());
                 // Another node may be writing the copy right now, so the copy is deleted repeatedly until the
                 // time `until`.
                 tx.set(name.key(), PendingObject::Abandoned(until).encode());
@@ -130,59 +182,22 @@ impl DomainKeys {
     }
 }
 
-/// Decodes the object store's copy of a domain's key.
-pub(in crate::bodies) fn decode_copy(mut octets: &[u8]) -> Result<(DomainId, WrappedDomainKey)> {
-    const OCTETS: usize = DOMAIN_KEY_COPY_OCTETS as usize - 4;
-    let wrong = || corrupt("copy of a domain's key");
-    if octets.len() != OCTETS + 4 || !octets.starts_with(MAGIC) {
-        return Err(wrong());
-    }
-    if crc32c::crc32c(&octets[..OCTETS]).to_be_bytes() != octets[OCTETS..] {
-        return Err(wrong());
-    }
-    octets = &octets[MAGIC.len()..];
-    let domain = DomainId(u64::from_be_bytes(crate::bodies::records::body::take(&mut octets)?));
-    Ok((domain, WrappedDomainKey(crate::bodies::records::body::take(&mut octets)?)))
-}
-
-/// Domain id of the check value. The check value is a wrapped key that is stored only to detect a wrong
-/// cluster key. No real domain has this id.
-const NO_DOMAIN: DomainId = DomainId(u64::MAX);
-
-async fn check(db: &Database, cluster: &ClusterKey) -> Result<()> {
-    db.run_idempotent(async |tx| {
-        let Some(value) = tx.get(&keys::key_check_value()).await? else {
-            let wrapped = cluster.wrap(NO_DOMAIN, &DomainKey::random());
-            tx.set(keys::key_check_value(), encode(Some(&wrapped)));
-            return Ok(());
-        };
-        let opened = cluster.unwrap(NO_DOMAIN, &decode(NO_DOMAIN, &value)?);
-        opened
-            .map(|_| ())
-            .map_err(|_| Error::Invalid("wrong cluster key: the store was created with another one".into()))
-    })
-    .await
-}
-
-fn encode(wrapped: Option<&WrappedDomainKey>) -> Bytes {
-    let mut out = vec![VERSION];
-    if let Some(wrapped) = wrapped {
-        out.extend_from_slice(&wrapped.0);
-    }
-    out.into()
-}
-
-fn decode(domain: DomainId, value: &[u8]) -> Result<WrappedDomainKey> {
-    match value {
-        [VERSION] => Err(erased(domain)),
-        [VERSION, wrapped @ ..] if wrapped.len() == WRAPPED_DOMAIN_KEY_OCTETS => {
-            let wrapped = wrapped.try_into().map_err(|_| corrupt("key of a domain"))?;
-            Ok(WrappedDomainKey(wrapped))
+async fn check(db: &Database, cluster_key: &ClusterKey) -> Result<()> {
+    let stored = db.run_idempotent(async |tx| {
+        if let Some(value) = tx.get(&keys::key_check_value()).await? {
+            return WrappedKeys::decode(NO_DOMAIN, &value);
         }
-        _ => Err(corrupt("key of a domain")),
-    }
-}
-
-fn erased(domain: DomainId) -> Error {
-    Error::NotFound(format!("key of domain {domain}").into())
+        let wrapped = WrappedKeys::with_new_key(cluster_key, NO_DOMAIN, Vec::new());
+        tx.set(keys::key_check_value(), wrapped.encode());
+        Ok(wrapped)
+    });
+    let stored = stored.await?;
+    let reason = if wait_for_rotation(cluster_key, stored.rotations).await.is_err() {
+        "the store needs the key of a later rotation"
+    } else if stored.open(cluster_key, NO_DOMAIN).is_err() {
+        "the store was created with another one"
+    } else {
+        return Ok(());
+    };
+    Err(Error::Invalid(format!("wrong cluster key: {reason}").into()))
 }

@@ -4,13 +4,13 @@ use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip};
 use sterna_storage_types::{BodyId, Result};
 
-use super::domain_keys;
 use super::encryption::frame::{self, FRAME_OCTETS};
 use super::encryption::keys::{DomainKey, FrameNumber};
 use super::records::body::{self, BodyRecord, SegmentRecord};
 use super::records::keys;
 use super::records::pending_object::PendingObject;
 use super::records::segment_format::{self, TRAILER_OCTETS, Trailer};
+use super::records::wrapped_keys::WrappedKeys;
 
 /// The fuzz corpus depends on the order of these checks, so only append.
 pub const CHECKS: &[Check] = &[body, segment, upload, reference, footer, domain_key, frame];
@@ -53,7 +53,7 @@ fn footer(octets: &Bytes) -> Result<()> {
 }
 
 fn domain_key(octets: &Bytes) -> Result<()> {
-    domain_keys::decode_copy(octets).map(|_| ())
+    WrappedKeys::decode_copy(octets).map(|_| ())
 }
 
 /// Encrypts the input as a frame and decrypts it again. The input consists of the expected plaintext length

@@ -7,20 +7,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
-use sterna_storage_types::{BodyId, DomainId, Error, Result, Secret};
+use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result};
 
-use super::domain_keys::{DOMAIN_KEY_COPY_OCTETS, decode_copy};
 use super::encryption::frame::{self, plain_octets};
-use super::encryption::keys::{BodyKey, ClusterKey, DomainKey, FrameNumber};
+use super::encryption::keys::{BodyKey, DomainKey, FrameNumber, open_with_any};
 use super::objects::{Bucket, ObjectClient};
 use super::records::body::Owner;
 use super::records::object_name::ObjectName;
 use super::records::segment_format::{SegmentEntry, TRAILER_OCTETS, Trailer};
+use super::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
 
 /// An object store that is read without its metadata.
 pub struct BucketRecovery {
     objects: Arc<ObjectClient>,
-    domains: HashMap<DomainId, DomainKey>,
+    domains: HashMap<DomainId, Vec<DomainKey>>,
 }
 
 /// A body that can be recovered.
@@ -54,18 +54,17 @@ impl RecoverableBody {
 
 impl BucketRecovery {
     /// Reads the domain keys. Fails with `Corrupt` if they were wrapped with another cluster key.
-    pub async fn open(bucket: impl Into<Bucket>, cluster_key: &Secret<[u8; 32]>) -> Result<Self> {
+    pub async fn open(bucket: impl Into<Bucket>, cluster_key: &ClusterKey) -> Result<Self> {
         let objects = ObjectClient::new(bucket.into(), Duration::from_secs(10), None);
-        let cluster = ClusterKey::new(cluster_key);
         let mut domains = HashMap::new();
         let mut listed = objects.list(ObjectName::FOLDERS[2]);
         while let Some((path, size)) = listed.try_next().await? {
             let Some(name) = ObjectName::from_path(&path) else { continue };
-            if size != DOMAIN_KEY_COPY_OCTETS {
+            if size > DOMAIN_KEY_COPY_OCTETS {
                 return Err(Error::Corrupt(format!("object {path} has a wrong length").into()));
             }
-            let (domain, wrapped) = decode_copy(&objects.get(name, 0..size).await?)?;
-            domains.insert(domain, cluster.unwrap(domain, &wrapped)?);
+            let (domain, wrapped) = WrappedKeys::decode_copy(&objects.get(name, 0..size).await?)?;
+            domains.insert(domain, wrapped.open(cluster_key, domain)?);
         }
         drop(listed);
         Ok(Self { objects, domains })
@@ -93,7 +92,7 @@ impl BucketRecovery {
         let SegmentEntry { id, offset, header, .. } = &body.entry;
         let no_key = || Error::NotFound(format!("key of domain {}", header.domain).into());
         let domain = self.domains.get(&header.domain).ok_or_else(no_key)?;
-        let key: BodyKey = domain.open_body_key(*id, &header.key)?;
+        let key: BodyKey = open_with_any(domain, *id, &header.key)?;
         let mut at = *offset;
         for (number, length) in (0..).zip(&header.frames) {
             let end = at + u64::from(*length);

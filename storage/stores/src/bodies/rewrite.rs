@@ -37,7 +37,7 @@ impl BodyStore {
             return Err(Error::Invalid(format!("body {id} has {size} octets, not {}", text.len()).into()));
         }
         let owners = owners(&mut self.inner.db.begin(), id).await?;
-        let (key, wrapped) = self.inner.domains.get(domain).await?.new_body_key(id);
+        let (key, wrapped) = self.inner.domains.new_body_key(domain, id).await?;
         self.inner.domains.back_up(&self.inner.objects, domain).await?;
         let segment = self.intend_segment().await?;
         let upload = async {

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use object_store::ObjectStore;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::shards::{Duty, ShardSet, WorkSharing};
-use sterna_storage_types::{DomainId, Result, Secret};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result};
 use tokio::sync::Semaphore;
 
 use super::config::BodyStoreConfig;
@@ -55,19 +55,19 @@ impl BodyStore {
     pub async fn open(
         db: Database,
         bucket: impl Into<Bucket>,
-        cluster_key: Secret<[u8; 32]>,
+        cluster_key: impl Into<ClusterKey>,
         config: BodyStoreConfig,
     ) -> Result<Self> {
         config.check()?;
         let claim = objects::claim(&db, config.new_owner_id).await?;
-        Self::open_owned(db, bucket.into(), cluster_key, config, Some(claim)).await
+        Self::open_owned(db, bucket.into(), cluster_key.into(), config, Some(claim)).await
     }
 
     /// Opens the bodies of a backup for reading only. The bucket needs no ownership marker.
     pub async fn open_copy(
         db: Database,
         bucket: Bucket,
-        cluster_key: Secret<[u8; 32]>,
+        cluster_key: ClusterKey,
         config: BodyStoreConfig,
     ) -> Result<Self> {
         Self::open_owned(db, bucket, cluster_key, config, None).await
@@ -76,12 +76,12 @@ impl BodyStore {
     async fn open_owned(
         db: Database,
         bucket: Bucket,
-        cluster_key: Secret<[u8; 32]>,
+        cluster_key: ClusterKey,
         config: BodyStoreConfig,
         owner: Option<ExpectedOwner>,
     ) -> Result<Self> {
         let inner = Inner {
-            domains: DomainKeys::open(db.clone(), &cluster_key).await?,
+            domains: DomainKeys::open(db.clone(), cluster_key).await?,
             objects: ObjectClient::new(bucket, config.retry_timeout, owner),
             cache: FrameCache::new(config.cache_octets),
             disk_cache: config.disk_cache.clone().map(DiskCache::new),
@@ -100,8 +100,8 @@ impl BodyStore {
     }
 
     /// Fails with `Invalid` if the store was created with another cluster key.
-    pub async fn check_cluster_key(db: Database, cluster_key: &Secret<[u8; 32]>) -> Result<()> {
-        DomainKeys::open(db, cluster_key).await.map(drop)
+    pub async fn check_cluster_key(db: Database, cluster_key: &ClusterKey) -> Result<()> {
+        DomainKeys::open(db, cluster_key.clone()).await.map(drop)
     }
 
     /// Opens a local folder as an object store. Writes are durable when they return: file and folder are
@@ -137,6 +137,24 @@ impl BodyStore {
     /// Returns whether reads from the object store, or writes to it, currently fail.
     pub fn is_unavailable(&self) -> bool {
         self.inner.objects.is_away()
+    }
+
+    /// Gives each domain a new key after a rotation of the cluster key, and wraps all domain keys with the new
+    /// cluster key. Safe to repeat. Returns the domains that have keys.
+    pub async fn renew_domain_keys(&self) -> Result<Vec<DomainId>> {
+        self.inner.domains.renew_all().await
+    }
+
+    /// Replaces the object store's copies of these domains' keys, if they are from before the last rotation.
+    pub async fn copy_domain_keys(&self, domains: &[DomainId]) -> Result<()> {
+        for domain in domains {
+            match self.inner.domains.back_up(&self.inner.objects, *domain).await {
+                // The keys were erased meanwhile.
+                Ok(()) | Err(Error::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// Erases the domain's key, which makes the domain's bodies permanently unreadable. Other nodes may have

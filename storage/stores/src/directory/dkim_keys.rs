@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{DomainId, Error, Result, Secret, sealed};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
 use zeroize::Zeroizing;
 
 use super::keys;
@@ -17,12 +17,45 @@ use super::store::{DIRECTORY_PAGE_ITEMS, Directory, Shared, encode_bounded};
 /// Prefix of an encrypted DKIM key. A plaintext key cannot be mistaken for an encrypted key, because it is
 /// either DER or random octets. DER starts with a different octet than this prefix, and random octets are
 /// very unlikely to match all eight octets of the prefix.
-const MARK: &[u8; 8] = b"sternaD1";
+const MARK: &[u8; 8] = b"sternaI1";
+/// Prefix of a DKIM key that an installation's first cluster key has encrypted. Its associated data equals that
+/// of the domain's key for bodies, so no later cluster key is used with it.
+const FIRST_MARK: &[u8; 8] = b"sternaD1";
 
 /// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
 /// moved to another domain.
-fn context(id: DomainId) -> Vec<u8> {
-    [&MARK[..], &id.0.to_be_bytes()].concat()
+fn context(mark: &[u8; 8], id: DomainId) -> Vec<u8> {
+    [&mark[..], &id.0.to_be_bytes()].concat()
+}
+
+fn is_encrypted(stored: &[u8]) -> bool {
+    stored.starts_with(MARK) || stored.starts_with(FIRST_MARK)
+}
+
+/// Encrypts a DKIM key. Until the first rotation, it uses the form that earlier releases read.
+fn seal(cluster_key: &ClusterKey, id: DomainId, plain: &[u8]) -> Vec<u8> {
+    let cluster_key = cluster_key.snapshot();
+    let mark = if cluster_key.rotations() == 0 { FIRST_MARK } else { MARK };
+    [&mark[..], &cluster_key.seal(&context(mark, id), plain)].concat()
+}
+
+fn open(cluster_key: &ClusterKey, id: DomainId, stored: &[u8]) -> Option<Secret<Vec<u8>>> {
+    match stored.strip_prefix(FIRST_MARK) {
+        Some(encrypted) => sealed::open(&cluster_key.first(), &context(FIRST_MARK, id), encrypted),
+        None => cluster_key.open(&context(MARK, id), stored.strip_prefix(MARK)?),
+    }
+}
+
+/// Encrypts the encrypted DKIM keys of a domain again, with the newest cluster key. Returns whether it has any.
+pub(super) fn reseal(cluster_key: &ClusterKey, id: DomainId, record: &mut DomainRecord) -> bool {
+    let mut is_changed = false;
+    for key in record.private_keys() {
+        if let Some(plain) = open(cluster_key, id, key) {
+            *key = seal(cluster_key, id, plain.expose());
+            is_changed = true;
+        }
+    }
+    is_changed
 }
 
 impl Shared {
@@ -50,7 +83,7 @@ impl Shared {
         {
             for key in record.private_keys() {
                 let plain = Zeroizing::new(std::mem::take(key));
-                *key = [&MARK[..], &sealed::seal(cluster_key, &context(domain.id), &plain)].concat();
+                *key = seal(cluster_key, domain.id, &plain);
             }
         }
         encode_bounded(&record)
@@ -66,9 +99,11 @@ impl Shared {
     pub(super) fn open_domain(&self, record: DomainRecord) -> Result<Domain> {
         let mut domain = Domain::from(record);
         for key in &mut domain.dkim {
-            let Some(encrypted) = key.private_key.expose().strip_prefix(MARK) else { continue };
-            let opened =
-                self.cluster_key.get().and_then(|it| sealed::open(it, &context(domain.id), encrypted));
+            let stored = key.private_key.expose();
+            if !is_encrypted(stored) {
+                continue;
+            }
+            let opened = self.cluster_key.get().and_then(|it| open(it, domain.id, stored));
             key.private_key = opened.ok_or_else(|| {
                 Error::Corrupt("DKIM key: altered, or encrypted with another cluster key".into())
             })?;
@@ -81,8 +116,8 @@ impl Directory {
     /// Sets the key that encrypts DKIM keys, SCRAM keys and second factor secrets. Call this before the first
     /// lookup. Later calls have no effect.
     #[must_use]
-    pub fn with_cluster_key(self, key: Secret<[u8; 32]>) -> Self {
-        let _ = self.shared.cluster_key.set(key);
+    pub fn with_cluster_key(self, key: impl Into<ClusterKey>) -> Self {
+        let _ = self.shared.cluster_key.set(key.into());
         self
     }
 
@@ -107,7 +142,7 @@ impl Directory {
             return Ok(());
         }
         let Some(value) = tx.get_snapshot(&keys::domain(domain.id)).await? else { return Ok(()) };
-        let has_plain = DomainRecord::decode(&value)?.private_keys().any(|key| !key.starts_with(MARK));
+        let has_plain = DomainRecord::decode(&value)?.private_keys().any(|key| !is_encrypted(key));
         if has_plain && self.shared.cluster_key.get().is_some() {
             self.update_domain(&domain.name, |_| Ok(())).await?;
             tracing::info!(domain = %domain.name, "DKIM keys encrypted");

@@ -1,5 +1,5 @@
 //! Builds and reads the directory's keys. Each key starts with the subspace `d`, followed by one letter for
-//! the kind of record.
+//! the kind of record. `auxiliary::key_arrival` uses `K`.
 
 use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
@@ -71,6 +71,11 @@ pub fn is_account_key(key: &[u8]) -> bool {
 /// A domain's record.
 pub(super) fn domain(id: DomainId) -> Bytes {
     writer(DOMAIN).u64(id.0).finish()
+}
+
+/// Reads the domain from the key of its record.
+pub(super) fn read_domain(key: &[u8]) -> Result<DomainId> {
+    Ok(DomainId(reader(key, DOMAIN)?.u64()?))
 }
 
 /// The records of all domains.
@@ -276,6 +281,16 @@ pub(super) fn all_app_passwords(after: Option<Bytes>) -> KeyRange {
 /// The second factor of an account.
 pub(super) fn second_factor(account: AccountId) -> Bytes {
     writer(SECOND_FACTOR).u64(account.0).finish()
+}
+
+/// The second factors of all accounts.
+pub(super) fn all_second_factors() -> KeyRange {
+    rest_of(writer(SECOND_FACTOR).finish(), None)
+}
+
+/// Reads the account from the key of a second factor.
+pub(super) fn read_second_factor_owner(key: &[u8]) -> Result<AccountId> {
+    Ok(AccountId(reader(key, SECOND_FACTOR)?.u64()?))
 }
 
 /// Marks an account as under a legal hold.

@@ -8,6 +8,7 @@
 //!   in relay domains
 //! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
+//! - the new encryption of all secrets after a rotation of the cluster key
 //! - resolution of addresses, and the search for what refers to an address
 
 mod account;
@@ -37,6 +38,7 @@ mod records;
 mod references;
 mod relay_recipients;
 mod rename;
+mod reseal;
 mod resolve;
 mod revision;
 mod revocation;

@@ -12,10 +12,10 @@ const HINTS: u8 = 16;
 
 impl Directory {
     /// Returns the hint of a password for the account that `owner` identifies. Returns 0 if no cluster key is
-    /// set.
+    /// set. Stored hints cannot be computed again without the passwords, so a rotation does not change them.
     pub fn password_hint(&self, owner: &str, password: &Secret<String>) -> u8 {
         let Some(key) = self.shared.cluster_key.get() else { return 0 };
-        let key = blake3::derive_key("Sterna: password hints", key.expose());
+        let key = blake3::derive_key("Sterna: password hints", key.first().expose());
         let key = blake3::keyed_hash(&key, owner.as_bytes());
         blake3::keyed_hash(key.as_bytes(), password.expose().as_bytes()).as_bytes()[0] % HINTS
     }

@@ -178,7 +178,7 @@ impl From<DomainRecord> for Domain {
 pub(super) struct AccountRecord {
     id: u64,
     domain: u64,
-    address: Address,
+    pub(super) address: Address,
     name: String,
     password_hash: Option<String>,
     quota_octets: Option<u64>,
@@ -199,7 +199,7 @@ pub(super) struct AccountRecord {
     #[serde(default)]
     second_factor: bool,
     #[serde(default)]
-    scram: Vec<ScramKeys>,
+    pub(super) scram: Vec<ScramKeys>,
     /// Issuer and subject. An older release drops the field when it changes the record; the next login with a
     /// token then sets it again.
     #[serde(default)]

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, Result, Secret, sealed};
+use sterna_storage_types::{AccountId, Address, ClusterKey, Result, Secret};
 
 use super::keys;
 use super::model::{Account, ScramKeys, ScramVerifier};
@@ -27,6 +27,11 @@ impl ScramKeys {
     /// Returns whether these keys belong to the password that has the hash `stored_hash`.
     pub fn belong_to(&self, stored_hash: &[u8]) -> bool {
         self.password == short_hash(stored_hash)
+    }
+
+    /// Encrypts the keys of the account `address` with the newest cluster key. Returns whether they changed.
+    pub(super) fn reseal(&mut self, cluster_key: &ClusterKey, address: &Address) -> bool {
+        cluster_key.reseal(&context(address), &mut self.sealed)
     }
 }
 
@@ -65,7 +70,8 @@ impl Directory {
 
     fn salt(&self, canonical: &str) -> Option<[u8; 16]> {
         let key = self.shared.cluster_key.get()?;
-        let key = blake3::derive_key("Sterna: salts of SCRAM", key.expose());
+        // Stored keys depend on the salt, so a rotation must not change it.
+        let key = blake3::derive_key("Sterna: salts of SCRAM", key.first().expose());
         Some(first_half(blake3::keyed_hash(&key, canonical.as_bytes())))
     }
 
@@ -83,14 +89,14 @@ impl Directory {
             stored_key: stored_key.try_into().expect("half of 64 octets"),
             server_key: server_key.try_into().expect("half of 64 octets"),
         };
-        let sealed = sealed::seal(self.shared.cluster_key.get()?, &context(address), &record.encode());
+        let sealed = self.shared.cluster_key.get()?.seal(&context(address), &record.encode());
         Some(ScramKeys { password: short_hash(stored_hash), sealed })
     }
 
     /// Decrypts the keys of a password. Returns `None` if the keys were encrypted for another installation or
     /// address.
     pub fn open_scram_keys(&self, address: &Address, keys: &ScramKeys) -> Option<ScramVerifier> {
-        let opened = sealed::open(self.shared.cluster_key.get()?, &context(address), &keys.sealed)?;
+        let opened = self.shared.cluster_key.get()?.open(&context(address), &keys.sealed)?;
         let record = ScramRecord::decode(opened.expose()).ok()?;
         let mut keys = [0; 64];
         keys[..32].copy_from_slice(&record.stored_key);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, Timestamp, sealed};
+use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, Secret, Timestamp};
 
 use super::keys;
 use super::revocation::change_and_end_sessions;
@@ -75,6 +75,16 @@ impl Record for SecondFactorRecord {
     const VERSION: u8 = 1;
 }
 
+impl SecondFactorRecord {
+    /// Encrypts the secret with the newest cluster key. Returns whether it changed.
+    pub(super) fn reseal(&mut self, cluster_key: &ClusterKey, account: AccountId) -> bool {
+        let Some(mut sealed) = self.secret.strip_prefix(MARK).map(<[u8]>::to_vec) else { return false };
+        let is_changed = cluster_key.reseal(&context(account), &mut sealed);
+        self.secret = [&MARK[..], &sealed].concat();
+        is_changed
+    }
+}
+
 /// Returns the associated data for the encryption. It binds a secret to its account, so that the secret
 /// cannot be moved to another account.
 fn context(account: AccountId) -> Vec<u8> {
@@ -84,7 +94,7 @@ fn context(account: AccountId) -> Vec<u8> {
 impl Shared {
     fn seal_secret(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Vec<u8> {
         match self.cluster_key.get() {
-            Some(key) => [&MARK[..], &sealed::seal(key, &context(account), secret.expose())].concat(),
+            Some(key) => [&MARK[..], &key.seal(&context(account), secret.expose())].concat(),
             None => secret.expose().clone(),
         }
     }
@@ -116,7 +126,7 @@ impl Shared {
             None => Secret::new(record.secret.clone()),
             Some(encrypted) => {
                 let key = self.cluster_key.get();
-                let opened = key.and_then(|key| sealed::open(key, &context(account), encrypted));
+                let opened = key.and_then(|key| key.open(&context(account), encrypted));
                 opened.ok_or_else(|| Error::Corrupt("secret of a second factor".into()))?
             }
         };

@@ -10,7 +10,7 @@ use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret};
+use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -65,7 +65,7 @@ impl Default for DirectoryConfig {
 pub(super) struct Shared {
     pub(super) config: DirectoryConfig,
     /// Key that encrypts DKIM keys, SCRAM keys and second factor secrets. Tests may leave it unset.
-    pub(super) cluster_key: OnceLock<Secret<[u8; 32]>>,
+    pub(super) cluster_key: OnceLock<ClusterKey>,
     pub(super) database: Database,
     /// Whether the database is in another region.
     pub(super) is_remote: bool,

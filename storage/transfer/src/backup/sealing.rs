@@ -7,7 +7,7 @@ use std::fmt;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::{Error, Result, Secret, sealed};
+use sterna_storage_types::{ClusterKey, Error, Result, Secret, sealed};
 
 /// Largest object with metadata that is read from a backup, in octets. It is enough for the object that lists
 /// all pieces, even if the database has a terabyte of metadata.
@@ -40,22 +40,32 @@ impl BlobId {
     }
 }
 
-/// Cryptographic keys for an installation's backups.
+/// Cryptographic keys for an installation's backups. The newest cluster key writes, and each one reads.
 #[derive(Clone)]
-pub(super) struct BackupKey {
-    encryption: Secret<[u8; 32]>,
-    names: Secret<[u8; 32]>,
+pub(super) struct BackupKey(ClusterKey);
+
+fn encryption_key(cluster_key: &Secret<[u8; 32]>) -> Secret<[u8; 32]> {
+    Secret::new(blake3::derive_key("sterna backup 1 encryption", cluster_key.expose()))
+}
+
+fn blob_id(cluster_key: &Secret<[u8; 32]>, content: &[u8]) -> BlobId {
+    let key = Secret::new(blake3::derive_key("sterna backup 1 names", cluster_key.expose()));
+    BlobId(*blake3::keyed_hash(key.expose(), content).as_bytes())
 }
 
 impl BackupKey {
-    pub(super) fn derive(cluster_key: &Secret<[u8; 32]>) -> Self {
-        let derive = |context| Secret::new(blake3::derive_key(context, cluster_key.expose()));
-        Self { encryption: derive("sterna backup 1 encryption"), names: derive("sterna backup 1 names") }
+    pub(super) fn new(cluster_key: ClusterKey) -> Self {
+        Self(cluster_key)
     }
 
     /// Returns the name of an object with this content.
     pub(super) fn id(&self, content: &[u8]) -> BlobId {
-        BlobId(*blake3::keyed_hash(self.names.expose(), content).as_bytes())
+        blob_id(&self.0.newest(), content)
+    }
+
+    /// Returns whether `id` is the name of this content, now or before a rotation.
+    pub(super) fn names(&self, id: BlobId, content: &[u8]) -> bool {
+        self.0.all().iter().rev().any(|key| blob_id(key, content) == id)
     }
 
     /// Compresses and encrypts the content of an object. `context` identifies the object. It is authenticated
@@ -63,7 +73,7 @@ impl BackupKey {
     pub(super) fn seal(&self, context: &[u8], content: &[u8]) -> Result<Bytes> {
         let compressed = zstd::bulk::compress(content, ZSTD_LEVEL)?;
         let plain = [&(content.len() as u32).to_be_bytes()[..], &compressed].concat();
-        Ok([&MAGIC[..], &sealed::seal(&self.encryption, context, &plain)].concat().into())
+        Ok([&MAGIC[..], &sealed::seal(&encryption_key(&self.0.newest()), context, &plain)].concat().into())
     }
 
     /// Returns the content of a sealed object. Fails with `Corrupt` if the object was altered, or if it was
@@ -73,7 +83,12 @@ impl BackupKey {
         let Some(rest) = octets.strip_prefix(MAGIC) else {
             return Err(corrupt("it is not a backup object, or a newer release wrote it"));
         };
-        let plain = sealed::open(&self.encryption, context, rest)
+        let plain = self
+            .0
+            .all()
+            .iter()
+            .rev()
+            .find_map(|key| sealed::open(&encryption_key(key), context, rest))
             .ok_or_else(|| corrupt("it is damaged, or encrypted with another cluster key"))?;
         let (length, compressed) =
             plain.expose().split_first_chunk().ok_or_else(|| corrupt("it is too short"))?;
@@ -94,12 +109,12 @@ mod tests {
 
     #[test]
     fn sealed_object_opens_only_with_its_key_and_name() {
-        let key = BackupKey::derive(&Secret::new([1; 32]));
+        let key = BackupKey::new(ClusterKey::random());
         let content = b"metadata ".repeat(100);
         let sealed = key.seal(b"one", &content).expect("seals");
         assert!(sealed.len() < content.len());
         assert_eq!(key.open(b"one", &sealed).expect("opens"), content);
-        let other = BackupKey::derive(&Secret::new([2; 32]));
+        let other = BackupKey::new(ClusterKey::random());
         assert!(matches!(other.open(b"one", &sealed), Err(Error::Corrupt(_))));
         assert!(matches!(key.open(b"two", &sealed), Err(Error::Corrupt(_))));
         assert_ne!(key.id(&content), other.id(&content));

@@ -23,7 +23,7 @@ use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, local_folder};
 use sterna_storage_stores::bodies::{Bucket, BucketConfig};
-use sterna_storage_types::{BodyId, Error, Result, Secret, Timestamp};
+use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp};
 
 use super::inventory::Inventory;
 use super::records::{ChunkEntry, Manifest, TableIndex};
@@ -48,7 +48,7 @@ const MARKER_START: &str = "sterna backup of ";
 pub struct BackupTarget {
     pub(super) objects: Arc<ObjectClient>,
     pub(super) bucket: Bucket,
-    pub(super) cluster_key: Secret<[u8; 32]>,
+    pub(super) cluster_key: ClusterKey,
     key: BackupKey,
     /// The mail database as this process has last copied it to the target.
     pub(super) last_copy: Arc<Mutex<Option<Arc<TableCopy>>>>,
@@ -87,12 +87,12 @@ pub(super) struct WrittenBlobs {
 
 impl BackupTarget {
     /// Creates a target for a bucket. Sends no request.
-    pub fn bucket(config: &BucketConfig, cluster_key: Secret<[u8; 32]>) -> Result<Self> {
-        Ok(Self::new(Bucket::connect(config)?, cluster_key))
+    pub fn bucket(config: &BucketConfig, cluster_key: impl Into<ClusterKey>) -> Result<Self> {
+        Ok(Self::new(Bucket::connect(config)?, cluster_key.into()))
     }
 
     /// Opens a folder, and creates it if necessary.
-    pub async fn folder(path: &FilePath, cluster_key: Secret<[u8; 32]>) -> Result<Self> {
+    pub async fn folder(path: &FilePath, cluster_key: impl Into<ClusterKey>) -> Result<Self> {
         let folder = path.to_owned();
         let made = tokio::task::spawn_blocking(move || {
             [METADATA, BACKUPS, UNFINISHED]
@@ -101,12 +101,21 @@ impl BackupTarget {
         });
         made.await.map_err(|error| Error::Unavailable(error.to_string().into()))??;
         let folder = local_folder(path).await?;
-        Ok(Self::new(Bucket::shared_folder(folder, format!("the folder {}", path.display())), cluster_key))
+        Ok(Self::new(
+            Bucket::shared_folder(folder, format!("the folder {}", path.display())),
+            cluster_key.into(),
+        ))
     }
 
-    fn new(bucket: Bucket, cluster_key: Secret<[u8; 32]>) -> Self {
+    fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
-        Self { objects, bucket, key: BackupKey::derive(&cluster_key), cluster_key, last_copy: Arc::default() }
+        Self {
+            objects,
+            bucket,
+            key: BackupKey::new(cluster_key.clone()),
+            cluster_key,
+            last_copy: Arc::default(),
+        }
     }
 
     /// Returns the display name.
@@ -234,7 +243,7 @@ impl BackupTarget {
     pub(super) async fn blob(&self, id: BlobId) -> Result<Bytes> {
         let path = blob_path(id);
         let content = self.read(&path).await?;
-        match self.key.id(&content) == id {
+        match self.key.names(id, &content) {
             true => Ok(content),
             false => Err(Error::Corrupt(format!("object {path} does not match the hash in its name").into())),
         }

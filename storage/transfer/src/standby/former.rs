@@ -7,7 +7,7 @@ use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{self, Entry};
-use sterna_storage_types::{Error, OperationId, QueueId, Result, Secret};
+use sterna_storage_types::{ClusterKey, Error, OperationId, QueueId, Result};
 
 use crate::migrate::InstallationDatabases;
 
@@ -34,7 +34,7 @@ impl FormerPrimary {
     pub async fn open(
         databases: InstallationDatabases,
         bucket: Bucket,
-        cluster_key: Secret<[u8; 32]>,
+        cluster_key: ClusterKey,
         now: &MailStore,
     ) -> Result<Self> {
         let InstallationDatabases { mail: database, config } = databases;

@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use sterna_storage_kv::{Database, LocalReplica, Transaction, read_replica};
 use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, body_after, last_body};
-use sterna_storage_types::{BodyId, Error, Result, Secret};
+use sterna_storage_types::{BodyId, ClusterKey, Error, Result};
 
 use super::body_copy::is_copied;
 use super::former::REHEARSED_CACHE_OCTETS;
@@ -26,7 +26,7 @@ pub struct RehearsedData<'a> {
     /// Records of what was copied to `bucket`; `None` if `bucket` is the primary region's bucket.
     pub records: Option<&'a Database>,
     /// Decrypts the bodies.
-    pub cluster_key: Secret<[u8; 32]>,
+    pub cluster_key: ClusterKey,
 }
 
 /// Result of a rehearsal.

@@ -11,6 +11,7 @@ pub(crate) mod check_results;
 pub(in crate::http) mod checks;
 pub(super) mod client_setup;
 pub(crate) mod cluster;
+pub(crate) mod cluster_key;
 pub(super) mod credentials;
 pub(super) mod deleted;
 pub(super) mod devices;

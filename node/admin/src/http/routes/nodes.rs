@@ -4,7 +4,7 @@ use axum::extract::FromRef;
 
 use super::route::{Route, Section, delete, get, post};
 use crate::http::access::Access::Server;
-use crate::http::api::{cluster, moving, region, region_merge};
+use crate::http::api::{cluster, cluster_key, moving, region, region_merge};
 use crate::http::mail_access::MailAccess::{Always, Free};
 use crate::http::state::RegionState;
 
@@ -77,6 +77,8 @@ pub(super) fn cluster() -> Section {
         post("/cluster/tokens", Server, Always, "Creates a join token", cluster::create_token)
             .errors("413 above 100 tokens."),
         delete("/cluster/tokens", Server, Free, "Revokes all join tokens", cluster::revoke_tokens),
+        post("/cluster/key/rotate", Server, Always, "Replaces the cluster key", cluster_key::rotate)
+            .errors("400 in a backup region."),
         delete("/cluster/nodes/{id}", Server, Free, "Removes a node permanently", cluster::remove)
             .errors("400 for the last voter."),
         post("/cluster/nodes/{id}/voter", Server, Free, "Makes a node a voter", cluster::add_voter)

@@ -107,6 +107,7 @@ impl Server {
             bodies,
             backups: None,
             merge: None,
+            key_rotation: None,
             moving: None,
             directory,
             budget: Budget::new(64 << 20),

@@ -218,6 +218,7 @@ const SERVER: &[&str] = &[
     "GET /cluster",
     "POST /cluster/tokens",
     "DELETE /cluster/tokens",
+    "POST /cluster/key/rotate",
     "GET /move",
     "POST /move",
     "DELETE /move",

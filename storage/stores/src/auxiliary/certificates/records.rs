@@ -97,6 +97,10 @@ pub(super) fn account_key(directory: &str) -> Bytes {
     below(ACCOUNT).fixed(blake3::hash(directory.as_bytes()).as_bytes()).finish()
 }
 
+pub(super) fn accounts() -> KeyRange {
+    KeyRange::prefix(&below(ACCOUNT).finish())
+}
+
 pub(super) fn failed_order_key(id: CertificateId) -> Bytes {
     below(FAILED_ORDER).fixed(&id.0).finish()
 }

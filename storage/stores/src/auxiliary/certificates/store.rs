@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Lease, RangeOptions, Transaction, Watch};
-use sterna_storage_types::{Result, Secret, Timestamp, sealed};
+use sterna_storage_types::{ClusterKey, Result, Secret, Timestamp};
 
 use super::model::{CertificateId, Challenge, ChallengeAnswer, FailedOrder, IssuedCertificate};
 use super::records::{self, AccountRecord, CertificateRecord, ChallengeRecord, FailedOrderRecord};
@@ -19,7 +19,7 @@ const ACCOUNT_CONTEXT: &[u8] = b"sterna certificate account";
 #[derive(Clone)]
 pub struct CertificateStore {
     database: Database,
-    cluster_key: Secret<[u8; 32]>,
+    cluster_key: ClusterKey,
     /// Id of this node, which stays the same after a restart.
     node_id: Option<u64>,
     /// Whether no other process uses the database.
@@ -30,11 +30,11 @@ impl CertificateStore {
     /// Creates a handle. For `node_id` and `single_node` see [`Lease::new`].
     pub fn new(
         database: Database,
-        cluster_key: Secret<[u8; 32]>,
+        cluster_key: impl Into<ClusterKey>,
         node_id: Option<u64>,
         single_node: bool,
     ) -> Self {
-        Self { database, cluster_key, node_id, single_node }
+        Self { database, cluster_key: cluster_key.into(), node_id, single_node }
     }
 
     /// Returns the lease of the node that orders certificates. Only the holder of the lease changes the
@@ -59,7 +59,7 @@ impl CertificateStore {
         let mut certificates = Vec::with_capacity(pairs.len());
         for (_, value) in pairs {
             let CertificateRecord { names, chain, sealed_key, expires } = CertificateRecord::decode(&value)?;
-            match sealed::open(&self.cluster_key, KEY_CONTEXT, &sealed_key) {
+            match self.cluster_key.open(KEY_CONTEXT, &sealed_key) {
                 Some(key) => certificates.push(IssuedCertificate { names, chain, key, expires }),
                 None => tracing::warn!(
                     ?names,
@@ -74,7 +74,7 @@ impl CertificateStore {
     /// orders for these names, and deletes all certificates that have expired by `now` (wall clock).
     pub async fn put_certificate(&self, new: &IssuedCertificate, now: Timestamp) -> Result<()> {
         let id = new.id();
-        let sealed_key = sealed::seal(&self.cluster_key, KEY_CONTEXT, new.key.expose());
+        let sealed_key = self.cluster_key.seal(KEY_CONTEXT, new.key.expose());
         let IssuedCertificate { names, chain, key: _, expires } = new.clone();
         let record = CertificateRecord { names, chain, sealed_key, expires }.encode();
         let put = async |tx: &mut Transaction| {
@@ -98,13 +98,13 @@ impl CertificateStore {
         let key = records::account_key(directory);
         let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };
         let AccountRecord { sealed_credentials } = AccountRecord::decode(&value)?;
-        Ok(sealed::open(&self.cluster_key, ACCOUNT_CONTEXT, &sealed_credentials))
+        Ok(self.cluster_key.open(ACCOUNT_CONTEXT, &sealed_credentials))
     }
 
     /// Stores the credentials of the account at an authority; `None` deletes them.
     pub async fn set_account(&self, directory: &str, credentials: Option<&Secret<Vec<u8>>>) -> Result<()> {
         let record = credentials.map(|credentials| {
-            let sealed = sealed::seal(&self.cluster_key, ACCOUNT_CONTEXT, credentials.expose());
+            let sealed = self.cluster_key.seal(ACCOUNT_CONTEXT, credentials.expose());
             AccountRecord { sealed_credentials: sealed }.encode()
         });
         let key = records::account_key(directory);
@@ -116,6 +116,30 @@ impl CertificateStore {
             Ok(())
         };
         self.database.run_idempotent(set).await
+    }
+
+    /// Encrypts all private keys and account credentials with the newest cluster key. Safe to repeat, and needs
+    /// no lease. Returns the number of changed records.
+    pub async fn reseal(&self) -> Result<u64> {
+        let reseal = async |tx: &mut Transaction| {
+            let mut changed = 0;
+            for (key, value) in tx.range(records::certificates(), RangeOptions::default()).collect().await? {
+                let mut record = CertificateRecord::decode(&value)?;
+                if self.cluster_key.reseal(KEY_CONTEXT, &mut record.sealed_key) {
+                    tx.set(key, record.encode());
+                    changed += 1;
+                }
+            }
+            for (key, value) in tx.range(records::accounts(), RangeOptions::default()).collect().await? {
+                let mut record = AccountRecord::decode(&value)?;
+                if self.cluster_key.reseal(ACCOUNT_CONTEXT, &mut record.sealed_credentials) {
+                    tx.set(key, record.encode());
+                    changed += 1;
+                }
+            }
+            Ok(changed)
+        };
+        self.database.run_idempotent(reseal).await
     }
 
     /// Returns the failure of the last order for a certificate, or `None` if that order did not fail.

@@ -43,10 +43,10 @@ impl fmt::Debug for WrappedKey {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::bodies) struct WrappedDomainKey(pub(in crate::bodies) [u8; WRAPPED_DOMAIN_KEY_OCTETS]);
 
-/// Key that wraps all domain keys. The operator supplies it.
-pub(in crate::bodies) struct ClusterKey(LessSafeKey);
+/// One of the cluster's keys, ready to wrap domain keys.
+pub(in crate::bodies) struct WrappingKey(LessSafeKey);
 
-impl ClusterKey {
+impl WrappingKey {
     pub(in crate::bodies) fn new(key: &Secret<[u8; KEY_OCTETS]>) -> Self {
         Self(gcm(key.expose()))
     }
@@ -103,17 +103,26 @@ impl DomainKey {
     /// Unwraps a body's key. Fails with `Corrupt` if it was wrapped by another key or was altered.
     pub(in crate::bodies) fn open_body_key(&self, body: BodyId, wrapped: &WrappedKey) -> Result<BodyKey> {
         let mut key = Zeroizing::new([0; KEY_OCTETS]);
-        self.kek().unwrap(&wrapped.0, &mut key[..]).map_err(|_| {
-            Error::Corrupt(
-                format!("key of body {body} is damaged, or wrapped by another domain's key").into(),
-            )
-        })?;
+        self.kek().unwrap(&wrapped.0, &mut key[..]).map_err(|_| damaged_key(body))?;
         Ok(BodyKey::new(body, &key))
     }
 
     fn kek(&self) -> AesKek {
         AesKek::new(&AES_256, self.0.expose()).expect("32 octets are an AES-256 key")
     }
+}
+
+/// Unwraps a body's key with whichever of its domain's keys has wrapped it. AES-KW detects a wrong key.
+pub(in crate::bodies) fn open_with_any(
+    keys: &[DomainKey],
+    body: BodyId,
+    wrapped: &WrappedKey,
+) -> Result<BodyKey> {
+    keys.iter().find_map(|key| key.open_body_key(body, wrapped).ok()).ok_or_else(|| damaged_key(body))
+}
+
+fn damaged_key(body: BodyId) -> Error {
+    Error::Corrupt(format!("key of body {body} is damaged, or wrapped by another domain's key").into())
 }
 
 /// Key of a body, ready to encrypt and decrypt its frames.
@@ -190,13 +199,13 @@ mod tests {
 
     #[test]
     fn domain_key_unwraps_only_with_its_cluster_key() {
-        let cluster = ClusterKey::new(&Secret::new([1; 32]));
+        let cluster = WrappingKey::new(&Secret::new([1; 32]));
         let key = DomainKey::random();
         let wrapped = cluster.wrap(DomainId(7), &key);
         let opened = cluster.unwrap(DomainId(7), &wrapped).expect("the domain key unwraps");
         assert_eq!(opened.0.expose(), key.0.expose());
         assert!(matches!(cluster.unwrap(DomainId(8), &wrapped), Err(Error::Corrupt(_))));
-        let other = ClusterKey::new(&Secret::new([2; 32]));
+        let other = WrappingKey::new(&Secret::new([2; 32]));
         assert!(matches!(other.unwrap(DomainId(7), &wrapped), Err(Error::Corrupt(_))));
     }
 

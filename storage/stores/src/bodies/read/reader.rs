@@ -76,8 +76,7 @@ impl BodyStore {
 
     /// Unwraps the body's key and computes the offsets of its frames.
     pub(in crate::bodies) async fn stored(&self, id: BodyId, record: BodyRecord) -> Result<BodyDecoder> {
-        let domain = self.inner.domains.get(record.header.domain).await?;
-        let key = domain.open_body_key(id, &record.header.key)?;
+        let key = self.inner.domains.open_body_key(record.header.domain, id, &record.header.key).await?;
         let mut starts = Vec::with_capacity(record.header.frames.len() + 1);
         starts.push(0);
         starts.extend(record.header.frames.iter().scan(0, |end, length| {

@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, BodyId, DomainId, Result, Timestamp};
 use super::body::{Owner, SegmentId};
 use super::object_name::ObjectName;
 
-/// Kinds of keys in the `b` subspace.
+/// Kinds of keys in the `b` subspace. `auxiliary::key_arrival` uses `r`.
 const CANDIDATE: u8 = b'c';
 const CLUSTER_CHECK: u8 = b'k';
 const DOMAIN_KEY: u8 = b'd';
@@ -135,9 +135,20 @@ pub(crate) fn all_away() -> KeyRange {
     KeyRange::prefix(&[subspace::BODY_PIECE, AWAY])
 }
 
-/// `b d domain`: wrapped key of a domain.
+/// `b d domain`: wrapped keys of a domain.
 pub(crate) fn domain_key(domain: DomainId) -> Bytes {
     own(DOMAIN_KEY).u64(domain.0).finish()
+}
+
+pub(crate) fn domain_keys() -> KeyRange {
+    KeyRange::prefix(&[subspace::BODY_PIECE, DOMAIN_KEY])
+}
+
+/// Returns the domain in a `b d` key.
+pub(crate) fn domain_of(key: &[u8]) -> Result<DomainId> {
+    let mut reader = KeyReader::new(key, subspace::BODY_PIECE)?;
+    reader.u8()?;
+    reader.u64().map(DomainId)
 }
 
 /// `b k`: a wrapped key that is stored only to detect a wrong cluster key.

@@ -16,7 +16,7 @@ async fn bodies_are_recoverable_from_bucket_alone() {
     fixture.put(&long, Owner::Queue(sterna_storage_types::QueueId([7; 10]))).await;
     fixture.bodies.pack_once().await.expect("packs");
     let recovery =
-        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32]).into()).await.expect("opens");
     let found: Vec<Vec<RecoverableBody>> = recovery.objects().try_collect().await.expect("footers");
     let mut found: Vec<RecoverableBody> = found.into_iter().flatten().collect();
     found.sort_by_key(RecoverableBody::size);
@@ -30,10 +30,10 @@ async fn bodies_are_recoverable_from_bucket_alone() {
         recovery.read(body, add).await.expect("reads");
         assert!(read == octets);
     }
-    assert!(BucketRecovery::open(fixture.objects.clone(), &Secret::new([1; 32])).await.is_err());
+    assert!(BucketRecovery::open(fixture.objects.clone(), &Secret::new([1; 32]).into()).await.is_err());
     fixture.bodies.erase_domain_key(DOMAIN).await.expect("erased");
     let recovery =
-        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32]).into()).await.expect("opens");
     assert!(matches!(recovery.read(&found[0], |_| Ok(())).await, Err(Error::NotFound(_))));
 }
 
@@ -57,7 +57,7 @@ async fn segment_lists_owners_of_neighbouring_bodies() {
     }
     fixture.bodies.pack_once().await.expect("packs");
     let recovery =
-        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32])).await.expect("opens");
+        BucketRecovery::open(fixture.objects.clone(), &Secret::new([42; 32]).into()).await.expect("opens");
     let found: Vec<Vec<RecoverableBody>> = recovery.objects().try_collect().await.expect("footers");
     let mut found: Vec<RecoverableBody> = found.into_iter().flatten().collect();
     found.sort_by_key(RecoverableBody::size);

@@ -163,8 +163,7 @@ impl BodyWriter {
 
     async fn seal(&mut self, plain: &[u8], last: bool) -> Result<()> {
         if self.sealing.is_none() {
-            let domain = self.bodies.inner.domains.get_or_create(self.domain).await?;
-            let (key, wrapped) = domain.new_body_key(self.id);
+            let (key, wrapped) = self.bodies.inner.domains.new_body_key(self.domain, self.id).await?;
             self.sealing = Some((Sealer::new(key), wrapped));
         }
         let (sealer, _) = self.sealing.as_mut().expect("initialized above");

@@ -1,0 +1,42 @@
+//! The cluster key of this process, together with the file that keeps it.
+
+use std::path::{Path, PathBuf};
+
+use sterna_node_config::cluster_key;
+use sterna_storage_types::{ClusterKey, Error, Result};
+
+/// Name of the file in the data folder.
+const FILE: &str = "cluster.key";
+
+/// The key that the stores use, and its file.
+#[derive(Clone)]
+pub(crate) struct KeyFile {
+    pub(crate) key: ClusterKey,
+    path: PathBuf,
+}
+
+impl KeyFile {
+    /// Creates the handle. `key` was loaded from the data folder `data`.
+    pub(crate) fn new(data: &Path, key: ClusterKey) -> Self {
+        Self { key, path: data.join(FILE) }
+    }
+
+    /// Saves a rotated key, and then lets the stores use it. Does nothing if the key is not new.
+    pub(crate) async fn adopt(&self, later: ClusterKey) -> Result<()> {
+        let Self { key, path } = self.clone();
+        let adopt = tokio::task::spawn_blocking(move || {
+            if key.adopt(&later, || Ok(cluster_key::save(&path, &later)?))? {
+                let rotations = later.rotations();
+                tracing::warn!(rotations, "cluster key rotated: keep a new copy of `sterna cluster key`");
+            }
+            Ok(())
+        });
+        adopt.await.map_err(|error| Error::Unavailable(error.to_string().into()))?
+    }
+}
+
+/// Returns a key that reads the stores in another node's data folder. A former primary region may have
+/// rotated its key while it was cut off.
+pub(crate) fn for_reading(data: &Path, own: &ClusterKey) -> ClusterKey {
+    cluster_key::load(&data.join(FILE)).map_or_else(|_| own.clone(), |theirs| own.joined_with(&theirs))
+}
