@@ -10,9 +10,14 @@ pub fn first_release() -> Option<PathBuf> {
     named_by("STERNA_FIRST_BIN")
 }
 
+/// Returns the path of a binary of the last release, if `STERNA_OLD_BIN` names one.
+pub fn last_release() -> Option<PathBuf> {
+    named_by("STERNA_OLD_BIN")
+}
+
 /// Returns the binaries from which the tests upgrade: the one in `STERNA_OLD_BIN`, and the first release.
 pub fn old_releases() -> Vec<PathBuf> {
-    named_by("STERNA_OLD_BIN").into_iter().chain(first_release()).collect()
+    last_release().into_iter().chain(first_release()).collect()
 }
 
 fn named_by(variable: &str) -> Option<PathBuf> {

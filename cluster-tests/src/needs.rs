@@ -17,6 +17,12 @@ pub fn old_release() -> Need {
     binary::old_releases().first().map(drop).ok_or_else(missing)
 }
 
+/// For the tests of upgrades: a binary of the last release.
+pub fn last_release() -> Need {
+    let missing = || Missing::old_release("STERNA_OLD_BIN names no binary; .ci/old-release builds it");
+    binary::last_release().map(drop).ok_or_else(missing)
+}
+
 /// For the tests of upgrades: a binary of the first release.
 pub fn first_release() -> Need {
     let missing =

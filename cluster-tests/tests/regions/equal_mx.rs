@@ -37,7 +37,7 @@ fn search(node: &TestServer, account: &str, mailbox: &str, key: &str) -> String 
 }
 
 #[test]
-fn scripts_run_once_whichever_mx_accepts() {
+fn scripts_and_lists_act_once_whichever_mx_accepts() {
     require!(needs::program("smtp-sink"));
     let names = NameServer::start();
     let remote = loopback_address();
@@ -58,25 +58,43 @@ fn scripts_run_once_whichever_mx_accepts() {
         vacation "Away."; fileinto :create :flags "\\Flagged" "Sorted";"#;
     activate(&primary, "ann", script);
     activate(&primary, "bob", r#"require "reject"; reject "No.";"#);
+    primary.add_account("eve");
+    activate(&primary, "eve", r#"require "imap4flags"; if exists "List-Id" { addflag "listed"; }"#);
+    let list = address("news");
+    let members = format!("{},friend@far.test", address("eve"));
+    primary.cli(&["group", "add", &list, "--list", "--owner", &address("ann"), "--member", &members]);
+    primary.cli(&["group", "set", &list, "--senders", "anyone"]);
     join(&mut backup, &primary);
 
     send(&primary, "first", "ann");
     send(&backup, "second", "ann");
     send(&backup, "second", "bob");
+    send(&primary, "first", "news");
+    send(&backup, "second", "news");
     wait_for_hand_over(&primary, &backup);
     assert_eq!(search(&primary, "ann", "Sorted", "FLAGGED"), "* SEARCH 1 2");
     primary.stop();
     send(&backup, "third", "ann");
     send(&backup, "third", "bob");
+    send(&backup, "third", "news");
+    // This sender has had an automatic reply already, for mail through the primary MX.
+    send(&backup, "first", "ann");
     primary.run();
     wait_for_hand_over(&primary, &backup);
 
-    assert_eq!(search(&primary, "ann", "Sorted", "FLAGGED"), "* SEARCH 1 2 3");
+    assert_eq!(search(&primary, "ann", "Sorted", "FLAGGED"), "* SEARCH 1 2 3 4");
+    assert_eq!(search(&primary, "eve", "INBOX", "KEYWORD listed"), "* SEARCH 1 2 3");
     assert_eq!(search(&primary, "bob", "Junk", "ALL"), "* SEARCH 1 2");
-    assert_eq!(["ann", "bob"].map(|account| mail::count(&primary, account)), [0, 0]);
-    sink.wait_for(3);
+    assert_eq!(["ann", "bob", "eve"].map(|account| mail::count(&primary, account)), [0, 0, 3]);
+    sink.wait_for(6);
     let sent = sink.messages();
-    assert!(sent.len() == 3 && sent.iter().all(|message| message.contains("Away.")), "{sent:?}");
+    assert_eq!(sent.len(), 6, "{sent:?}");
+    let count =
+        |texts: [&str; 2]| sent.iter().filter(|one| texts.iter().all(|text| one.contains(text))).count();
+    for sender in ["first", "second", "third"] {
+        assert_eq!(count([&format!("X-Rcpt-Args: <{sender}@far.test>"), "Away."]), 1, "{sender}: {sent:?}");
+        assert_eq!(count([&format!("From: {sender}@far.test"), "List-Id: "]), 1, "{sender}: {sent:?}");
+    }
 }
 
 #[test]

@@ -5,5 +5,6 @@ mod equal_mx;
 mod faults;
 mod key_rotation;
 mod loss;
+mod majority;
 mod merge;
 mod two_regions;

@@ -73,6 +73,15 @@ pub struct BackupView {
     /// for good. Those that a standby lacks now are also counted in `messages`.
     #[serde(default)]
     pub kept_messages: u64,
+    /// Number of nodes in this region, including this one.
+    #[serde(default)]
+    pub region_nodes: u64,
+    /// Copies of messages that other nodes of this region have accepted. They are not counted in `messages`.
+    #[serde(default)]
+    pub copies: u64,
+    /// Those `copies` that this node will hand over, because the accepting node is silent or has lost them.
+    #[serde(default)]
+    pub orphaned_copies: u64,
 }
 
 /// A standby's own copy of all message bodies.

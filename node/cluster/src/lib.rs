@@ -22,6 +22,7 @@
 //! - [`Standby`]: a copy of all metadata in another region.
 //! - `regions`: switches and promotions, with `placement` and `region_files` as their state. `witness` decides
 //!   about a promotion without an operator.
+//! - `region_peers` and `holding_calls`: the two sides of the calls about a backup region's held mail.
 //! - `FormerNode`: the data folder of a node of a former primary region.
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
@@ -33,6 +34,7 @@ mod former_node;
 mod frontends;
 mod generation;
 pub mod groups;
+mod holding_calls;
 pub mod join;
 mod key_announcement;
 mod key_distribution;
@@ -50,6 +52,7 @@ mod placement;
 pub mod propagation;
 pub mod recovery;
 mod region_files;
+mod region_peers;
 pub mod regions;
 pub mod renewal;
 pub mod rpc;
@@ -70,6 +73,7 @@ pub mod stores;
 
 pub use files::ClusterFolder;
 pub(crate) use former_node::FormerNode;
+pub use holding_calls::Answering;
 pub use join::admission::Registrar;
 pub use node::ClusterNode;
 pub use node_table::{NodeList, NodeTable};

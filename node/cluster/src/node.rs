@@ -23,6 +23,7 @@ use super::formation::secret::SecretFile;
 use super::formation::server::FormationServer;
 use super::generation::Generation;
 use super::groups::Groups;
+use super::holding_calls::HoldingCalls;
 use super::join::admission::Registrar;
 use super::node_sync::NodeSync;
 use super::node_table::NodeTable;
@@ -66,6 +67,7 @@ pub struct ClusterNode {
     pub(super) caller: Arc<RpcClient>,
     pub(super) registrar: Registrar,
     answers: Arc<GroupRegistry>,
+    pub(super) holding: HoldingCalls,
     /// Directory version that this node has applied.
     progress: AppliedVersion,
     /// Present if the metadata is in Raft, or is to be moved there.
@@ -136,6 +138,7 @@ impl ClusterNode {
             caller,
             registrar: Registrar::new(roster, key),
             answers,
+            holding: HoldingCalls::default(),
             progress: AppliedVersion::default(),
             began_with_raft: config.metadata.engine == MetadataEngine::Raft,
             primary_region: config.cluster.primary_region.clone().filter(|_| !engines.external.is_empty()),
@@ -190,7 +193,9 @@ impl ClusterNode {
             live: self.live.clone(),
             peers: self.peers.clone(),
             incarnation,
-            answers: Arc::new(answers.with_region_calls(self.region_calls.clone())),
+            answers: Arc::new(
+                answers.with_region_calls(self.region_calls.clone()).with_holding(self.holding.clone()),
+            ),
             registrar: self.registrar.clone(),
             formation: formation.transpose()?,
             duplicate_grace: DUPLICATE_GRACE,

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use sterna_storage_raft::{Channel, GroupRegistry, NodeId, RequestHandler, Transport};
 use tokio::sync::{Semaphore, watch};
 
+use super::holding_calls::HoldingCalls;
 use super::node_table::NodeList;
 
 /// How long a command that changed the directory waits until all nodes have applied the change.
@@ -95,13 +96,14 @@ impl AppliedVersion {
     }
 }
 
-/// Handles calls from other nodes. Answers calls about directory versions itself, and passes all other calls
-/// to the Raft groups.
+/// Handles calls from other nodes. Answers calls about directory versions itself, and passes the other calls
+/// to the backup MX or the Raft groups.
 pub struct RpcHandler {
     groups: Arc<GroupRegistry>,
     progress: AppliedVersion,
     held: Semaphore,
     region_calls: RegionCalls,
+    holding: HoldingCalls,
 }
 
 impl RpcHandler {
@@ -112,12 +114,18 @@ impl RpcHandler {
             progress,
             held: Semaphore::new(PROPAGATION_POLLS),
             region_calls: RegionCalls::default(),
+            holding: HoldingCalls::default(),
         }
     }
 
     /// Passes the calls about regions on.
     pub(crate) fn with_region_calls(self, region_calls: RegionCalls) -> Self {
         Self { region_calls, ..self }
+    }
+
+    /// Sets the receiver of the calls about held mail.
+    pub(crate) fn with_holding(self, holding: HoldingCalls) -> Self {
+        Self { holding, ..self }
     }
 
     async fn reply(&self, request: &[u8]) -> Bytes {
@@ -138,6 +146,7 @@ impl RequestHandler for RpcHandler {
                 None => Bytes::new(),
             },
             Channel::Changes => self.reply(&request).await,
+            Channel::Holding => self.holding.answer(from, &request).await,
             _ => self.groups.handle(from, lane, request).await,
         }
     }

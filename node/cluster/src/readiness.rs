@@ -43,6 +43,8 @@ struct Inner {
     commits: OnceLock<Arc<CommitActivity>>,
     is_mx_open: watch::Sender<bool>,
     is_primary: AtomicBool,
+    /// How long this node of a backup region has had no second place for new mail.
+    isolation: Mutex<Duration>,
 }
 
 impl Default for Inner {
@@ -56,6 +58,7 @@ impl Default for Inner {
             commits,
             is_mx_open: watch::Sender::new(true),
             is_primary: AtomicBool::new(false),
+            isolation: Mutex::default(),
         }
     }
 }
@@ -124,6 +127,12 @@ impl Readiness {
         *self.inner.cluster.lock() = health;
     }
 
+    /// Records how long this node of a backup region has had no second place for new mail. Port 25 closes as
+    /// it does while commits fail.
+    pub fn set_isolation(&self, duration: Duration) {
+        *self.inner.isolation.lock() = duration;
+    }
+
     /// Returns whether the node accepts new clients.
     pub fn is_ready(&self) -> bool {
         self.obstacle().is_none()
@@ -160,7 +169,7 @@ impl Readiness {
                 let _ = tokio::time::timeout(COMMIT_PROBE_TIMEOUT, database.probe_commit()).await;
             }
             let silence = commits.since_success().max(self.inner.cluster.lock().disk_silence);
-            self.set_mx_open(silence < MX_SILENCE);
+            self.set_mx_open(silence.max(*self.inner.isolation.lock()) < MX_SILENCE);
             was_ready = self.log_change(was_ready);
             tokio::time::sleep(STORES_CHECK_INTERVAL).await;
         }

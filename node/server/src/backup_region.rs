@@ -18,8 +18,9 @@ use sterna_gateway_delivery::reports::Observer;
 use sterna_gateway_net::ConnectionLimits;
 use sterna_node_admin::http::{EarlyApi, RegionState};
 use sterna_node_admin::metrics;
+use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::stores::{FOLDER_UPLOAD_PART_OCTETS, Stores};
-use sterna_node_cluster::{ClusterNode, GROUP_RETRY_INTERVAL};
+use sterna_node_cluster::{Answering, ClusterNode, GROUP_RETRY_INTERVAL};
 use sterna_node_config::Config;
 use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
@@ -27,6 +28,7 @@ use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::queue::{Queue, QueueConfig};
 use sterna_storage_types::Error;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -49,6 +51,7 @@ pub(super) const FOLDER: &str = "holding";
 /// A running backup MX.
 pub(super) struct BackupRegion {
     mx: BackupMx,
+    answering: Answering,
     directory: Directory,
     connections: Vec<(&'static str, ConnectionLimits)>,
     tasks: TaskTracker,
@@ -91,7 +94,8 @@ impl BackupRegion {
         let primary = Primary::new(trace, cluster.standbys());
         let budget = sessions.budget.clone();
         let drain = sessions.drain.clone();
-        let mx = BackupMx::new(store, primary.clone(), budget, drain.clone());
+        let mx = BackupMx::new(store, primary.clone(), cluster.region_peers(), budget, drain.clone());
+        let answering = cluster.answer_with(mx.clone());
         let quotas = QuotaSource::Primary(primary);
         let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
         let judge = services::judge(config, directory.clone())?;
@@ -106,7 +110,7 @@ impl BackupRegion {
         let connections = ports.iter().map(BoundListener::connections).collect();
         let tasks = TaskTracker::new();
         let stop = CancellationToken::new();
-        let region = Self { mx, directory, connections, tasks, stop, api: None };
+        let region = Self { mx, answering, directory, connections, tasks, stop, api: None };
         region.spawn_workers(cluster, sessions);
         listeners::serve(ports, &drain);
         drain.spawn(region.mx.clone().run(drain.clone()));
@@ -154,8 +158,9 @@ impl BackupRegion {
         let measuring = metrics::watch_backup(self.mx.clone(), self.directory.clone(), Arc::clone(cluster));
         let trimming = trim_results(database);
         let persisting = persist_directory(self.directory.clone(), Arc::clone(cluster));
+        let isolation = watch_isolation(self.mx.clone(), sessions.readiness.clone());
         let all = async move {
-            futures::join!(watching, measuring, trimming, persisting);
+            futures::join!(watching, measuring, trimming, persisting, Box::pin(isolation));
         };
         self.tasks.spawn(self.mx.primary().trace().clone().run(stop.clone()));
         let stop = stop.clone();
@@ -179,6 +184,7 @@ impl BackupRegion {
 
     /// Closes the holding store. All sessions must have ended.
     pub(super) async fn close(self) {
+        drop(self.answering);
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
@@ -209,12 +215,25 @@ pub(super) async fn open_store(
     Ok(HoldingStore::new(database, bodies, queue))
 }
 
-/// Writes the local replica of the directory of accounts to disk soon after each change, and never returns.
-/// The node needs that copy on disk if it restarts while the primary region is unavailable.
-async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
-    let mut persisted = None;
+/// Reports how long new mail has had no second place, and never returns.
+async fn watch_isolation(mx: BackupMx, readiness: Readiness) {
+    let mut connected = Instant::now();
     loop {
-        let version = directory.replica_version().await;
+        if mx.has_second_place().await {
+            connected = Instant::now();
+        }
+        readiness.set_isolation(connected.elapsed());
+        tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+    }
+}
+
+/// Writes the local replica of the directory to disk soon after each change of the accounts or of the region's
+/// nodes, and never returns. The node needs that copy on disk if it restarts while the primary region is
+/// unavailable.
+async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
+    let mut persisted = (None, None);
+    loop {
+        let version = (directory.replica_version().await, cluster.region_members().await.ok());
         if let Some(group) = cluster.config_group().filter(|_| version != persisted) {
             group.persist_replica();
             persisted = version;

@@ -36,7 +36,9 @@ pub(super) async fn hand_over(
     record_ids(&store, &context.stores.queue).await?;
     let primary = Primary::new(context.trace.clone(), cluster.standbys());
     let drain = context.drain.clone();
-    let mx = BackupMx::new(store, primary, context.budget.clone(), drain.clone());
+    let mx =
+        BackupMx::new(store, primary, cluster.former_region_peers(), context.budget.clone(), drain.clone());
+    let answering = cluster.answer_with(mx.clone());
     mx.primary().opened(context.stores.for_hand_over());
     let completed = tokio::time::timeout(MISSING_BODIES_TIMEOUT, Box::pin(mx.complete_promotion())).await;
     if let Ok(Err(error)) = completed {
@@ -47,6 +49,7 @@ pub(super) async fn hand_over(
             () = mx.clone().run(drain) => false,
             is_empty = emptied(&mx) => is_empty,
         };
+        drop(answering);
         mx.store().database().close().await;
         if is_empty && let Err(error) = tokio::fs::remove_dir_all(&folder).await {
             tracing::warn!(%error, folder = %folder.display(), "cannot delete the empty holding store");
@@ -58,6 +61,7 @@ pub(super) async fn hand_over(
 /// Records which messages this node has held, so that `sterna region merge` does not add them again. The
 /// former primary region may have the same messages, if the connection was lost during the hand-over.
 async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
+    held.record_copied_ids(queue).await?;
     let mut after = None;
     loop {
         let page = held.queue().list(after, CLEANUP_BATCH).await?;
@@ -67,12 +71,16 @@ async fn record_ids(held: &HoldingStore, queue: &Queue) -> Result<()> {
     }
 }
 
-/// Waits until every message in the holding store has been either released or refused. Refused messages
-/// stay in the store. Returns whether the holding store is empty.
+/// Waits until the holding store has no copies, and each of its own messages has been either released or
+/// refused. Refused messages stay in the store. Returns whether the holding store is empty.
 async fn emptied(mx: &BackupMx) -> bool {
     loop {
+        let store = mx.store();
         // A message that was handed over is recorded as kept before it leaves the queue.
-        match async { Ok::<_, Error>((mx.store().counts().await?, mx.store().count_kept().await?)) }.await {
+        let counted = async {
+            Ok::<_, Error>((store.counts().await?, store.count_kept().await? + store.count_copies().await?))
+        };
+        match counted.await {
             Ok((held, 0)) if held.messages == held.refused => {
                 if held.refused > 0 {
                     tracing::error!(

@@ -32,6 +32,8 @@ pub enum Channel {
     Watches,
     /// Long-poll requests that wait until a node has applied a directory change. Not used by groups.
     Changes,
+    /// Copies of held mail between the nodes of a backup region. Not used by groups.
+    Holding,
 }
 
 /// Why a request got no response.

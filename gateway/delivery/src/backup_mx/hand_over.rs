@@ -36,6 +36,8 @@ impl BackupMx {
             () = drain.started() => {}
             () = self.hand_over_forever() => {}
             () = self.release_forever() => {}
+            () = Box::pin(self.repair_forever()) => {}
+            () = Box::pin(self.check_copies_forever()) => {}
         }
     }
 
@@ -108,7 +110,7 @@ impl BackupMx {
         let read = async {
             let mut envelope = Envelope::decode(&entry.payload)?;
             envelope.holds_on_failure = true;
-            Ok((envelope, self.inner.store.load(entry.body).await?))
+            Ok((envelope, self.inner.store.read(entry.body, 0..entry.body_size).await?))
         };
         let outcome = match read.await {
             Ok((envelope, message)) => self.commit(entry, envelope, &message).await,
@@ -132,13 +134,23 @@ impl BackupMx {
         }
     }
 
-    async fn commit(&self, entry: &Entry, mut envelope: Envelope, message: &Bytes) -> Result<Receipt> {
+    /// Adds a message to the queue of the primary region, which then runs the recipients' scripts.
+    pub(super) async fn commit(
+        &self,
+        entry: &Entry,
+        mut envelope: Envelope,
+        message: &Bytes,
+    ) -> Result<Receipt> {
         envelope.postpone_scripts();
-        let committed = self.inner.primary.commit(entry, envelope, message).await;
-        if committed.as_ref().is_err_and(|error| error.is_temporary() && !is_postponed(error)) {
+        self.note_outage(self.inner.primary.commit(entry, envelope, message).await)
+    }
+
+    /// Returns the outcome of a request to the primary region, and records if it shows an outage.
+    pub(super) fn note_outage<T>(&self, outcome: Result<T>) -> Result<T> {
+        if outcome.as_ref().is_err_and(|error| error.is_temporary() && !is_postponed(error)) {
             self.inner.primary.set_available(false);
         }
-        committed
+        outcome
     }
 
     /// Finishes a hand-over, and returns whether it succeeded. After a

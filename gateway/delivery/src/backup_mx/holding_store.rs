@@ -1,6 +1,7 @@
 //! Messages that a backup region has accepted, and that are not safe in other places yet. They are kept in
 //! a separate database, in the form of a queue that no queue worker reads.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,7 +14,7 @@ use crate::deliver::Envelope;
 
 /// Id of the key that encrypts all held bodies. It is a `DomainId` that no real domain has. The keys of the
 /// real domains cannot be used, because they are stored in the primary region.
-const HOLDING_KEY: DomainId = DomainId(0);
+pub(super) const HOLDING_KEY: DomainId = DomainId(0);
 
 /// The holding store. Cheap to clone.
 #[derive(Clone)]
@@ -80,10 +81,9 @@ impl HoldingStore {
         Ok(listed.into_iter().map(|listed| listed.entry).collect())
     }
 
-    /// Reads the message. The result does not include the fields in `Envelope::added_header`.
-    pub(super) async fn load(&self, body: BodyId) -> Result<Bytes> {
-        let reader = self.bodies.open_body(body).await?;
-        reader.read_all(0..reader.len()).await
+    /// Reads a range of a body, up to its end. A message lacks the fields in `Envelope::added_header`.
+    pub(super) async fn read(&self, body: BodyId, range: Range<u64>) -> Result<Bytes> {
+        self.bodies.open_body(body).await?.read_all(range).await
     }
 
     /// Returns whether the message still has its queue entry.

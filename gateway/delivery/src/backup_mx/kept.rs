@@ -41,7 +41,7 @@ fn key(body: BodyId) -> Bytes {
 
 /// Returns the owner of a record's reference. It is made of the random part of the body's id, so it differs
 /// from the owner of the queue entry's reference.
-fn owner(body: BodyId) -> Owner {
+pub(super) fn owner(body: BodyId) -> Owner {
     let [_, _, _, _, _, _, random @ ..] = body.0;
     Owner::Queue(QueueId(random))
 }

@@ -101,14 +101,16 @@ impl BackupMx {
 
     /// Writes the message's body again if it cannot be read. Adds no message, so a message that its recipient
     /// has moved or deleted stays where it is.
-    async fn supply_body(&self, kept: &Kept) -> Result<()> {
+    pub(super) async fn supply_body(&self, kept: &Kept) -> Result<()> {
         let PrimaryStores { bodies, queue, .. } = self.inner.primary.stores()?;
         let _memory = self.reserve(kept.body_size).await?;
         if !bodies.is_damaged(kept.receipt.body).await? {
             return Ok(());
         }
-        let write =
-            async { bodies.rewrite(kept.receipt.body, &self.inner.store.load(kept.body).await?).await };
+        let write = async {
+            let message = self.inner.store.read(kept.body, 0..kept.body_size).await?;
+            bodies.rewrite(kept.receipt.body, &message).await
+        };
         match write.await {
             Ok(()) => tracing::info!(id = %kept.id, "missing body written from the held message"),
             // The message was deleted meanwhile.

@@ -1,7 +1,10 @@
 //! Tests how a backup region holds messages and hands them over. Each region has its own in-memory database.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures::future::BoxFuture;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_storage_kv::record::Record;
@@ -11,7 +14,7 @@ use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::standby::{self, Confirmer, Standbys};
-use sterna_storage_types::{AccountId, DomainId, OperationId, QueueId, Secret, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, OperationId, QueueId, Result, Secret, Timestamp};
 
 use super::primary::HAND_OVER_RETENTION;
 use super::*;
@@ -21,6 +24,23 @@ use crate::trace::Trace;
 
 const DOMAIN: DomainId = DomainId(3);
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A region of one node.
+struct Alone;
+
+impl Peers for Alone {
+    fn is_backup(&self) -> bool {
+        true
+    }
+
+    fn nodes(&self) -> BoxFuture<'_, Result<Vec<u64>>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn call(&self, node: u64, _: Bytes, _: Duration) -> BoxFuture<'_, Result<Bytes, PeerError>> {
+        panic!("the region has no node {node}")
+    }
+}
 
 struct Region {
     database: Database,
@@ -83,7 +103,7 @@ fn envelope() -> Envelope {
 
 async fn backup_of(region: &Region, drain: &Drain) -> BackupMx {
     let store = HoldingStore::new(region.database.clone(), region.bodies.clone(), region.queue.clone());
-    BackupMx::new(store, Primary::default(), Budget::new(64 << 20), drain.clone())
+    BackupMx::new(store, Primary::default(), Arc::new(Alone), Budget::new(64 << 20), drain.clone())
 }
 
 async fn accept(mx: &BackupMx, id: QueueId, text: &'static str) {
@@ -185,7 +205,7 @@ async fn keeping(here: &Region, primary: &Region, members: &'static [u64]) -> Ba
     let connected = Primary::new(Trace::default(), Standbys::new(None, |node| members.contains(&node)));
     connected.opened(primary.stores());
     standby::register(&primary.database, STANDBY, true).await.expect("registered");
-    BackupMx::new(store, connected, Budget::new(64 << 20), Drain::new())
+    BackupMx::new(store, connected, Arc::new(Alone), Budget::new(64 << 20), Drain::new())
 }
 
 /// Hands over and releases what is due. Returns the numbers of held and of kept messages.

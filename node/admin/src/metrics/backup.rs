@@ -23,6 +23,7 @@ pub(super) fn describe() {
         "sterna_held_messages",
         "Messages that this backup region holds until the primary one and the standbys have them"
     );
+    describe_gauge!("sterna_held_copies", "Copies of messages that other nodes of this backup region hold");
     describe_gauge!("sterna_kept_messages", "Messages that were handed over, and are kept for the standbys");
     describe_gauge!(
         "sterna_leader_silence_seconds",
@@ -46,6 +47,7 @@ pub(super) fn describe() {
     for name in [
         "sterna_failover_blocked",
         "sterna_held_messages",
+        "sterna_held_copies",
         "sterna_kept_messages",
         "sterna_leader_silence_seconds",
         "sterna_held_refused_messages",
@@ -70,6 +72,9 @@ pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>
         if let Ok(kept) = mx.store().count_kept().await {
             gauge!("sterna_kept_messages").set(kept as f64);
         }
+        if let Ok(copies) = mx.store().count_copies().await {
+            gauge!("sterna_held_copies").set(copies as f64);
+        }
         if let Some(standby) = cluster.standby() {
             let is_blocked =
                 cluster.region_status().failover.is_some_and(|failover| failover.obstacle.is_some());
@@ -85,7 +90,9 @@ pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>
             Ok(held) => {
                 gauge!("sterna_held_messages").set(held.messages as f64);
                 gauge!("sterna_held_refused_messages").set(held.refused as f64);
-                gauge!("sterna_held_oldest_age_seconds").set(held.oldest.as_secs_f64());
+                // No other node reports the age of a lost node's messages.
+                let oldest = held.oldest.max(mx.orphans().oldest);
+                gauge!("sterna_held_oldest_age_seconds").set(oldest.as_secs_f64());
                 let is_due =
                     warned.is_none_or(|at: Instant| at.elapsed() >= Duration::from_secs(24 * 60 * 60));
                 if held.oldest >= HELD_ALARM_AGE && is_due {

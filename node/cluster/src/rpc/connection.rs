@@ -64,7 +64,7 @@ impl NodeConnection {
             handshake::HELLO => self.greet(request).await,
             path => match handshake::lane(path) {
                 Some(lane) => self.call(lane, request, turn).await,
-                None => Err((StatusCode::NOT_FOUND, "unknown path".into())),
+                None => Err((StatusCode::NOT_FOUND, handshake::UNKNOWN_PATH.into())),
             },
         };
         answered.unwrap_or_else(|(status, reason)| answer(status, reason))
@@ -122,7 +122,9 @@ impl NodeConnection {
         // A caller that is not in the node list may have joined while this node was down. Its Raft calls are
         // accepted, because a quorum may need its vote. But the caller must not read or change stored data
         // until it is in the list.
-        if matches!(lane, Channel::Transactions | Channel::Watches) && !self.peers.knows(self.from.node) {
+        if matches!(lane, Channel::Transactions | Channel::Watches | Channel::Holding)
+            && !self.peers.knows(self.from.node)
+        {
             return Err((StatusCode::FORBIDDEN, "the calling node is not in the node list yet".into()));
         }
         let announced = request.body().size_hint().exact().and_then(|octets| usize::try_from(octets).ok());

@@ -28,13 +28,17 @@ pub(crate) const JOIN: &str = "/join";
 /// Response header that reports the address of another node that uses the caller's identity.
 pub(crate) const RIVAL: &str = "sterna-rival";
 
-const LANES: [Channel; 6] = [
+/// Reason with which every release refuses the calls of a channel that it does not know.
+pub(crate) const UNKNOWN_PATH: &str = "unknown path";
+
+const LANES: [Channel; 7] = [
     Channel::Votes,
     Channel::Log,
     Channel::Snapshots,
     Channel::Transactions,
     Channel::Watches,
     Channel::Changes,
+    Channel::Holding,
 ];
 
 /// Returns the path for the calls of a channel.
@@ -46,6 +50,7 @@ pub(crate) fn path(lane: Channel) -> &'static str {
         Channel::Transactions => "/transactions",
         Channel::Watches => "/watches",
         Channel::Changes => "/changes",
+        Channel::Holding => "/holding",
     }
 }
 

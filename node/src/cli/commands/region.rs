@@ -66,6 +66,9 @@ fn role(status: &RegionView) -> Vec<String> {
         primary_available,
         reached_by_leader,
         kept_messages,
+        region_nodes,
+        copies,
+        orphaned_copies,
         directory_age_seconds,
         is_standby,
         copy_age_seconds,
@@ -93,6 +96,13 @@ fn role(status: &RegionView) -> Vec<String> {
         format!("Held messages:   {}{oldest}", messages.entries),
         format!("Directory:       {directory}"),
     ];
+    if *region_nodes > 1 || *copies > 0 {
+        lines.push(format!("Nodes in region: {region_nodes}"));
+        lines.push(format!("Copies for them: {copies}"));
+    }
+    if *orphaned_copies > 0 {
+        lines.push(format!("Copies that this node will hand over for a lost node: {orphaned_copies}"));
+    }
     if *is_standby {
         let copy = match copy_age_seconds {
             Some(seconds) => format!("complete {seconds} seconds ago"),

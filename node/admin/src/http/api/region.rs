@@ -51,6 +51,9 @@ pub(in crate::http) async fn status(State(state): State<RegionState>) -> ApiResu
                 .map(|copy| body_copy(copy.status())),
             messages: queue::counts_of(mx.store().queue()).await?,
             kept_messages: mx.store().count_kept().await?,
+            region_nodes: mx.region_nodes().await? as u64,
+            copies: mx.store().count_copies().await?,
+            orphaned_copies: mx.orphans().messages,
         }),
         None => None,
     };
@@ -144,7 +147,7 @@ pub(in crate::http) async fn cancel(
     id: ApiPath<String>,
 ) -> ApiResult<Json<Empty>> {
     let id: QueueId = id.0.parse()?;
-    backup(&state)?.store().queue().cancel(id).await?;
+    backup(&state)?.store().cancel(id).await?;
     tracing::info!(%id, "held message deleted");
     Ok(Json(Empty {}))
 }

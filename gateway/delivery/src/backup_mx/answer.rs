@@ -1,0 +1,77 @@
+//! Answers the calls of the other nodes of a backup region.
+
+use bytes::Bytes;
+use sterna_storage_types::{Error, Result};
+
+use super::accept::{BackupMx, Inner};
+use super::holding_store::HOLDING_KEY;
+use super::peers::{self, COPY_PART_OCTETS, Original, PEER_CALL_TIMEOUT, Request, Response};
+
+impl BackupMx {
+    /// Returns the response to a request that the node `from` has sent through [`super::Peers::call`].
+    pub async fn answer(&self, from: u64, request: &Bytes) -> Bytes {
+        let answered = Box::pin(self.carry_out(from, request)).await;
+        answered.unwrap_or_else(|error| Self::refusal(&error.to_string()))
+    }
+
+    /// Returns a response that refuses any request.
+    pub fn refusal(reason: &str) -> Bytes {
+        peers::encode(Response::<()>::Err(reason.to_owned()), &[])
+    }
+
+    async fn carry_out(&self, from: u64, request: &Bytes) -> Result<Bytes> {
+        let Inner { store, peers, .. } = &*self.inner;
+        let (request, mut data) = peers::decode(request)?;
+        match request {
+            // After a promotion the holding store is deleted as soon as it is empty.
+            Request::Store { .. } | Request::Missing(_) if !peers.is_backup() => {
+                Err(Error::Invalid("this node is not in a backup region".into()))
+            }
+            Request::Store { envelope_octets, .. } if envelope_octets > data.len() => {
+                Err(Error::Invalid("incomplete envelope of a held message".into()))
+            }
+            Request::Store { original, envelope_octets } => {
+                let envelope = data.split_to(envelope_octets);
+                self.store_copy(from, original, &envelope, data).await?;
+                Ok(peers::encode(Response::Ok(()), &[]))
+            }
+            Request::Read { body, offset } => {
+                let _memory = self.reserve(2 * COPY_PART_OCTETS).await?;
+                let part = store.read(body, offset..offset.saturating_add(COPY_PART_OCTETS)).await?;
+                Ok(peers::encode(Response::Ok(()), &[&part]))
+            }
+            Request::Missing(originals) => {
+                Ok(peers::encode(Response::Ok(store.missing_copies(originals).await?), &[]))
+            }
+            Request::States(originals) => {
+                let mut states = Vec::with_capacity(originals.len());
+                for (id, body) in originals {
+                    states.push(store.original_state(id, body).await?);
+                }
+                Ok(peers::encode(Response::Ok(states), &[]))
+            }
+        }
+    }
+
+    /// Stores a copy of the message that begins with `start`. Reads the rest from `node`, part by part.
+    async fn store_copy(&self, node: u64, original: Original, envelope: &[u8], start: Bytes) -> Result<()> {
+        let Inner { store, peers, .. } = &*self.inner;
+        let _memory =
+            self.reserve(2 * original.body_size.min(COPY_PART_OCTETS) + envelope.len() as u64).await?;
+        let mut writer = store.bodies().writer(HOLDING_KEY);
+        writer.write(&start).await?;
+        while writer.size() < original.body_size {
+            let request = peers::encode(Request::Read { body: original.body, offset: writer.size() }, &[]);
+            let ((), part) = peers::call(&**peers, node, request, PEER_CALL_TIMEOUT).await?;
+            if part.is_empty() {
+                break;
+            }
+            writer.write(&part).await?;
+        }
+        if writer.size() != original.body_size {
+            return Err(Error::Invalid(format!("held message {} has another length", original.id).into()));
+        }
+        writer.write(envelope).await?;
+        store.put_copy(node, original, &writer.finish().await?).await
+    }
+}
