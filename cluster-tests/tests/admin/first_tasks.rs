@@ -213,7 +213,11 @@ fn root_restores_backup_as_owner_of_data_folder() {
     run(Command::new("chown").args(["-R", &owner]).arg(server.data()).arg(backups.path())).succeeded();
     fs::set_permissions(key.parent().expect("a folder"), fs::Permissions::from_mode(0o755))
         .expect("chmod succeeds");
-    server.cli(&["backup", "restore", "--all", "--cluster-key", key.to_str().expect("UTF-8")]);
+    let restore = ["backup", "restore", "--all", "--cluster-key", key.to_str().expect("UTF-8")];
+    server.cli(&restore);
     let foreign = run(Command::new("find").arg(server.data()).args(["!", "-uid", &owner])).succeeded();
     assert_eq!(foreign.stdout, "");
+    server.run();
+    server.stop();
+    assert!(server.cli(&restore).all().contains("already restored"), "a pod repeats the command");
 }

@@ -141,8 +141,9 @@ fn todo_comments_name_their_issue() {
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
 /// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 68] = [
+const WALL_CLOCK: [(&str, &str); 69] = [
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
+    ("node/src/cli/dispatch.rs", "the deadline of `--not-after`"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
     ("storage/kv/src/clock_sync.rs", "starts the store's clock"),
     ("storage/stores/src/directory/domain.rs", "when a domain was created, for display"),

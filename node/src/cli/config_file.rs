@@ -75,6 +75,7 @@ mod tests {
             server: Some("http://127.0.0.1:8425".into()),
             token_file,
             json: false,
+            not_after: None,
         };
         // Root may read every file, so the test drops that capability. Capabilities are per thread, so other
         // tests are not affected.

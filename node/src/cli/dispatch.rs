@@ -4,6 +4,7 @@ use sterna_node_api::client::requests;
 use sterna_node_cluster::formation::returning::prepare_return;
 use sterna_node_config::Config;
 use sterna_node_server::recovery::mark_restored;
+use sterna_storage_types::Timestamp;
 
 use super::api_client::connect;
 use super::api_commands::ApiCommands;
@@ -16,6 +17,9 @@ use super::output::{Output, must_finish};
 
 /// Runs any command except `serve`, `witness`, `demo` and `probe`.
 pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()> {
+    if options.not_after.as_ref().is_some_and(|end| end.0 < Timestamp::now()) {
+        anyhow::bail!("the time of --not-after has passed: nothing was done");
+    }
     let config = options.configuration()?;
     let output = Output { json: options.json };
     match &command {

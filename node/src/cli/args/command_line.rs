@@ -25,6 +25,7 @@ use super::search::SearchCommand;
 use super::settings::SettingsCommand;
 use super::sieve::SieveCommand;
 use super::trace::TraceArgs;
+use crate::cli::moment::Moment;
 use crate::{demo, witness};
 
 /// The whole command line.
@@ -55,6 +56,9 @@ pub struct GlobalOptions {
     /// Print JSON
     #[arg(long, global = true)]
     pub json: bool,
+    /// After this time, such as 2027-01-31T14:00 (UTC), fail without doing anything. For jobs that must not run late
+    #[arg(long, global = true, value_name = "TIME")]
+    pub not_after: Option<Moment>,
 }
 
 /// `sterna check`

@@ -33,12 +33,21 @@ pub(in crate::cli) async fn restore_all(
     wanted: &BackupRestoreArgs,
     output: &Output,
 ) -> anyhow::Result<()> {
+    let data = &config.server.data;
+    let at = wanted.at.as_ref().map(|at| at.0);
+    // An init container repeats the command at each start of its pod.
+    let (note, text) = (data.join("restored"), at.map_or("latest".into(), |at| at.as_millis().to_string()));
+    let has_metadata = ["metadata", "groups"].iter().any(|name| data.join(name).exists());
+    if has_metadata && std::fs::read_to_string(&note).is_ok_and(|noted| noted == text) {
+        return Ok(output.say("This backup is already restored here: start the server.")?);
+    }
     if let Some(key) = wanted.given_key()? {
         data_folder::make_folder(&config.server.data)?;
         cluster_key::save(&config.server.data.join("cluster.key"), &key)?;
     }
     let progress = |done| drop(output.progress("objects and keys", done));
-    let restored = restore_all_mail(config, wanted.at.as_ref().map(|at| at.0), &progress).await?;
+    let restored = restore_all_mail(config, at, &progress).await?;
+    std::fs::write(note, text)?;
     output.progress_ends()?;
     output.value(&serde_json::json!({
         "at": restored.summary.at.as_millis(),
