@@ -10,7 +10,9 @@ use sterna_gateway_delivery::trace::Trace;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_stores::bodies::objects::ExpectedOwner;
 use sterna_storage_stores::directory::Account;
-use sterna_storage_transfer::standby::{AccountMerge, FormerPrimary, MergedMailbox, Standbys};
+use sterna_storage_transfer::standby::{
+    AccountMerge, FormerPrimary, MergedMailbox, Refill, Standbys, refill,
+};
 use sterna_storage_types::{Address, Error, Result};
 use tokio::sync::Mutex;
 
@@ -48,6 +50,8 @@ pub struct MergeReport {
     pub missing: Vec<(Address, u64)>,
     /// What the merge found in the queue of the former primary region.
     pub queue: MergedQueue,
+    /// Objects of older messages that the standby had not copied. A dry run does not look for them.
+    pub objects: Refill,
 }
 
 impl RegionMerge {
@@ -96,8 +100,11 @@ impl RegionMerge {
         for data in unmerged(&self.0.config.server.data)? {
             config.server.data.clone_from(&data);
             if recovery_state(&config).await?.iter().all(|(_, state)| !state.voters.is_empty()) {
-                let MergeReport { mailboxes, missing, queue } = self.run(&data, false, &|_| {}).await?;
-                let failed = queue.failed + mailboxes.iter().map(|(_, mailbox)| mailbox.failed).sum::<u64>();
+                let MergeReport { mailboxes, missing, queue, objects } =
+                    self.run(&data, false, &|_| {}).await?;
+                let failed = queue.failed
+                    + objects.failed
+                    + mailboxes.iter().map(|(_, mailbox)| mailbox.failed).sum::<u64>();
                 anyhow::ensure!(failed == 0, "{failed} messages in {} were not added", data.display());
                 if let Some((address, _)) = missing.first() {
                     anyhow::bail!(
@@ -131,6 +138,9 @@ impl RegionMerge {
         let bodies = &stores.bodies;
         let merge = AccountMerge { former: &former, database, mail, bodies, is_dry_run, progress };
         let mut report = MergeReport::default();
+        if !is_dry_run {
+            report.objects = Box::pin(refill(&former, database, bodies)).await?;
+        }
         let mut last = None;
         loop {
             let accounts = former.directory.accounts_by_id(last, CLEANUP_BATCH).await?;
@@ -145,7 +155,8 @@ impl RegionMerge {
         report.queue = merge_queue(&former, &here, &stores.queue, is_dry_run).await?;
         if !is_dry_run {
             let messages: u64 = report.mailboxes.iter().map(|(_, mailbox)| mailbox.new).sum();
-            tracing::info!(messages, queued = report.queue.new, "mail of the former primary region merged");
+            let (queued, objects) = (report.queue.new, report.objects.copied);
+            tracing::info!(messages, queued, objects, "mail of the former primary region merged");
         }
         Ok(report)
     }

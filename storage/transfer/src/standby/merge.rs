@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use futures::{Stream, TryStreamExt};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use sterna_storage_kv::Database;
 use sterna_storage_stores::bodies::{BodyStore, Owner, has_body, owners_of};
 use sterna_storage_stores::directory::Account;
@@ -19,6 +19,8 @@ use crate::backup::foreign_message::{self, CopiedBody, MessageBatch, is_damage};
 /// Maximum references to one body that are read when mail from the former primary region is merged. The
 /// references show whether the message was moved or copied.
 const MERGED_BODY_OWNERS: usize = 100;
+/// Messages that are looked up or copied in parallel. Each takes several round trips to the primary region.
+const MERGE_CONCURRENCY: usize = 16;
 
 /// Merges the mail of accounts from the former primary region into this installation.
 pub struct AccountMerge<'a> {
@@ -139,15 +141,16 @@ impl AccountMerge<'_> {
         arrivals: &mut Arrivals,
     ) -> Result<Vec<&'r MessageMetadata>> {
         let ids: Vec<_> = batch.iter().map(merge_id).collect();
+        let lookups: Vec<_> = batch.iter().map(|record| self.was_elsewhere(record)).collect();
+        let elsewhere: Vec<bool> = stream::iter(lookups).buffered(MERGE_CONCURRENCY).try_collect().await?;
+        let imported = self.mail.imported(account, &ids).await?;
         let mut unknown = Vec::new();
-        for (record, merged_before) in batch.iter().zip(self.mail.imported(account, &ids).await?) {
+        for ((record, merged_before), was_elsewhere) in batch.iter().zip(imported).zip(elsewhere) {
             if merged_before.is_some() {
                 // An earlier merge added this message, so `arrivals` may list it. Remove it from that list,
                 // so that it is not mistaken for a duplicate of another message.
                 self.take_arrival(record, account, arrivals).await?;
-            } else if !self.was_elsewhere(record).await?
-                && !self.take_arrival(record, account, arrivals).await?
-            {
+            } else if !was_elsewhere && !self.take_arrival(record, account, arrivals).await? {
                 unknown.push(record);
             }
         }
@@ -227,10 +230,12 @@ impl AccountMerge<'_> {
     ) -> Result<()> {
         let FormerPrimary { mail, bodies, .. } = self.former;
         let mut messages = Vec::with_capacity(records.len());
-        for record in records {
-            match foreign_message::copy(mail, bodies, record, self.bodies, CopiedBody::New(account.domain))
-                .await
-            {
+        let body = CopiedBody::New(account.domain);
+        let copies =
+            records.iter().map(|record| foreign_message::copy(mail, bodies, record, self.bodies, body));
+        let copies = stream::iter(copies.collect::<Vec<_>>()).buffered(MERGE_CONCURRENCY);
+        for (record, copied) in records.iter().zip(copies.collect::<Vec<_>>().await) {
+            match copied {
                 Ok(message) => {
                     let id = merge_id(record);
                     messages.push(ImportedMessage {

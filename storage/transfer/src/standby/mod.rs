@@ -6,7 +6,7 @@
 //! `missing` (messages that would lack their bodies if the
 //! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
 //! the standby's copy). After a promotion: `former` (the stores of the former primary region), `merge` (adds
-//! the mail that only that region has accepted).
+//! the mail that only that region has accepted), `refill` (fetches the objects that the standby had not copied).
 
 mod body_copy;
 mod copy_queue;
@@ -15,6 +15,7 @@ mod hand_overs;
 mod journal_reader;
 mod merge;
 mod missing;
+mod refill;
 mod rehearsal;
 mod takeover;
 #[cfg(test)]
@@ -25,5 +26,6 @@ pub use former::FormerPrimary;
 pub use hand_overs::{Confirmer, Protection, Receipt, Standbys, register};
 pub use merge::{AccountMerge, MergedMailbox};
 pub use missing::{MissingBodies, missing_bodies};
+pub use refill::{Refill, refill};
 pub use rehearsal::{Rehearsal, RehearsedData, rehearse};
 pub use takeover::{copy_owner, take_over};
