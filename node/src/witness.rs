@@ -18,7 +18,7 @@ const WITNESS_GRACE: Duration = Duration::from_secs(1);
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// Address at which the nodes of both regions reach the witness
-    #[arg(long, default_value = "[::]:8427", value_name = "ADDRESS")]
+    #[arg(long, default_value = "[::]:8428", value_name = "ADDRESS")]
     listen: SocketAddr,
     /// Folder for the witness's state, a few hundred octets
     #[arg(long, default_value = "/var/lib/sterna/witness", value_name = "FOLDER")]

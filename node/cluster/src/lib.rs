@@ -21,7 +21,7 @@
 //!   `mirror` copies the directory from FoundationDB to a backup region.
 //! - [`Standby`]: a copy of all metadata in another region.
 //! - `regions`: switches and promotions, with `placement` and `region_files` as their state. `witness` decides
-//!   about a promotion without an operator.
+//!   about a promotion without an operator, and `rejoin` lets a removed node return.
 //! - `region_peers` and `holding_calls`: the two sides of the calls about a backup region's held mail.
 //! - `FormerNode`: the data folder of a node of a former primary region.
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
@@ -54,6 +54,7 @@ pub mod recovery;
 mod region_files;
 mod region_peers;
 pub mod regions;
+pub mod rejoin;
 pub mod renewal;
 pub mod rpc;
 pub mod rpc_server;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use sterna_node_config::Config;
 use sterna_storage_raft::cluster::{ClusterId, Regions, Topology};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::files::ClusterFolder;
 use super::region_files::{Promotion, Stage};
@@ -34,6 +34,8 @@ pub(crate) struct Placement {
     pub(crate) epoch: Mutex<u64>,
     /// The decisions in the node's folder.
     pub(crate) saved: Mutex<Option<Regions>>,
+    /// Notified once the groups know their peers. An earlier read would wait for its timeout.
+    pub(crate) may_observe: Notify,
     /// Held from reading the topology until it is applied, so that no older one follows a newer one.
     pub(crate) observing: tokio::sync::Mutex<()>,
     pub(crate) observed: watch::Sender<Option<Observation>>,
@@ -57,6 +59,7 @@ impl Placement {
             started: saved.clone().unwrap_or_default(),
             epoch: Mutex::new(folder.epoch()?),
             saved: Mutex::new(saved),
+            may_observe: Notify::new(),
             observing: tokio::sync::Mutex::default(),
             observed: watch::Sender::new(None),
             promotion: watch::Sender::new(folder.promotion()?),

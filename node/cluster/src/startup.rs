@@ -47,8 +47,10 @@ impl ClusterNode {
             }
         }
         self.point_groups_at_peers();
+        self.placement.may_observe.notify_one();
         self.pause_for_change_of_role().await;
         self.await_answer(CONFIG_GROUP, self.config_database()).await;
+        self.await_lease().await;
         let roster = self.registrar.roster();
         bootstrap::bootstrap(roster, &self.folder, self.address()).await?;
         if let Some(kept) = self.promoted_members() {
@@ -137,6 +139,19 @@ impl ClusterNode {
                 self.identity
             ),
             Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Waits until the leader may commit. In a region, it needs a lease for that.
+    async fn await_lease(&self) {
+        if !self.placement.config.has_raft_region() {
+            return;
+        }
+        while let Err(error @ (Error::Unavailable(_) | Error::CommitUnknown)) =
+            self.config_database().probe_commit().await
+        {
+            self.readiness.set_startup_phase(format!("waiting for the primary region: {error}"));
+            sleep(GROUP_RETRY_INTERVAL).await;
         }
     }
 

@@ -160,7 +160,7 @@ impl BackupRegion {
         let persisting = persist_directory(self.directory.clone(), Arc::clone(cluster));
         let isolation = watch_isolation(self.mx.clone(), sessions.readiness.clone());
         let all = async move {
-            futures::join!(watching, measuring, trimming, persisting, Box::pin(isolation));
+            futures::join!(watching, measuring, trimming, Box::pin(persisting), Box::pin(isolation));
         };
         self.tasks.spawn(self.mx.primary().trace().clone().run(stop.clone()));
         let stop = stop.clone();
@@ -227,13 +227,13 @@ async fn watch_isolation(mx: BackupMx, readiness: Readiness) {
     }
 }
 
-/// Writes the local replica of the directory to disk soon after each change of the accounts or of the region's
-/// nodes, and never returns. The node needs that copy on disk if it restarts while the primary region is
+/// Writes the local replica of the directory to disk soon after each change of the accounts or of the
+/// topology, and never returns. The node needs that copy on disk if it restarts while the primary region is
 /// unavailable.
 async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
     let mut persisted = (None, None);
     loop {
-        let version = (directory.replica_version().await, cluster.region_members().await.ok());
+        let version = (directory.replica_version().await, cluster.replicated_topology().await.ok());
         if let Some(group) = cluster.config_group().filter(|_| version != persisted) {
             group.persist_replica();
             persisted = version;

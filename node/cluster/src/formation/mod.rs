@@ -13,7 +13,7 @@ pub(crate) mod founding;
 pub(crate) mod key_deposit;
 pub(crate) mod protocol;
 pub(crate) mod removed_state;
-pub mod returning;
+pub(crate) mod returning;
 pub(crate) mod secret;
 pub(crate) mod server;
 pub mod start;

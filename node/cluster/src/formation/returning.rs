@@ -2,9 +2,8 @@
 //! its mail is merged.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use sterna_node_config::Config;
 use sterna_storage_raft::cluster::NodeAddress;
 
@@ -12,14 +11,7 @@ use super::client;
 use super::removed_state::leave_behind;
 use super::secret::ClusterSecret;
 use crate::files::ClusterFolder;
-use crate::node_table::NodeTable;
-use crate::pki::credentials::CurrentCertificate;
-use crate::pki::identity::Incarnation;
-use crate::rpc::client::RpcClient;
-use crate::{recovery, standby};
-
-/// How long `sterna region rejoin` waits for a node that confirms the removal.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::standby;
 
 /// What the former peers of a removed node say.
 pub(super) enum Succeeded {
@@ -77,36 +69,8 @@ pub(crate) fn unmerged(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 /// Moves the state of a returning node aside.
-pub(super) fn set_aside(data: &Path) -> anyhow::Result<()> {
+pub(crate) fn set_aside(data: &Path) -> anyhow::Result<()> {
     // The region's bucket may have been lost or replaced meanwhile.
     standby::delete_records(data);
     leave_behind(data)
-}
-
-/// Prepares this stopped node to join again through `successor`. Fails unless it was removed from its cluster.
-/// May be repeated until the node has joined.
-pub async fn prepare_return(config: &Config, successor: &NodeAddress) -> anyhow::Result<()> {
-    let data = &config.server.data;
-    let folder = ClusterFolder::below(data);
-    let Some(credentials) = folder.credentials()? else {
-        anyhow::ensure!(!unmerged(data)?.is_empty(), "this machine was no node: use `sterna cluster join`");
-        return Ok(());
-    };
-    if !folder.is_removed() {
-        // Fails while the server runs.
-        recovery::recovery_state(config).await?;
-        let node = credentials.facts.identity.node;
-        let peers = NodeTable::new(folder.members()?);
-        let caller =
-            RpcClient::new(CurrentCertificate::new(credentials), peers.clone(), Incarnation::random());
-        caller.introduce_within(node, CONFIRMATION_TIMEOUT).await;
-        if !peers.has_left(node) {
-            bail!(
-                "no node says that node {node} was removed: start it as it is, or check the link to the other region"
-            );
-        }
-    }
-    folder.save_returning(successor.clone())?;
-    folder.mark_removed()?;
-    set_aside(data)
 }

@@ -148,7 +148,7 @@ impl<'a> Formation<'a> {
                 },
                 Step::Create => match self.create().await {
                     Ok(()) => return Ok(()),
-                    Err(error) => (format!("cannot create the cluster: {error:#}"), facts.errors()),
+                    Err(error) => (self.waiting.failed_creation(&error), facts.errors()),
                 },
                 Step::Wait(reason) => (reason, facts.errors()),
             };
@@ -207,6 +207,12 @@ impl<'a> Formation<'a> {
     }
 
     async fn create(&self) -> anyhow::Result<()> {
+        // A destroyed region that returns with empty disks would refuse all mail of the cluster that goes on.
+        if let Some(other) = body_storage::open_other(self.config).await?
+            && other.owner().await.context("reading standby.bodies")?.is_some()
+        {
+            bail!("standby.bodies belongs to a cluster: to join it, name its nodes in cluster.voters");
+        }
         let bucket = body_storage::open(self.config, false).await?;
         Founding { data: self.data(), address: self.own, bucket: &bucket }.create().await
     }
@@ -251,6 +257,15 @@ struct Waiting<'a> {
 }
 
 impl Waiting<'_> {
+    /// Returns the reason for this error, and logs it if it is new. Most such errors need an operator.
+    fn failed_creation(&self, error: &anyhow::Error) -> String {
+        let reason = format!("cannot create the cluster: {error:#}");
+        if self.last.as_ref().is_none_or(|(known, _)| *known != reason) {
+            tracing::error!(error = format!("{error:#}"), "cannot create the cluster, retrying");
+        }
+        reason
+    }
+
     fn note(&mut self, reason: String, errors: &str) {
         match &mut self.last {
             Some((known, at)) if *known == reason => {

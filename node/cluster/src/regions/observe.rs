@@ -25,6 +25,7 @@ const HOME_TIMEOUT: Duration = Duration::from_secs(8);
 impl ClusterNode {
     /// Reads the topology at intervals, and never returns.
     pub(super) async fn keep_observing(&self) {
+        self.placement.may_observe.notified().await;
         loop {
             let is_read = self.observe().await.is_ok();
             sleep(if is_read { OBSERVE_INTERVAL } else { OBSERVE_RETRY_INTERVAL }).await;
@@ -113,7 +114,7 @@ impl ClusterNode {
     }
 
     /// Returns the topology in this node's replica of the directory.
-    pub(super) async fn replicated_topology(&self) -> Result<Topology> {
+    pub async fn replicated_topology(&self) -> Result<Topology> {
         let replica = self.config_database().local_replica();
         let replica = replica.ok_or_else(|| Error::Unavailable("the replica of the directory".into()))?;
         self.registrar.roster().within(read_replica(replica)).topology().await

@@ -106,6 +106,8 @@ impl ClusterNode {
     /// Waits until no lease of this node is valid, and makes the next start freeze the groups.
     async fn freeze(&self, promotion: &Promotion) -> Result<()> {
         tracing::warn!(epoch = promotion.epoch, coordinator = promotion.coordinator, "promoting this region");
+        // The next start reads the topology from the tree's files.
+        self.config_group().iter().for_each(|group| group.persist_replica());
         if promotion.coordinator == self.identity.node.0 {
             // The others would otherwise begin only after this node's restart.
             self.ask_region(&self.replicated_topology().await?, promotion).await;
@@ -119,7 +121,8 @@ impl ClusterNode {
 
     fn region_nodes(&self, topology: &Topology) -> Vec<u64> {
         let here = topology.current().filter(|node| node.site.region == self.site.region);
-        here.filter(|node| !node.site.is_frontend).map(|node| node.id.0).collect()
+        let others = here.filter(|node| !node.site.is_frontend && node.id != self.identity.node);
+        others.map(|node| node.id.0).chain([self.identity.node.0]).collect()
     }
 
     /// Asks the region's nodes to take part, and returns the reports of those that do.

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
-use sterna_node_api::client::requests;
+use sterna_node_api::client::{Temporary, requests};
 use sterna_node_api::{RegionView, SwitchRequest};
 
 use super::region::sentences;
@@ -33,7 +33,12 @@ impl ApiCommands {
         let region =
             status.region.as_ref().context("cluster.region is not set: this node is in no region")?;
         if is_accepted {
-            self.client.send(&requests::promote_region()).await?;
+            // The server may restart before its reply is sent.
+            if let Err(error) = self.client.send(&requests::promote_region()).await
+                && !is_unanswered(&error)
+            {
+                return Err(error);
+            }
             return self.await_primary(region, "the promotion was interrupted: repeat the command").await;
         }
         if self.output.json {
@@ -80,4 +85,9 @@ fn serves(status: &RegionView) -> bool {
         .backup
         .as_ref()
         .is_none_or(|backup| backup.primary_available && status.region != status.primary_region)
+}
+
+/// Returns whether the connection has failed. An error that the server has sent has no cause.
+fn is_unanswered(error: &anyhow::Error) -> bool {
+    error.is::<Temporary>() && error.chain().count() > 1
 }
