@@ -7,4 +7,8 @@ mod key_rotation;
 mod loss;
 mod majority;
 mod merge;
+mod pair;
+mod promotion;
+mod switch;
 mod two_regions;
+mod witness;

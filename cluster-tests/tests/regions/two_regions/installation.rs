@@ -21,12 +21,15 @@ const NODES: usize = 3;
 /// The link between the regions: a round trip takes 100 ms.
 pub(super) const BETWEEN_REGIONS: Link = Link { delay: Duration::from_millis(50), ..Link::DIRECT };
 
+/// Address of the host at a third place.
+pub(super) const THIRD_PLACE: Ipv4Addr = Ipv4Addr::new(198, 18, 4, 1);
+
 pub(super) struct Installation {
-    router: Router,
+    pub(super) router: Router,
     /// The region that starts as the primary region.
     pub(super) south: Region,
     pub(super) south_bucket: Bucket,
-    /// The backup region. Its first node is the standby.
+    /// The region that starts as the backup region.
     pub(super) north: Region,
     pub(super) north_bucket: Bucket,
     /// The host that runs the outside mail server, the name server and the users' mail programs.
@@ -36,11 +39,20 @@ pub(super) struct Installation {
 }
 
 impl Installation {
-    /// Starts both regions, the name server and Postfix.
+    /// Starts both regions, the name server and Postfix. The first node of `north` is a standby.
     pub(super) fn start() -> Self {
+        Self::start_with(|region, place| (region, place) == ("north", 0), |_, _| {})
+    }
+
+    /// As [`Self::start`]. `is_standby` selects the nodes with the settings of a standby, by region and index.
+    /// `adjust` changes the options of a region's nodes.
+    pub(super) fn start_with(
+        is_standby: impl Fn(&str, usize) -> bool,
+        adjust: impl Fn(&str, &mut Options),
+    ) -> Self {
         // This range is reserved for benchmarks (RFC 2544), so no host on the Internet uses it.
         let address = |place: usize| Ipv4Addr::new(198, 18, 1 + (place / 10) as u8, 1 + (place % 10) as u8);
-        let places = [0, 1, 2, 9, 10, 11, 12, 19, 20];
+        let places = [0, 1, 2, 9, 10, 11, 12, 19, 30, 20];
         let router = Router::start(&places.map(address)).expect("a virtual network");
         let [south_hosts, north_hosts] = [0, NODES + 1].map(|first| &router.hosts()[first..first + NODES]);
         let outside = router.hosts().last().expect("hosts").clone();
@@ -49,18 +61,18 @@ impl Installation {
         let name_server = Some((outside.address(), 53).into());
         let bodies = format!("[bodies]\n{}\nsegment_age_seconds = 1\n", south_bucket.settings().join("\n"));
         let options = Options { name_server, settings: bodies, ..Options::default() };
-        let south = Region::prepare("south", south_hosts, |_| options.clone());
         let copy = format!("[standby]\nbodies = {{ {} }}\n", north_bucket.settings().join(", "));
-        let north = Region::prepare("north", north_hosts, |place| match place {
-            0 => Options {
-                cluster: "standby = true\n".into(),
-                settings: options.settings.clone() + &copy,
-                ..options.clone()
-            },
-            _ => options.clone(),
-        });
-        let mut south = south;
-        let mut north = north;
+        let options_of = |region, place| {
+            let mut options = options.clone();
+            if is_standby(region, place) {
+                options.cluster += "standby = true\n";
+                options.settings += &copy;
+            }
+            adjust(region, &mut options);
+            options
+        };
+        let mut south = Region::prepare("south", south_hosts, |place| options_of("south", place));
+        let mut north = Region::prepare("north", north_hosts, |place| options_of("north", place));
         south.found();
         let between = |from: &[Host], to: &[Host]| {
             router.set(from, to, BETWEEN_REGIONS);
@@ -85,7 +97,7 @@ impl Installation {
     }
 
     /// Cuts these hosts off from all others.
-    fn cut_off(&self, hosts: &[Host]) {
+    pub(super) fn cut_off(&self, hosts: &[Host]) {
         let others = self
             .router
             .hosts()
@@ -187,11 +199,11 @@ impl Installation {
         self.outside.run(|| mail_program::readable(server, authority))
     }
 
-    fn hosts_of_south(&self) -> Vec<Host> {
+    pub(super) fn hosts_of_south(&self) -> Vec<Host> {
         self.south.hosts.iter().chain([&self.south_bucket.host]).cloned().collect()
     }
 
-    fn hosts_of_north(&self) -> Vec<Host> {
+    pub(super) fn hosts_of_north(&self) -> Vec<Host> {
         self.north.hosts.iter().chain([&self.north_bucket.host]).cloned().collect()
     }
 }

@@ -2,14 +2,18 @@
 //!
 //! Reading order: `failover` (three nodes in each region, and another mail server that finds them by their MX
 //! records) with `installation`, `region`, `faults` and `mail_program`; `destruction` (many destructions
-//! after random faults) with `plan` and `small_installation`; `own_bodies`.
+//! after random faults) with `plan` and `small_installation`; `own_bodies`; `takeover` (failover by a witness)
+//! with `triangle` and `history`.
 
 mod destruction;
 mod failover;
 mod faults;
+mod history;
 mod installation;
 mod mail_program;
 mod own_bodies;
 mod plan;
 mod region;
 mod small_installation;
+mod takeover;
+mod triangle;

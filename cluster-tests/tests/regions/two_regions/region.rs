@@ -1,6 +1,6 @@
 //! A region: three nodes and a bucket, each on its own virtual host.
 
-use std::thread;
+use std::{fs, thread};
 
 use sterna_cluster_tests::cluster::{add, join_command, node};
 use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
@@ -27,8 +27,9 @@ impl Region {
             options.address = Some(host.address());
             options.server += &format!("public_names = [\"{}\"]\n", host_name(name, place));
             options.cluster = format!("region = {name:?}\n") + &options.cluster;
-            options.environment =
-                vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)];
+            options
+                .environment
+                .extend([("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)]);
             host.run(|| node(&options))
         };
         let nodes = hosts.iter().enumerate().map(prepare).collect();
@@ -108,6 +109,12 @@ impl Bucket {
     /// Returns the URL of the S3 server.
     pub(super) fn endpoint(&self) -> String {
         self.server.endpoint()
+    }
+
+    /// Deletes all objects.
+    pub(super) fn empty(&self) {
+        let folder = self.server.folder(BUCKET);
+        fs::remove_dir_all(&folder).and_then(|()| fs::create_dir(&folder)).expect("a writable folder");
     }
 
     /// Returns the port of the S3 server.

@@ -1,0 +1,106 @@
+//! Two regions on loopback that can take turns as the primary one. Each has its own folder of bodies.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use sterna_cluster_tests::background::Background;
+use sterna_cluster_tests::binary;
+use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
+use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+use tempfile::TempDir;
+
+use super::loss::stated_lag;
+use crate::disk::full::incompressible;
+use crate::support::mail::{self, send_text};
+
+/// The folders of bodies and the secrets of two regions.
+pub(super) struct Places(TempDir);
+
+impl Places {
+    pub(super) fn new() -> Self {
+        let places = Self(tempfile::tempdir().expect("a temporary folder"));
+        for name in ["cluster-secret", "witness-secret"] {
+            fs::write(places.path(name), format!("{name}-{}\n", "0123456789abcdef".repeat(3)))
+                .expect("written");
+        }
+        for name in ["south", "north"] {
+            fs::create_dir(places.path(name)).expect("a writable folder");
+        }
+        places
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Returns the options of a node. They differ between the regions only in the name.
+    pub(super) fn options(&self, region: &str) -> Options {
+        let [south, north] = ["south", "north"].map(|name| self.path(name));
+        let bodies = format!("[bodies]\nfolder = {south:?}\nsegment_age_seconds = 1\n");
+        Options {
+            server: format!("public_names = [\"mx.{region}.test\"]\n"),
+            cluster: format!("region = {region:?}\nstandby = true\n"),
+            settings: format!("{bodies}[standby]\nbodies = {{ folder = {north:?} }}\n"),
+            ..Options::default()
+        }
+    }
+
+    /// Adds the settings of automatic failover.
+    pub(super) fn add_witness(&self, options: &mut Options, witness: SocketAddr, max_lag_seconds: u64) {
+        let [cluster, own] = ["cluster-secret", "witness-secret"].map(|name| self.path(name));
+        options.cluster += &format!("secret_file = {cluster:?}\n");
+        options.settings += &format!(
+            "[failover]\nwitness = \"{witness}\"\nsecret_file = {own:?}\nmax_lag_seconds = {max_lag_seconds}\n"
+        );
+    }
+
+    /// Starts the witness, or starts it again.
+    pub(super) fn start_witness(&self, listen: SocketAddr, environment: &[(&str, &str)]) -> Background {
+        let mut command = Command::new(binary::sterna());
+        command.args(["witness", "--listen", &listen.to_string(), "--data"]).arg(self.path("witness"));
+        command.arg("--secret-file").arg(self.path("witness-secret")).envs(environment.iter().copied());
+        Background::start(&mut command, self.0.path())
+    }
+}
+
+/// Returns whether the node tells a global balancer that it is in the primary region.
+pub(super) fn is_primary(node: &TestServer) -> bool {
+    node.get(Service::Monitoring, "/health/primary").is_some_and(|(status, _)| status == 200)
+}
+
+/// Returns whether the node is a standby with everything that existed at `since`.
+fn has_copies(node: &TestServer, since: Instant) -> bool {
+    node.is_ready()
+        && !is_primary(node)
+        && stated_lag(node).is_some_and(|lag| lag + Duration::from_secs(1) < since.elapsed())
+}
+
+/// Waits until the node is a standby with everything that exists now.
+pub(super) fn await_copies(node: &TestServer) {
+    let now = Instant::now();
+    wait_within(2 * TIMEOUT, "complete copies", || has_copies(node, now).then_some(()));
+}
+
+/// Sends a message to `ann`. One whose subject begins with `long` is too long to be stored with the metadata.
+pub(super) fn send(node: &TestServer, subject: &str) -> Result<String, String> {
+    let text = incompressible(if subject.starts_with("long") { 400_000 } else { 70 });
+    send_text(node.port(Service::Mx), &address("ann"), subject, &text)
+}
+
+/// Waits until `ann` can read exactly these messages, in any order.
+#[track_caller]
+pub(super) fn await_subjects(node: &TestServer, expected: &[&str]) {
+    wait_for("all messages", || {
+        (node.is_ready() && mail::count(node, "ann") >= expected.len()).then_some(())
+    });
+    let messages = mail::wait_for_messages(node, "ann", expected.len());
+    let subjects =
+        messages.iter().filter_map(|text| text.lines().find_map(|it| it.strip_prefix("Subject: ")));
+    let [mut found, mut expected] = [subjects.collect(), expected.to_vec()];
+    found.sort_unstable();
+    expected.sort_unstable();
+    assert_eq!(found, expected);
+}

@@ -1,0 +1,106 @@
+//! Standbys are promoted while they run, and the former primary region returns as their standby.
+
+use std::fs;
+
+use sterna_cluster_tests::cluster::{join_command, node};
+use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
+use sterna_cluster_tests::server::TestServer;
+
+use super::backup_mx::{found, join};
+use super::pair::{Places, await_copies, await_subjects, is_primary, send};
+
+#[test]
+fn three_promoted_standbys_survive_loss_of_one() {
+    let places = Places::new();
+    let mut south = node(&places.options("south"));
+    found(&mut south);
+    let mut north = [(); 3].map(|()| node(&places.options("north")));
+    north.iter_mut().for_each(|standby| join(standby, &south));
+    send(&south, "long").expect("accepted");
+    north.iter().for_each(await_copies);
+    south.kill();
+    fs::remove_dir_all(places.path("south")).expect("a folder");
+    wait_for("the standby to hold mail", || send(&north[2], "held").ok());
+
+    let shown = north[0].cli(&["region", "promote", "--accept-loss"]).all();
+    assert!(shown.contains("Region north is the primary one now"), "{shown}");
+    north[0].kill();
+    wait_for("the other two to serve", || north[1..].iter().all(is_primary).then_some(()));
+    wait_for("the other two to accept mail", || send(&north[1], "after").ok());
+    await_subjects(&north[1], &["long", "held", "after"]);
+}
+
+#[test]
+fn former_primary_merges_and_becomes_standby() {
+    let places = Places::new();
+    let [mut south, mut north] = ["south", "north"].map(|region| node(&places.options(region)));
+    found(&mut south);
+    join(&mut north, &south);
+    send(&south, "long, not copied").expect("accepted");
+    await_subjects(&south, &["long, not copied"]);
+    await_copies(&north);
+    north.stop();
+    // The same state as if the standby had the record of this body, and had not copied its object yet.
+    let removed = remove_long_objects(&places.path("north"));
+    assert_eq!(removed, 1);
+    for subject in ["alone", "long, alone"] {
+        send(&south, subject).expect("accepted");
+    }
+    south.kill();
+    north.cli(&["region", "promote", "--accept-loss"]);
+    north.run();
+    send(&north, "after").expect("accepted");
+
+    let mut rejoin = join_command(&north, 1);
+    rejoin.splice(..2, ["region".to_owned(), "rejoin".to_owned()]);
+    south.cli(&rejoin.iter().map(String::as_str).collect::<Vec<_>>());
+    south.run();
+    await_merge(&south);
+    let all = ["long, not copied", "alone", "long, alone", "after"];
+    await_subjects(&north, &all);
+    await_copies(&south);
+    south.cli(&["region", "switch"]);
+    north.kill();
+    fs::remove_dir_all(places.path("north")).expect("a folder");
+    await_subjects(&south, &all);
+}
+
+pub(super) fn await_merge(node: &TestServer) {
+    let is_merged = || node.log().contains("former state is merged and deleted");
+    wait_within(2 * TIMEOUT, "the merge", || is_merged().then_some(()));
+}
+
+/// Deletes the files above 100 kB below `folder`, and returns their number.
+fn remove_long_objects(folder: &std::path::Path) -> usize {
+    let remove = |entry: std::io::Result<fs::DirEntry>| {
+        let path = entry.expect("an entry").path();
+        let facts = fs::metadata(&path).expect("a file or folder");
+        match facts.is_dir() {
+            true => remove_long_objects(&path),
+            false => usize::from(facts.len() > 100_000 && fs::remove_file(&path).is_ok()),
+        }
+    };
+    fs::read_dir(folder).expect("a folder").map(remove).sum()
+}
+
+#[test]
+fn rebuilt_region_creates_no_second_cluster() {
+    let places = Places::new();
+    let [mut south, mut north] = ["south", "north"].map(|region| node(&places.options(region)));
+    found(&mut south);
+    join(&mut north, &south);
+    await_copies(&north);
+    south.kill();
+    for folder in [south.data(), places.path("south")] {
+        fs::remove_dir_all(folder).expect("a folder");
+    }
+    let text = fs::read_to_string(south.configuration()).expect("its configuration");
+    let own = text.lines().find_map(|line| line.strip_prefix("address = ")).expect("an address");
+    let secret = places.path("cluster-secret");
+    south.reconfigure("[cluster]\n", &format!("[cluster]\nvoters = [{own}]\nsecret_file = {secret:?}\n"));
+    south.launch();
+    let is_refusal =
+        |line: &str| line.contains("ERROR") && line.contains("standby.bodies belongs to a cluster");
+    wait_for("the refusal", || south.log().lines().any(is_refusal).then_some(()));
+    assert!(!south.is_ready());
+}

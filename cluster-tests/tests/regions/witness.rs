@@ -1,0 +1,62 @@
+//! When a standby with a witness must not take over. `two_regions/takeover.rs` tests the takeover.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use sterna_cluster_tests::cluster::node_behind;
+use sterna_cluster_tests::host::{TIMEOUT, free_port, wait_for, wait_within};
+use sterna_cluster_tests::network_faults::{LinkFault, Network};
+use sterna_cluster_tests::server::{Service, TestServer};
+
+use super::backup_mx::{found, join, status};
+use super::pair::{Places, await_copies, await_subjects, is_primary, send};
+use super::promotion::await_merge;
+
+fn await_obstacle(standby: &TestServer, text: &str) {
+    let has_it = || status(standby)["failover"]["obstacle"].as_str().is_some_and(|it| it.contains(text));
+    wait_for(text, || has_it().then_some(()));
+    let (_, metrics) = standby.get(Service::Monitoring, "/metrics").expect("an open port");
+    assert!(metrics.contains("\nsterna_failover_blocked 1"), "{metrics}");
+}
+
+#[test]
+fn lagging_standby_leaves_takeover_to_operator() {
+    let places = Places::new();
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
+    let network = Network::default();
+    let [mut south, mut north] = [(0, "south"), (1, "north")].map(|(place, region)| {
+        let mut options = places.options(region);
+        places.add_witness(&mut options, address, 30);
+        node_behind(&options, |port| network.add_proxy(place, port))
+    });
+    found(&mut south);
+    join(&mut north, &south);
+    network.set_process(0, south.pid());
+    network.set_process(1, north.pid());
+    await_copies(&north);
+    await_obstacle(&north, "the witness does not answer");
+    send(&south, "without the witness").expect("the standby renews the lease");
+
+    [(0, 1), (1, 0)].into_iter().for_each(|(from, to)| network.trouble(from, to, LinkFault::Cut));
+    wait_for("the lease to run out", || (!is_primary(&south)).then_some(()));
+    let reply = send(&south, "without a lease").expect_err("it reaches neither witness nor standby");
+    assert!(!reply.starts_with('5'), "{reply}");
+
+    let _witness = places.start_witness(address, &[]);
+    wait_for("the witness's lease", || is_primary(&south).then_some(()));
+    send(&south, "without the standby").expect("the witness renews the lease");
+    await_obstacle(&north, "failover.max_lag_seconds is 30");
+    south.kill();
+    let promote =
+        || sterna_cluster_tests::programs::run(&mut north.command(&["region", "promote", "--accept-loss"]));
+    let shown = promote().failed().all();
+    assert!(shown.contains("lease at the witness has not run out"), "{shown}");
+    let is_due = || promote().all().contains("is the primary one now");
+    wait_within(2 * TIMEOUT, "the lease to run out", || is_due().then_some(()));
+    assert!(!north.log().contains("taking over"));
+
+    network.heal();
+    south.launch();
+    network.set_process(0, south.pid());
+    await_merge(&south);
+    await_subjects(&north, &["without the witness", "without the standby"]);
+}
