@@ -85,7 +85,7 @@ impl BackupRun<'_> {
         };
         let state = BackupState::load(db).await?;
         let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
-        target.claim(installation.cluster(), is_known).await?;
+        target.claim(db, installation.cluster(), is_known).await?;
         let rate = TransferRate::new(self.octets_per_second);
         let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
         let written = WrittenBlobs { known: target.blobs().await?.into(), rate, ..WrittenBlobs::default() };

@@ -5,6 +5,7 @@
 //! | `k h` | lease of the node that makes a backup |
 //! | `k r node` | the node's request for a backup |
 //! | `k m object` | id of a multipart upload to the target |
+//! | `k f id` | an id that the installation had before its bodies moved to another region's bucket |
 //! | `k o object` | on a standby, in its own database: an object that it has copied |
 
 use bytes::Bytes;
@@ -31,6 +32,11 @@ pub(super) fn request(node: u64) -> Bytes {
 
 pub(super) fn requests() -> KeyRange {
     KeyRange::prefix(&writer(b'r').finish())
+}
+
+/// Returns the key that records a former id of the installation.
+pub(crate) fn former_id(id: [u8; 16]) -> Bytes {
+    writer(b'f').fixed(&id).finish()
 }
 
 pub(super) fn upload_prefix() -> KeyWriter {

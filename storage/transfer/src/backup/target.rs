@@ -17,10 +17,12 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use parking_lot::Mutex;
+use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_stores::bodies::ObjectName;
+use sterna_storage_stores::bodies::objects::BucketOwnerId;
 use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, local_folder};
 use sterna_storage_stores::bodies::{Bucket, BucketConfig};
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp};
@@ -126,12 +128,16 @@ impl BackupTarget {
     /// Checks that the target belongs to this installation, and writes the ownership marker if the target is
     /// empty. Fails with `Invalid` if the target has other content. If `is_known` is true, the target should
     /// already contain backups, so a missing marker also fails with `Invalid`.
-    pub(super) async fn claim(&self, installation: [u8; 16], is_known: bool) -> Result<()> {
+    pub(super) async fn claim(&self, db: &Database, installation: [u8; 16], is_known: bool) -> Result<()> {
         let name = self.name();
         let expected = format!("{MARKER_START}{}", BodyId(installation));
         let marker = Path::from(MARKER);
         match self.objects.get_named(&marker).await {
             Ok(found) if found.trim_ascii() == expected.as_bytes() => return Ok(()),
+            // The new marker also keeps a former primary region that still runs out of the target.
+            Ok(found) if names_former_id(db, &found).await? => {
+                return self.objects.put_named(&marker, format!("{expected}\n").into()).await;
+            }
             Ok(_) => {
                 let text = format!("{name} contains the backups of another installation");
                 return Err(Error::Invalid(text.into()));
@@ -334,4 +340,11 @@ fn damaged_path(object: &Path) -> Path {
 
 pub(super) fn blob_path(id: BlobId) -> Path {
     Path::from_iter([METADATA, &id.to_string()])
+}
+
+/// Returns whether a target's marker has an id that this installation had before a switch or a promotion.
+async fn names_former_id(db: &Database, marker: &[u8]) -> Result<bool> {
+    let text = str::from_utf8(marker.trim_ascii()).ok().and_then(|text| text.strip_prefix(MARKER_START));
+    let Some(id) = text.and_then(|text| text.parse::<BucketOwnerId>().ok()) else { return Ok(false) };
+    db.run(async |tx| Ok(tx.get(&super::state::former_id(id.0)).await?.is_some())).await
 }

@@ -1,9 +1,12 @@
 //! Switches the body store to the standby's copy, after the standby's region has become the primary region.
 
+use bytes::Bytes;
 use sterna_storage_kv::Database;
 use sterna_storage_stores::bodies;
-use sterna_storage_stores::bodies::objects::BucketOwnerId;
+use sterna_storage_stores::bodies::objects::{BucketOwnerId, ExpectedOwner};
 use sterna_storage_types::Result;
+
+use crate::backup::state;
 
 /// Returns the id in the ownership marker of a standby's bucket. This id differs from the owner id of the
 /// primary region's bucket, so that no node of either region uses the other region's bucket by mistake.
@@ -19,5 +22,13 @@ pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
 /// Records that all bodies are now in the bucket with this owner. Does nothing if that is already recorded.
 /// Must be called before the body store is opened.
 pub async fn take_over(metadata: &Database, owner: [u8; 16]) -> Result<()> {
+    // The marker of the backup target still has the old id.
+    let remember = metadata.run_idempotent(async |tx| {
+        if let Some(former) = ExpectedOwner::known(tx).await?.filter(|former| former.cluster.0 != owner) {
+            tx.set(state::former_id(former.cluster.0), Bytes::new());
+        }
+        Ok(())
+    });
+    remember.await?;
     bodies::objects::set_owner(metadata, BucketOwnerId(owner)).await
 }
