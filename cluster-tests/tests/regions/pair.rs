@@ -26,7 +26,7 @@ impl Places {
             fs::write(places.path(name), format!("{name}-{}\n", "0123456789abcdef".repeat(3)))
                 .expect("written");
         }
-        for name in ["south", "north"] {
+        for name in ["south", "north", "backups"] {
             fs::create_dir(places.path(name)).expect("a writable folder");
         }
         places
@@ -40,10 +40,14 @@ impl Places {
     pub(super) fn options(&self, region: &str) -> Options {
         let [south, north] = ["south", "north"].map(|name| self.path(name));
         let bodies = format!("[bodies]\nfolder = {south:?}\nsegment_age_seconds = 1\n");
+        let backup = format!(
+            "[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
+            self.path("backups")
+        );
         Options {
             server: format!("public_names = [\"mx.{region}.test\"]\n"),
             cluster: format!("region = {region:?}\nstandby = true\n"),
-            settings: format!("{bodies}[standby]\nbodies = {{ folder = {north:?} }}\n"),
+            settings: format!("{backup}{bodies}[standby]\nbodies = {{ folder = {north:?} }}\n"),
             ..Options::default()
         }
     }

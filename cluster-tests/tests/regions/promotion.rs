@@ -43,18 +43,17 @@ fn former_primary_merges_and_becomes_standby() {
     // The same state as if the standby had the record of this body, and had not copied its object yet.
     let removed = remove_long_objects(&places.path("north"));
     assert_eq!(removed, 1);
+    south.cli(&["cluster", "key", "rotate"]);
     for subject in ["alone", "long, alone"] {
         send(&south, subject).expect("accepted");
     }
     south.kill();
     north.cli(&["region", "promote", "--accept-loss"]);
     north.run();
+    north.cli(&["cluster", "key", "rotate"]);
     send(&north, "after").expect("accepted");
 
-    let mut rejoin = join_command(&north, 1);
-    rejoin.splice(..2, ["region".to_owned(), "rejoin".to_owned()]);
-    south.cli(&rejoin.iter().map(String::as_str).collect::<Vec<_>>());
-    south.run();
+    rejoin(&mut south, &north);
     await_merge(&south);
     let all = ["long, not copied", "alone", "long, alone", "after"];
     await_subjects(&north, &all);
@@ -63,6 +62,13 @@ fn former_primary_merges_and_becomes_standby() {
     north.kill();
     fs::remove_dir_all(places.path("north")).expect("a folder");
     await_subjects(&south, &all);
+}
+
+fn rejoin(removed: &mut TestServer, promoted: &TestServer) {
+    let mut command = join_command(promoted, 1);
+    command.splice(..2, ["region".to_owned(), "rejoin".to_owned()]);
+    removed.cli(&command.iter().map(String::as_str).collect::<Vec<_>>());
+    removed.run();
 }
 
 pub(super) fn await_merge(node: &TestServer) {
@@ -103,4 +109,25 @@ fn rebuilt_region_creates_no_second_cluster() {
         |line: &str| line.contains("ERROR") && line.contains("standby.bodies belongs to a cluster");
     wait_for("the refusal", || south.log().lines().any(is_refusal).then_some(()));
     assert!(!south.is_ready());
+}
+
+#[test]
+fn standby_that_missed_promotion_gets_its_vote() {
+    let places = Places::new();
+    let mut south = node(&places.options("south"));
+    found(&mut south);
+    let mut north = [(); 3].map(|()| node(&places.options("north")));
+    north.iter_mut().for_each(|standby| join(standby, &south));
+    north.iter().for_each(await_copies);
+    south.kill();
+    north[2].kill();
+    north[0].cli(&["region", "promote", "--accept-loss"]);
+    let [promoted, _, missed] = &mut north;
+    rejoin(missed, promoted);
+    let has_three_voters = || {
+        let status = north[0].cli(&["cluster", "status", "--json"]).stdout;
+        let status: serde_json::Value = serde_json::from_str(&status).expect("JSON");
+        (0..2).all(|group| status["groups"][group]["voters"].as_array().expect("a list").len() == 3)
+    };
+    wait_for("three voters", || has_three_voters().then_some(()));
 }

@@ -26,6 +26,7 @@ fn switch_moves_voters_and_bodies_and_back() {
     let places = Places::new();
     let [mut south, mut north] = start(&places);
     let [uid_validity, ..] = mail::numbers(&south, "ann");
+    south.cli(&["backup", "run"]);
     send(&south, "long, just before").expect("accepted");
     let shown = south.cli(&["region", "switch"]).all();
     assert!(shown.contains("Region north is the primary one now"), "{shown}");
@@ -34,6 +35,7 @@ fn switch_moves_voters_and_bodies_and_back() {
     send(&north, "long in north").expect("accepted");
     await_copies(&south);
     north.cli(&["region", "switch", "north"]);
+    north.cli(&["backup", "run"]);
 
     // The new primary needs neither the old region nor its bucket.
     south.stop();
@@ -54,6 +56,8 @@ fn switch_moves_voters_and_bodies_and_back() {
     south.stop();
     south.run();
     await_subjects(&south, &all);
+    south.cli(&["backup", "run"]);
+    south.cli(&["backup", "verify"]);
     assert_eq!(mail::numbers(&south, "ann")[..2], [uid_validity, 6], "a switch skips no UIDs");
 }
 

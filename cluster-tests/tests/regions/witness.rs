@@ -1,5 +1,6 @@
 //! When a standby with a witness must not take over. `two_regions/takeover.rs` tests the takeover.
 
+use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use sterna_cluster_tests::cluster::node_behind;
@@ -40,6 +41,21 @@ fn lagging_standby_leaves_takeover_to_operator() {
     wait_for("the lease to run out", || (!is_primary(&south)).then_some(()));
     let reply = send(&south, "without a lease").expect_err("it reaches neither witness nor standby");
     assert!(!reply.starts_with('5'), "{reply}");
+    let reason = || south.get(Service::Monitoring, "/health/ready").map(|(_, reason)| reason);
+    wait_for("the reason", || reason().filter(|reason| reason.contains("no lease")));
+
+    // An operator who knows that both are lost goes on without them.
+    let configuration = fs::read_to_string(south.configuration()).expect("its configuration");
+    let failover = configuration.split("\n[").find(|part| part.starts_with("failover]")).expect("a section");
+    south.stop();
+    south.reconfigure(&format!("[{failover}"), "");
+    south.launch();
+    network.set_process(0, south.pid());
+    wait_for("service without a lease", || is_primary(&south).then_some(()));
+    south.stop();
+    fs::write(south.configuration(), configuration).expect("a writable folder");
+    south.launch();
+    network.set_process(0, south.pid());
 
     let _witness = places.start_witness(address, &[]);
     wait_for("the witness's lease", || is_primary(&south).then_some(()));

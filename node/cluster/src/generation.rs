@@ -234,7 +234,7 @@ fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
         tracing::error!(
             folder = %folder.old_copy().display(), ?generation, expected = witnessed,
             "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \
-             If all nodes have old copies, run `sterna cluster recover` on one of them"
+             If all nodes have old copies and no other region was promoted, run `sterna cluster recover` on one of them"
         );
         folder.replace()?;
     }

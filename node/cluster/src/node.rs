@@ -255,6 +255,10 @@ impl ClusterNode {
         saved.and_then(|()| self.folder.mark_removed()).context("saving that this node was removed")?;
         Ok(match reporter {
             Some(_) => Restart("this node was removed from the cluster").into(),
+            None if self.site.region.is_some() => anyhow::anyhow!(
+                "node {} was removed from the cluster: after a promotion, keep its data and run `sterna region rejoin`",
+                self.identity.node
+            ),
             None => anyhow::anyhow!("node {} was removed from the cluster", self.identity.node),
         })
     }
@@ -536,7 +540,7 @@ async fn open_groups(
     let groups =
         Groups::open(config, node, caller, if placement.is_frozen() { &unreachable } else { answers })
             .await?;
-    if config.has_raft_region() {
+    if config.has_raft_region() && placement.witness.is_some() {
         // Another region may have taken over while this node was down.
         let expired = Lease { until: std::time::Instant::now(), covers_reads: false };
         groups.config.set_lease(Some(expired));

@@ -87,6 +87,8 @@ pub struct ClusterHealth {
     pub old_copy: Option<String>,
     /// A Raft group that cannot be read, because it has no quorum.
     pub group_without_quorum: Option<String>,
+    /// Whether the region's lease has run out.
+    pub lacks_lease: bool,
     /// How long the node has been waiting for its disk to confirm new log entries.
     pub disk_silence: Duration,
 }
@@ -203,6 +205,9 @@ impl ClusterHealth {
         if self.disk_silence >= COMMIT_ANSWER_TIMEOUT {
             let seconds = self.disk_silence.as_secs();
             return Some(format!("the disk has confirmed no write for {seconds} seconds").into());
+        }
+        if self.lacks_lease && self.group_without_quorum.is_some() {
+            return Some("this region has no lease: it reaches neither witness nor standby".into());
         }
         let old_copy = self.old_copy.clone().map(Cow::from);
         old_copy.or_else(|| self.group_without_quorum.as_deref().map(|group| no_quorum(group).into()))

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use sterna_node_config::Config;
 use sterna_storage_raft::cluster::NodeAddress;
 
@@ -29,8 +29,7 @@ pub async fn prepare_return(config: &Config, successor: &NodeAddress) -> anyhow:
         return Ok(());
     };
     if !folder.is_removed() {
-        // Fails while the server runs.
-        recovery::recovery_state(config).await?;
+        recovery::recovery_state(config).await.context("the node's server must be stopped")?;
         let node = credentials.facts.identity.node;
         let peers = NodeTable::new(folder.members()?);
         let caller =

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
+use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::Config;
 use sterna_storage_kv::Database;
 use sterna_storage_types::{Error, Timestamp};
@@ -142,14 +143,18 @@ impl ClusterNode {
         }
     }
 
-    /// Waits until the leader may commit. In a region, it needs a lease for that.
+    /// Waits until the leader may commit. With a witness, it needs a lease for that.
     async fn await_lease(&self) {
-        if !self.placement.config.has_raft_region() {
+        if self.placement.witness.is_none() {
             return;
         }
+        let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
         while let Err(error @ (Error::Unavailable(_) | Error::CommitUnknown)) =
             self.config_database().probe_commit().await
         {
+            if said.allow(std::time::Instant::now()).is_some() {
+                tracing::warn!(%error, "cannot commit yet, retrying");
+            }
             self.readiness.set_startup_phase(format!("waiting for the primary region: {error}"));
             sleep(GROUP_RETRY_INTERVAL).await;
         }

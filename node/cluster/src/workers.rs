@@ -159,6 +159,7 @@ impl ClusterNode {
             let mut health = ClusterHealth {
                 is_removed: self.peers.has_left(self.identity.node),
                 old_copy: self.old_copy(),
+                lacks_lease: self.lacks_lease(),
                 ..ClusterHealth::default()
             };
             for group in self.serving_groups() {

@@ -18,7 +18,7 @@ use crate::disk::full::incompressible;
 use crate::support::mail::{self, command};
 
 /// Pause between two writes of a client.
-const PACE: Duration = Duration::from_secs(1);
+const PACE: Duration = Duration::from_millis(1500);
 /// A client gives up a connection that is silent for this long.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// One in this many messages is too long to be stored with the metadata.

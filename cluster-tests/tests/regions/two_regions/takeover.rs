@@ -25,7 +25,7 @@ use crate::support::mail;
 /// IMAP must be back this long after a destruction.
 const RTO: Duration = Duration::from_secs(90);
 /// Pause between two messages to Postfix.
-const PACE: Duration = Duration::from_millis(500);
+const PACE: Duration = Duration::from_secs(1);
 /// Seconds for which a fault lasts. The lease runs out after 15, and a standby may take over after 20.
 const FAULT_SECONDS: Range<u64> = 12..45;
 /// A lag is stated in whole seconds, and is read a moment before the destruction.

@@ -53,6 +53,8 @@ impl Triangle {
             |_, _| true,
             |region, options| {
                 places.add_witness(options, WITNESS, MAX_LAG_SECONDS);
+                // A new standby copies every segment, and an hour has too many of one second.
+                options.settings = options.settings.replace("age_seconds = 1\n", "age_seconds = 20\n");
                 options.log_filter = Some("info".into());
                 if region == "north" {
                     options.environment = on_clock(&clocks[0]);
@@ -143,11 +145,23 @@ impl Triangle {
         (0..3).all(|place| self.region(corner).on(place, is_primary))
     }
 
+    /// Returns whether all nodes of the region have a vote in both groups.
+    fn votes(&self, corner: Corner) -> bool {
+        let status =
+            self.region(corner).on(0, |node| run(&mut node.command(&["cluster", "status", "--json"])));
+        let status: serde_json::Value = serde_json::from_str(&status.stdout).unwrap_or_default();
+        let has_three =
+            |group: &serde_json::Value| group["voters"].as_array().is_some_and(|it| it.len() == 3);
+        status["groups"].as_array().is_some_and(|groups| groups.iter().all(has_three))
+    }
+
     /// Waits until one region is the primary one, and the other its standby with all mail, ready to take over.
     /// Returns whether the regions have changed their roles.
     pub(super) fn settle(&mut self) -> bool {
         let mut since = None;
-        let has_changed = wait_within(4 * TIMEOUT, "a primary region and its standby", || {
+        let has_changed = wait_within(8 * TIMEOUT, "a primary region and its standby", || {
+            // Each look starts three processes, which would take CPU time from the servers.
+            std::thread::park_timeout(Duration::from_secs(1));
             let is_swapped = [false, true].into_iter().find(|is_swapped| {
                 self.serves(if *is_swapped { Corner::Standby } else { Corner::Primary })
             })?;
@@ -161,6 +175,7 @@ impl Triangle {
                 .then_some(is_swapped)
         });
         self.is_south ^= has_changed;
+        wait_within(2 * TIMEOUT, "three voters", || self.votes(Corner::Primary).then_some(()));
         has_changed
     }
 }

@@ -22,8 +22,13 @@ pub(crate) fn has_left(folder: &ClusterFolder) -> anyhow::Result<bool> {
 
 /// Moves the old node's state out of the way, so that the machine can join as a new node.
 pub(crate) fn leave_behind(data: &Path) -> anyhow::Result<()> {
+    leave_behind_with(data, &[])
+}
+
+/// Like [`leave_behind`], and also moves these files of the data folder.
+pub(super) fn leave_behind_with(data: &Path, files: &[&str]) -> anyhow::Result<()> {
     let own = ClusterFolder::below(data).credentials()?.context("the data folder belongs to no node")?;
-    let aside = set_aside(data, own.facts.identity)?;
+    let aside = set_aside(data, own.facts.identity, files)?;
     if own.facts.is_frontend() {
         fs::remove_dir_all(&aside).with_context(|| format!("deleting {}", aside.display()))?;
         tracing::info!("this frontend had left the cluster, joining anew");
@@ -35,13 +40,13 @@ pub(crate) fn leave_behind(data: &Path) -> anyhow::Result<()> {
 
 /// Moves the node's files and its Raft groups to a folder of their own, and returns the path of that folder.
 /// If this is interrupted, the next run continues it.
-fn set_aside(data: &Path, identity: Identity) -> anyhow::Result<PathBuf> {
+fn set_aside(data: &Path, identity: Identity, files: &[&str]) -> anyhow::Result<PathBuf> {
     let aside = data.join(format!("removed-{}-{}", identity.cluster, identity.node));
     let moved = || {
         durable_fs::create_folder(&aside)?;
         // The folder `cluster` is moved last, because it records that the node was removed. After an
         // interruption, the next run needs that record in order to finish the move.
-        for name in [GROUPS, "cluster"] {
+        for name in files.iter().chain(&[GROUPS, "cluster"]) {
             match fs::rename(data.join(name), aside.join(name)) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => durable_fs::sync_folder(&aside)?,

@@ -8,7 +8,7 @@ use sterna_node_config::Config;
 use sterna_storage_raft::cluster::NodeAddress;
 
 use super::client;
-use super::removed_state::leave_behind;
+use super::removed_state::leave_behind_with;
 use super::secret::ClusterSecret;
 use crate::files::ClusterFolder;
 use crate::standby;
@@ -72,5 +72,6 @@ pub(crate) fn unmerged(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
 pub(crate) fn set_aside(data: &Path) -> anyhow::Result<()> {
     // The region's bucket may have been lost or replaced meanwhile.
     standby::delete_records(data);
-    leave_behind(data)
+    // The two regions may have rotated the key in different ways. The merge needs this one.
+    leave_behind_with(data, &["cluster.key"])
 }

@@ -91,11 +91,22 @@ impl ClusterNode {
         // No node can take over within a lease of the moment at which there was no standby.
         let unrivalled = observation.filter(|it| self.successors(it).is_empty()).map(|it| it.at + LEASE);
         *until = unrivalled.map_or(*until, |end| end.max(*until));
-        let is_needed = placement.witness.is_some() || unrivalled.is_none();
+        // Without the setting there is no takeover, or an operator has decided to go on without a lease.
+        let is_needed = placement.witness.is_some();
         for group in self.groups() {
             let covers_reads = group.name() == MAIL_GROUP;
             group.set_lease(is_needed.then_some(Lease { until: *until, covers_reads }));
         }
+    }
+
+    /// Returns whether this node is a voter that needs a lease, and has none.
+    pub(crate) fn lacks_lease(&self) -> bool {
+        let placement = &self.placement;
+        let has_quorum = placement.observed.borrow().as_ref().is_some_and(|it| it.at.elapsed() < QUORUM_AGE);
+        placement.witness.is_some()
+            && has_quorum
+            && self.votes_anywhere()
+            && *placement.leased_until.lock() < Instant::now()
     }
 
     /// Records and logs why failover does not work.

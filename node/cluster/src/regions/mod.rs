@@ -3,7 +3,7 @@
 //!
 //! Reading order: `calls` (between nodes), `bodies_home` (which bucket is in use), `observe` (follows the
 //! topology), `switch`, `promotion` and `offline_steps`, `lease`, `takeover` (promotion without an operator),
-//! `tasks`, `status`.
+//! `votes` (for standbys that have missed it), `tasks`, `status`.
 
 mod bodies_home;
 mod calls;
@@ -15,6 +15,7 @@ mod status;
 mod switch;
 mod takeover;
 mod tasks;
+mod votes;
 
 pub use offline_steps::{continue_promotion, record_promotion};
 pub use status::{FailoverStatus, RegionStatus};

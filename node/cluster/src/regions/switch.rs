@@ -22,6 +22,10 @@ const PAUSE_TIMEOUT: Duration = Duration::from_secs(90);
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// A switch begins only if the standby's copies are younger. Users wait while it catches up.
 const SWITCH_COPY_AGE: Duration = Duration::from_secs(30);
+/// How often a node is asked before a switch, and the pause between two attempts. The connection to a node that
+/// has just restarted may fail once.
+const SURVEY_ATTEMPTS: usize = 3;
+const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum voters that a region gets.
 const REGION_VOTERS: usize = 5;
 
@@ -60,7 +64,7 @@ fn check_nodes(
         let name = format!("node {} ({})", node.id, node.address);
         let report = reports.get(&node.id.0).ok_or_else(|| {
             let remedy =
-                "each node must run this release, with cluster.region. Remove nodes that will not return";
+                "start it and repeat. It needs this release and cluster.region. Remove it only if it will not return";
             Error::Unavailable(format!("{name} does not answer: {remedy}").into())
         })?;
         let is_future = place < future.len();
@@ -104,7 +108,15 @@ impl ClusterNode {
                 "the region {region} has no standby: set cluster.standby on its nodes"
             )));
         }
-        let reports = self.ask_nodes(topology.current().map(|node| node.id.0), Call::Survey).await;
+        let mut reports = BTreeMap::new();
+        for _ in 0..SURVEY_ATTEMPTS {
+            let silent = topology.current().map(|node| node.id.0).filter(|node| !reports.contains_key(node));
+            let silent: Vec<_> = silent.collect();
+            if !silent.is_empty() && !reports.is_empty() {
+                tokio::time::sleep(SURVEY_INTERVAL).await;
+            }
+            reports.extend(self.ask_nodes(silent, Call::Survey).await);
+        }
         let bucket = check_nodes(&topology, &voters, &reports)?;
         let to = Succession { region, voters, former_voters: self.voter_addresses(&topology), bucket };
         let old_bucket = self.expected_owner().await?;

@@ -25,6 +25,7 @@ impl ClusterNode {
                     Box::pin(node.renew_at_witness()),
                     Box::pin(node.renew_at_standbys()),
                     Box::pin(node.watch_primary()),
+                    Box::pin(node.grant_missing_votes()),
                 )
             });
             tokio::select! {

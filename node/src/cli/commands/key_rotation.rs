@@ -1,6 +1,6 @@
 //! `sterna cluster key rotate`
 
-use sterna_node_api::client::requests;
+use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::field;
 
 use crate::cli::api_commands::ApiCommands;
@@ -8,7 +8,7 @@ use crate::cli::output::shown;
 
 const COPIES: &str = "\
 Store a new copy of the key now: `sterna cluster key` prints it. Your old copy opens neither new mail nor new \
-backups.
+backups. \
 Backups from before the rotation stay readable with the old key, and with the new one. Whoever has the old key \
 can still read those backups, and the mail that was stored before the rotation.";
 
@@ -19,7 +19,7 @@ compare `sterna cluster key` with your copy.";
 impl ApiCommands {
     pub(super) async fn rotate_key(&self) -> anyhow::Result<()> {
         let rotated = self.follow(&requests::rotate_cluster_key(), "keys").await;
-        if rotated.is_err() {
+        if rotated.as_ref().is_err_and(|error| !Refusal::is(error, "invalid")) {
             self.output.warn(INTERRUPTED)?;
         }
         let rotated = rotated?;
