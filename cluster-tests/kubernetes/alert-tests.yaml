@@ -92,6 +92,18 @@ tests:
           - exp_labels: {job: north, instance: a, severity: warning}
             exp_annotations: {summary: The primary region has not reached a for 2m 0s}
 
+  - name: the witness restarts, and later stays away
+    interval: 1m
+    input_series:
+      - {series: 'sterna_failover_blocked{job="north", instance="a"}', values: 0x5 1x2 0x10 1x20}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: SternaFailoverBlocked}
+      - eval_time: 26m
+        alertname: SternaFailoverBlocked
+        exp_alerts:
+          - exp_labels: {job: north, instance: a, severity: warning}
+            exp_annotations: {summary: "The standby a would not take over by itself: see `sterna region status` there"}
+
   - name: a node is healthy for five minutes, and then has every other fault
     interval: 1m
     input_series:
@@ -118,6 +130,7 @@ tests:
       - {series: 'sterna_held_refused_messages{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_standby_copy_age_seconds{job="mail"}', values: 2x5 400x200}
       - {series: 'sterna_standby_bodies_age_seconds{job="mail"}', values: 2x5 400x200}
+      - {series: 'sterna_failover_blocked{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_backup_last_success_timestamp_seconds{job="mail"}', values: -85000x205}
       - {series: 'sterna_backup_enabled{job="mail"}', values: 1x205}
       - {series: 'sterna_doctor_alerts{job="mail"}', values: 0x5 1x200}
@@ -154,6 +167,7 @@ tests:
           - {labels: '{alertname="SternaHeldMailRefused"}', value: 1}
           - {labels: '{alertname="SternaStandbyBehind"}', value: 1}
           - {labels: '{alertname="SternaStandbyBodiesBehind"}', value: 1}
+          - {labels: '{alertname="SternaFailoverBlocked"}', value: 1}
           - {labels: '{alertname="SternaBackupOld"}', value: 1}
           - {labels: '{alertname="SternaDoctorFindings"}', value: 1}
           - {labels: '{alertname="SternaAccountSendsSpam"}', value: 1}

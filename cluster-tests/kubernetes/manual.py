@@ -20,6 +20,7 @@ from typing import Any
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 START, OPERATE, RECOVER = "start/kubernetes.md", "operate/kubernetes.md", "operate/kubernetes-recovery.md"
+REGIONS = "operate/kubernetes-regions.md"
 TUTORIAL = "From nothing to a message"
 USER = "ann@example.org"
 UPGRADE = "helm upgrade sterna helm/sterna --reset-then-reuse-values --wait"
@@ -63,7 +64,7 @@ class Site:
         done = subprocess.run(["timeout", "330", "bash", "-euo", "pipefail", "-c", PRELUDE + script], cwd=self.folder,
                               env=os.environ | own, capture_output=True, text=True, start_new_session=True, check=False)
         if done.returncode:
-            raise RuntimeError(f"{script} failed:\n{done.stdout}{done.stderr}")
+            raise RuntimeError(f"{script} failed:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
         return done.stdout
 
     def refuses(self, script: str, reason: str) -> None:
@@ -74,8 +75,8 @@ class Site:
     def until(self, condition: str) -> None:
         self.run(f"until {condition}; do ((SECONDS < 150)); sleep 1; done")
 
-    def add_context(self, name: str) -> None:
-        self.run(f"kubectl config set-context {name} --cluster sterna --user administrator --namespace {name}")
+    def add_context(self, name: str, namespace: str) -> None:
+        self.run(f"kubectl config set-context {name} --cluster sterna --user administrator --namespace {namespace}")
 
     def add_account(self) -> None:
         answer = self.run(printed(START, TUTORIAL)[3])
@@ -110,6 +111,38 @@ class Site:
             text = "".join(part[1].decode() for part in client.fetch("1:*", "(BODY.PEEK[])")[1] if isinstance(part, tuple))
         expect(sorted(re.findall(r"(?m)^Subject: (\w+)", text)), sorted(subjects))
 
+    def stop(self) -> None:
+        self.run("kubectl scale statefulset sterna --replicas=0",
+                 "kubectl wait pod --selector app.kubernetes.io/name=sterna --for delete --timeout 2m")
+
+    def start(self, count: int = 3) -> None:
+        self.run(f"kubectl scale statefulset sterna --replicas={count}", "kubectl rollout status statefulset/sterna --timeout 3m")
+
+    def await_status(self, *patterns: str, count: int = 3) -> None:
+        """Waits until `sterna region status` matches all patterns in each pod."""
+        for number in range(count):
+            matches = " && ".join(f"grep -E '{pattern}' <<<$status" for pattern in patterns)
+            self.until(f"status=$(kubectl exec sterna-{number} -- sterna region status | tee /dev/stderr) && {matches}")
+
+    def await_standbys(self, *patterns: str, count: int = 3) -> None:
+        current = [f"Copy of {copy}: +complete [0-9] seconds? ago" for copy in ("metadata", "bodies")]
+        self.await_status(*current, "Held messages: +0", *patterns, count=count)
+
+    def is_primary(self) -> bool:
+        """Asks as a global balancer does."""
+        address = self.field("service/sterna-health", ".spec.clusterIP")
+        status = self.run(f"nsenter --net=/run/netns/sterna-node-1 curl --noproxy '*' --silent --max-time 10 --output /dev/null "
+                          f"--write-out '%{{http_code}}' http://{address}:8427/health/primary")
+        return {"200": True, "503": False}[status]
+
+    def install_region(self, command: str, *primary: "Site") -> None:
+        """Installs with the names that pods have in the test cluster. Later upgrades reuse them."""
+        voters = [f"sterna-{number}.sterna-nodes.{site.name}.svc:8426" for site in primary for number in range(3)]
+        self.values |= {"image": {"registry": "registry.example.org"}, "tls": {"certManager": {"issuer": ""}}, "region": {
+            "domain": f"sterna-nodes.{self.name}.svc", "primary": voters, "service": {"type": ""}, "healthCheckers": ["0.0.0.0/0"]}}
+        self.run(command)
+        del self.values["region"]
+
     def restart(self) -> None:
         self.run("kubectl delete pod sterna-0")
         self.until("kubectl wait pod/sterna-0 --for condition=Ready")
@@ -127,7 +160,7 @@ def new_site(name: str) -> Iterator[Site]:
         except (RuntimeError, OSError, imaplib.IMAP4.error) as error:
             logs = site.run("kubectl get pods --output wide",
                             "for pod in $(kubectl get pods --output name); do",
-                            "kubectl logs $pod --all-containers --prefix --ignore-errors --tail 8 || true; done")
+                            "kubectl logs $pod --all-containers --prefix --ignore-errors --tail 25 || true; done")
             raise RuntimeError(f"{error}\n{logs}") from error
         finally:
             site.run("kubectl delete service --all", f"kubectl delete namespace {name} --wait=false")
@@ -191,10 +224,16 @@ def lost_machine() -> None:
 
 
 def restore_to_time() -> None:
+    """Restores a backup that was made after a rotation of the key."""
     with new_site("restore") as site:
+        site.values["adminApi"] = {"existingSecret": "admin"}
+        site.run(printed(OPERATE, "GitOps")[0])
         site.install()
+        old_key = site.run(printed(START, TUTORIAL)[6], "cat ~/cluster.key")
+        expect("The cluster key is rotated." in site.run(*printed(OPERATE, "Rotate the cluster key")), True)
+        expect(site.run("cat ~/cluster.key") == old_key, False)
         site.values["backup"] = site.bucket | {"intervalSeconds": 0}
-        site.run(printed(START, TUTORIAL)[6], *printed(RECOVER, "Backups"), "kubectl exec sterna-0 -- sterna backup run")
+        site.run(*printed(RECOVER, "Backups"), "kubectl exec sterna-0 -- sterna backup run")
         moment = int(time.time()) + 1
         site.until(f"(($(date +%s) > {moment}))")
         site.send("later")
@@ -241,43 +280,120 @@ def gitops() -> None:
 
 
 def two_regions() -> None:
-    """Promotes a standby that lacks one message, merges that message, and grows the new primary region."""
+    """Three pods in each region: a switch and back, a promotion, the return of the old region, and a failover."""
     with new_site("south") as south, new_site("north") as north:
-        secret, *installs = printed(START, "Two regions")[0].splitlines()
-        north.values["bodies"] = south.bucket
-        north.values["config"]["standby"] = {"bodies": {"endpoint": north.s3["endpoint"], "plain_http": True}}
-        north.run("kubectl create secret generic own-bucket --from-literal=keys='aws_access_key_id={access_key_id}\n"
-                  "aws_secret_access_key={secret_access_key}'".format(**north.s3))
-        voters = [f"sterna-{number}.sterna-nodes.south.svc:8426" for number in range(3)]
-        for site, install, primary in zip((south, north), installs, ([], voters)):
-            site.values |= {"image": {"registry": "registry.example.org"}, "tls": {"certManager": {"issuer": ""}},
-                            "region": {"domain": f"sterna-nodes.{site.name}.svc", "primary": primary, "service": {"type": ""}}}
-            site.run(secret.replace("…", "the-same-secret-in-both-regions"), install)
-            del site.values["region"]
-            north.add_context(site.name)
+        secrets, installs = printed(REGIONS, "Install")
+        for site in (south, north):
+            site.values |= {"bodies": south.bucket, "standbyBodies": north.bucket}
+            site.run("secret=the-same-secret-in-both-regions", secrets)
+        south.install_region(installs.splitlines()[0])
+        north.install_region(installs.splitlines()[1], south)
         south.add_account()
         north.password = south.password
-        north.until("kubectl exec sterna-0 -- sterna region status | grep 'Copy of metadata: *complete'")
         north.send("first")
-        north.until("kubectl exec sterna-0 -- sterna region status | grep 'Held messages: *0'")
-        stop = "kubectl scale statefulset sterna --replicas=0 && kubectl wait pod --all --for delete --timeout 2m"
-        north.run(stop)
+        switch_and_back(south, north)
+        promote_and_return(south, north)
+        fail_over(north, south)
+
+
+def switch_and_back(south: Site, north: Site) -> None:
+    (switch,) = printed(REGIONS, "Switch")
+    north.await_standbys()
+    expect((south.is_primary(), north.is_primary()), (True, False))
+    expect("Region north is the primary one now." in south.run(switch), True)
+    north.await_voters()
+    south.await_standbys()
+    expect((south.is_primary(), north.is_primary()), (False, True))
+    for site in (south, north):
+        expect(site.field("pod --selector app.kubernetes.io/name=sterna", "..restartCount"), "0 0 0")
+        site.run("helm test sterna --logs")
+    north.refuses(f"{UPGRADE} --set nodes.count=1", "3 pods of this region vote")
+    south.send("switched")
+    north.expect_mail("sterna-2", "first", "switched")
+    south.await_standbys()
+    expect("Region south is the primary one now." in north.run(switch.replace("north", "south")), True)
+    south.await_voters()
+    north.await_standbys()
+
+
+def promote_and_return(south: Site, north: Site) -> None:
+    """North lacks one message when it is promoted. South returns with it, and is then installed on empty volumes."""
+    north.stop()
+    south.send("unseen")
+    south.expect_mail("sterna-0", "first", "switched", "unseen")
+    south.stop()
+    north.start()
+    north.send("held")
+    expect("Region north is the primary one now." in north.run(*printed(REGIONS, "Promote")), True)
+    north.await_voters()
+    north.expect_mail("sterna-2", "first", "switched", "held")
+    south.start()
+    north.expect_mail("sterna-1", "first", "switched", "held", "unseen")
+    south.await_standbys()
+    forget, install = printed(REGIONS, "After a promotion")
+    south.run(*printed(OPERATE, "Uninstall"))
+    north.run(forget)
+    south.install_region(install.replace("north.example.org", f"sterna-nodes.{north.name}.svc"))
+    south.await_standbys()
+
+
+def fail_over(primary: Site, standby: Site) -> None:
+    """The standby takes over without a command. The lost region's values, which name old Jobs, do not undo that."""
+    with new_site("witness") as third:
+        secret, install, enable = printed(REGIONS, "Automatic failover")
+        third.values = {"image": {"registry": "registry.example.org"}}
+        for site in (third, primary, standby):
+            site.run("secret=the-secret-of-the-witness", secret)
+        third.run(install)
+        for site in (primary, standby):
+            site.run(enable.replace("witness.example.net", f"sterna-witness.{third.name}.svc"))
+        standby.await_standbys("Failover: +automatic")
+        primary.stop()
+        standby.await_status("the primary one")
+        standby.send("failover")
+        standby.expect_mail("sterna-2", "first", "switched", "held", "unseen", "failover")
+        primary.start()
+        primary.await_standbys("Failover: +automatic")
+        stale = "jobs.switch.args={region,switch,north},jobs.switch.notAfter=2020-01-01T00:00"
+        expect("jobs.switch does not run" in primary.run(f"{UPGRADE} --wait-for-jobs --set '{stale}'"), True)
+        expect((primary.is_primary(), standby.is_primary()), (False, True))
+
+
+def stopped_standby() -> None:
+    """With the values of the first chart: promotes one pod that lacks a message, merges that message, and adds pods."""
+    with new_site("old-south") as south, new_site("old-north") as north:
+        secrets, installs = printed(REGIONS, "Install")
+        south.values["standbyBodies"] = {"bucket": ""}
+        north.values["bodies"] = south.bucket
+        north.values["config"]["standby"] = {"bodies": {"endpoint": north.s3["endpoint"], "plain_http": True, "prefix": north.name}}
+        north.run("kubectl create secret generic own-bucket --from-literal=keys='aws_access_key_id={access_key_id}\n"
+                  "aws_secret_access_key={secret_access_key}'".format(**north.s3))
+        for site in (south, north):
+            site.run("secret=the-same-secret-in-both-regions", secrets)
+            north.add_context(site.name.removeprefix("old-"), site.name)
+        south.install_region(installs.split("#")[0] + "--set region.standby=false")
+        north.install_region(f"helm install sterna helm/sterna --wait --values {HERE}/first-standby.yaml", south)
+        south.add_account()
+        north.password = south.password
+        north.await_standbys(count=1)
+        north.send("first")
+        north.await_standbys(count=1)
+        north.stop()
         south.send("unseen")
         south.expect_mail("sterna-0", "first", "unseen")
-        south.run(stop)
-        north.run("kubectl scale statefulset sterna --replicas=1")
+        south.stop()
+        north.start(1)
         promote, finish = printed(RECOVER, "Promote the standby")
         log = north.run(promote)
         expect(("is the primary one now" in log, "cannot be changed" in log), (True, False))
         north.restart()
         north.expect_mail("sterna-0", "first")
-        north.refuses(f"{UPGRADE} --set recovery.promote=false", "This region was promoted")
         north.run(finish, *printed(RECOVER, "Merge the old region"))
-        north.run(f"{UPGRADE} --set nodes.count=3,config.standby=null,bodies.bucket=example-mail-north,bodies.prefix=")
+        north.run(f"{UPGRADE} --set nodes.count=3,config.standby=null,bodies.bucket=example-mail-north,bodies.prefix={north.name}")
         north.await_voters()
         north.expect_mail("sterna-2", "first", "unseen")
 
 
 CASES: dict[str, Callable[[], None]] = {
     "tutorial": tutorial, "restore to a time": restore_to_time, "one pod to three": one_pod_to_three, "gitops": gitops,
-    "two regions": two_regions, "lost machine": lost_machine}
+    "two regions": two_regions, "stopped standby": stopped_standby, "lost machine": lost_machine}

@@ -96,6 +96,20 @@ bodies:
     # the JSON of a service account. It is reread every minute, so new credentials need no restart.
     file: ""
 
+# With two regions: an empty bucket in the backup region, into which the standbys copy all message bodies. Give both
+# regions the same `bodies` and the same `standbyBodies`. The two buckets change their roles with the regions.
+standbyBodies:
+  store: s3
+  bucket: ""
+  prefix: ""
+  region: ""
+  endpoint: ""
+  plainHttp: false
+  account: ""
+  caSecret: ""
+  # A Secret, and its key with a credentials file. Default: the credentials of `bodies`.
+  credentials: {existingSecret: "", file: ""}
+
 # A bucket for backups (docs/operate/backup.md), with the same values as `bodies`. `config.backup` says how many are kept.
 backup:
   store: s3
@@ -126,6 +140,7 @@ directory:
 
 # Commands of `sterna` to run as Jobs, such as {backup: {args: [backup, run]}}. Each may have `volumes` and `volumeMounts`.
 # Remove an entry when it is done, because it runs again when the image or another setting of its pod changes.
+# An entry with `notAfter`, a time within the next day such as "2027-01-31T14:00" (UTC), runs once and never after that time.
 jobs: {}
 
 # An Ingress for the console and JMAP. It switches `public.console` on, which also serves them on mail.ports.https.
@@ -211,7 +226,8 @@ outbound:
 join:
   existingSecret: ""
 
-# Two regions, each with an installation of this chart in a Kubernetes cluster of its own (docs/start/kubernetes.md).
+# Two regions, each with an installation of this chart in a Kubernetes cluster of its own
+# (docs/operate/kubernetes-regions.md).
 region:
   # Name of this region, such as south. Leave it empty if there is only one region.
   name: ""
@@ -219,19 +235,45 @@ region:
   # installation called sterna, the names are sterna-0.DOMAIN, sterna-1.DOMAIN and so on.
   domain: ""
   # In a backup region: the DNS names and ports of the voters in the primary region, such as
-  # [sterna-0.south.example.org:8426].
+  # [sterna-0.south.example.org:8426]. A pod with an empty volume joins there.
   primary: []
   # In a backup region on FoundationDB, which has no voters: the name of the primary region.
   primaryName: ""
-  # In a backup region with one node: whether that node keeps a copy of all metadata, so that the region can take over
-  # permanently. The node's own bucket is set in `config.standby.bodies`.
+  # Whether each pod keeps a copy of all metadata while this region is not the primary one, so that the region can take
+  # over. Set it in both regions. With FoundationDB: only in a backup region with one pod.
   standby: false
-  # Networks from which the nodes of the other region connect. Default: all. The nodes authenticate with certificates.
+  # Networks from which the nodes of both regions connect. Default: all. The nodes authenticate with certificates.
   networks: []
+  # Networks of a DNS service or global balancer that checks /health/primary. A Service of type LoadBalancer opens port
+  # 8427 to them, which has the metrics too.
+  healthCheckers: []
   service:
     # LoadBalancer: creates a Service for each pod, for which external-dns publishes the DNS name. Empty: you make the
     # names resolve to the pods by other means, such as a network that joins both Kubernetes clusters.
     type: ""
+    annotations: {}
+
+# Lets the standby region take over by itself (docs/operate/failover.md). Set the same values in both regions. Needs Raft.
+failover:
+  # Host and port of the witness, such as witness.example.net:8427.
+  witness: ""
+  # Secret with the key `secret`, the same in both regions and at the witness. Not the join secret.
+  existingSecret: ""
+  # The standby does not take over if it may lack the mail of more than this time. Default: 60.
+  maxLagSeconds: null
+
+# A release that runs only the witness, at a third place, with the secret of failover.existingSecret. It stores no mail.
+witness:
+  enabled: false
+  volume: {size: 1Gi, className: null}
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 256Mi}
+  # Networks from which the nodes of both regions connect. Default: all.
+  networks: []
+  service:
+    # LoadBalancer, NodePort or ClusterIP.
+    type: LoadBalancer
     annotations: {}
 
 # Any setting of sterna.toml, such as {imap: {connections: 100000}}. node/sterna.example.toml documents them.
@@ -269,7 +311,7 @@ recovery:
   restoreBackup: ""
   # Restores the last backup made at or before this time, such as 2027-01-31T14:00 (UTC). Default: the latest.
   restoreAt: ""
-  # Makes this standby the primary region. Data that it has not copied is lost.
+  # Makes the first pod of this standby the primary region, without the admin API. Data that it has not copied is lost.
   promote: false
   # Migrates a single pod without a bucket to `bodies` and Raft, so that pods can be added.
   migrateToBucket: false

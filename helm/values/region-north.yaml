@@ -1,12 +1,13 @@
-# The backup region of a two-region setup. It holds mail while the primary region (region-south.yaml) is
-# unavailable, and can take over permanently.
+# The backup region of two. It holds mail while the primary region (region-south.yaml) is unavailable, and can take over.
 hostName: mail.north.example.org
-nodes: {count: 1}
-# The same bucket as in the primary region.
+# Both buckets are the same in both regions.
 bodies:
   bucket: example-mail-south
   region: eu-central-1
   credentials: {existingSecret: bucket}
+standbyBodies:
+  bucket: example-mail-north
+  region: eu-north-1
 region:
   name: north
   domain: north.example.org
@@ -14,11 +15,6 @@ region:
   standby: true
   service: {type: LoadBalancer}
 join: {existingSecret: join}
+adminApi: {existingSecret: admin}
 tls:
   certManager: {issuer: letsencrypt}
-# A bucket of this region, for the copy of all message bodies.
-config:
-  standby:
-    bodies: {store: s3, bucket: example-mail-north, region: eu-north-1, credentials: file, credentials_file: /run/sterna/own-bucket/keys}
-extraVolumes: [{name: own-bucket, secret: {secretName: own-bucket, defaultMode: 0440}}]
-extraVolumeMounts: [{name: own-bucket, mountPath: /run/sterna/own-bucket, readOnly: true}]

@@ -1,14 +1,19 @@
-# The primary region of a two-region setup; region-north.yaml is the backup region. external-dns publishes the
-# DNS names of the pods.
+# The first primary region of two; region-north.yaml is the other one. docs/operate/kubernetes-regions.md creates the Secrets.
 hostName: mail.south.example.org
+# Both buckets are the same in both regions.
 bodies:
   bucket: example-mail-south
   region: eu-central-1
   credentials: {existingSecret: bucket}
+standbyBodies:
+  bucket: example-mail-north
+  region: eu-north-1
 region:
   name: south
-  domain: south.example.org       # sterna-0.south.example.org, …
+  domain: south.example.org       # external-dns publishes sterna-0.south.example.org, …
+  standby: true                   # while north is the primary region
   service: {type: LoadBalancer}
 join: {existingSecret: join}      # the same Secret in both regions
+adminApi: {existingSecret: admin} # for the Jobs that switch and promote
 tls:
   certManager: {issuer: letsencrypt}

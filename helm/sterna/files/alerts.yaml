@@ -152,6 +152,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The copy of all message bodies on the standby {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
+      - alert: SternaFailoverBlocked
+        expr: sterna_failover_blocked == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} would not take over by itself: see `sterna region status` there"
       - alert: SternaBackupOld
         expr: |
           time() - max by (job) (sterna_backup_last_success_timestamp_seconds) > 24 * 3600

@@ -1,7 +1,9 @@
 {{/* Finds conflicting values, which the schema cannot detect. Fails with one message for each conflict. */}}
 {{- define "sterna.checks" -}}
 {{- $wrong := list -}}
-{{- range list "node" "metadata" "bucket" "mail" "region" "recovery" "config" "upgrade" -}}
+{{- $subjects := list "node" "image" "job" "metadata" "bucket" "mail" "region" "failover" "recovery" "config" "upgrade" -}}
+{{- if (.Values.witness).enabled }}{{ $subjects = list "image" "witness" }}{{ end -}}
+{{- range $subjects -}}
 {{- $wrong = concat $wrong (include (printf "sterna.%sChecks" .) $ | fromJsonArray) -}}
 {{- end -}}
 {{- if $wrong -}}
@@ -26,9 +28,6 @@
 {{- if not (regexMatch "^[0-9]+(\\.[0-9]+)?([kMGTP]|[KMGTP]i)?$" .Values.nodes.volume.size) -}}
 {{- $wrong = append $wrong (printf "nodes.volume.size is %q: write a number and a unit, such as 20Gi." .Values.nodes.volume.size) -}}
 {{- end -}}
-{{- if not (regexMatch "^(sha256:[0-9a-f]{64})?$" .Values.image.digest) -}}
-{{- $wrong = append $wrong (printf "image.digest is %q: write sha256: and 64 hexadecimal digits." .Values.image.digest) -}}
-{{- end -}}
 {{- if and .Values.tls.existingSecret .Values.tls.certManager.issuer -}}
 {{- $wrong = append $wrong "tls.existingSecret and tls.certManager.issuer are both set: remove one of them." -}}
 {{- end -}}
@@ -50,14 +49,39 @@
 {{- if gt (int $frontends.autoscaling.min) (int $frontends.autoscaling.max) -}}
 {{- $wrong = append $wrong (printf "frontends.autoscaling.min is %v, which is more than max, %v." $frontends.autoscaling.min $frontends.autoscaling.max) -}}
 {{- end -}}
+{{- if and (.Values.ingress).host (not .Values.mail.ports.https) -}}
+{{- $wrong = append $wrong "ingress.host needs mail.ports.https, to which the Ingress forwards." -}}
+{{- end -}}
+{{- $wrong | toJson -}}
+{{- end -}}
+
+{{- define "sterna.imageChecks" -}}
+{{- $wrong := list -}}
+{{- if not (regexMatch "^(sha256:[0-9a-f]{64})?$" .Values.image.digest) -}}
+{{- $wrong = append $wrong (printf "image.digest is %q: write sha256: and 64 hexadecimal digits." .Values.image.digest) -}}
+{{- end -}}
 {{- if and .Release.IsInstall (hasPrefix "sterna:" (include "sterna.image" .)) (not .Values.image.tag) (ne .Values.image.pullPolicy "Never") -}}
 {{- $wrong = append $wrong "image.registry is required, since no image is published: build one and push it there (docs/start/kubernetes.md). If the machines have the image already, set image.pullPolicy to Never." -}}
 {{- end -}}
+{{- $wrong | toJson -}}
+{{- end -}}
+
+{{- define "sterna.jobChecks" -}}
+{{- $wrong := list -}}
 {{- if and (include "sterna.jobs" . | fromYaml) (not (.Values.adminApi).existingSecret) -}}
 {{- $wrong = append $wrong "directory and jobs need adminApi.existingSecret: a Secret with a random admin token under the key `token`." -}}
 {{- end -}}
-{{- if and (.Values.ingress).host (not .Values.mail.ports.https) -}}
-{{- $wrong = append $wrong "ingress.host needs mail.ports.https, to which the Ingress forwards." -}}
+{{- range $name, $job := .Values.jobs -}}
+{{- if ($job).notAfter -}}
+{{- $left := include "sterna.secondsLeft" $job -}}
+{{- if not $left -}}
+{{- $wrong = append $wrong (printf "jobs.%s.notAfter is %q: write a time in UTC, such as 2027-01-31T14:00." $name $job.notAfter) -}}
+{{- else if gt (int64 $left) 86400 -}}
+{{- $wrong = append $wrong (printf "jobs.%s.notAfter is more than a day ahead: the Job could run again until then. Choose an earlier time." $name) -}}
+{{- end -}}
+{{- else if regexMatch "(^| )(region switch|region promote .*--accept-loss|key rotate)( |$)" (join " " ($job).args) -}}
+{{- $wrong = append $wrong (printf "jobs.%s needs notAfter, a time within the next day, because its command must not run again later." $name) -}}
+{{- end -}}
 {{- end -}}
 {{- $wrong | toJson -}}
 {{- end -}}
@@ -105,7 +129,7 @@
 
 {{- define "sterna.bucketChecks" -}}
 {{- $wrong := list -}}
-{{- range $name := list "bodies" "backup" -}}
+{{- range $name := list "bodies" "standbyBodies" "backup" -}}
 {{- $bucket := merge (deepCopy (get $.Values $name | default dict)) (dict "store" "s3" "endpoint" "" "credentials" dict) -}}
 {{- if and $bucket.endpoint (not (regexMatch "^https?://." $bucket.endpoint)) -}}
 {{- $wrong = append $wrong (printf "%s.endpoint is %q: write a URL, such as https://s3.example.org." $name $bucket.endpoint) -}}
@@ -119,7 +143,7 @@
 {{- if and $bucket.bucket (eq $bucket.store "azure") (not $bucket.account) -}}
 {{- $wrong = append $wrong (printf "%[1]s.account is missing: Azure needs the name of the storage account." $name) -}}
 {{- end -}}
-{{- if and (or (eq $name "backup") (eq $bucket.store "gcs")) $bucket.credentials.existingSecret (not $bucket.credentials.file) -}}
+{{- if and (or (ne $name "bodies") (eq $bucket.store "gcs")) $bucket.credentials.existingSecret (not $bucket.credentials.file) -}}
 {{- $wrong = append $wrong (printf "%[1]s.credentials.file is missing: name the key of the Secret that contains the credentials file or the service account's JSON." $name) -}}
 {{- end -}}
 {{- if and $bucket.credentials.file (not $bucket.credentials.existingSecret) -}}
@@ -174,8 +198,9 @@
 {{- if and $region.name (not (include "sterna.isCluster" .)) -}}
 {{- $wrong = append $wrong "region.name needs bodies.bucket: both regions read message bodies there." -}}
 {{- end -}}
-{{- if and $region.standby (not (include "sterna.isBackupRegion" .)) -}}
-{{- $wrong = append $wrong "region.standby is for a backup region: set region.primary to the nodes of the primary region or, with FoundationDB, region.primaryName." -}}
+{{- $isExternalStandby := and $region.standby (eq (include "sterna.engine" .) "foundationdb") -}}
+{{- if and $isExternalStandby (not (include "sterna.isBackupRegion" .)) -}}
+{{- $wrong = append $wrong "With FoundationDB, region.standby is for a backup region: set region.primaryName." -}}
 {{- end -}}
 {{- if and $region.primary (not $region.primaryName) (include "sterna.usesFoundationdb" .) -}}
 {{- $wrong = append $wrong "region.primaryName is missing: with FoundationDB, a backup region needs the name of the primary region." -}}
@@ -186,8 +211,40 @@
 {{- if and $region.standby (include "sterna.moveTo" .) -}}
 {{- $wrong = append $wrong "region.standby must be false during a move." -}}
 {{- end -}}
-{{- if and $region.standby (gt (int .Values.nodes.count) 1) -}}
-{{- $wrong = append $wrong (printf "region.standby needs nodes.count: 1, but it is %v: each node would copy everything." .Values.nodes.count) -}}
+{{- if and $isExternalStandby (gt (int .Values.nodes.count) 1) -}}
+{{- $wrong = append $wrong (printf "With FoundationDB, region.standby needs nodes.count: 1, but it is %v." .Values.nodes.count) -}}
+{{- end -}}
+{{- if and (.Values.standbyBodies).bucket (not $region.name) -}}
+{{- $wrong = append $wrong "standbyBodies is the bucket of a second region: set region.name, or remove it." -}}
+{{- end -}}
+{{- if and $region.healthCheckers (not $region.name) -}}
+{{- $wrong = append $wrong "region.healthCheckers needs region.name." -}}
+{{- end -}}
+{{- $wrong | toJson -}}
+{{- end -}}
+
+{{- define "sterna.failoverChecks" -}}
+{{- $wrong := list -}}
+{{- if (.Values.failover).witness -}}
+{{- if not (include "sterna.hasRaftRegion" .) -}}
+{{- $wrong = append $wrong "failover.witness needs region.name and the engine raft, and must be empty during a move." -}}
+{{- end -}}
+{{- if not .Values.failover.existingSecret -}}
+{{- $wrong = append $wrong "failover.witness needs failover.existingSecret: a Secret with the witness's secret under the key `secret`." -}}
+{{- else if eq .Values.failover.existingSecret (include "sterna.joinSecret" .) -}}
+{{- $wrong = append $wrong "failover.existingSecret is the join secret, which gives access to all mail: give the witness a secret of its own." -}}
+{{- end -}}
+{{- end -}}
+{{- $wrong | toJson -}}
+{{- end -}}
+
+{{- define "sterna.witnessChecks" -}}
+{{- $wrong := list -}}
+{{- if not (.Values.failover).existingSecret -}}
+{{- $wrong = append $wrong "witness.enabled needs failover.existingSecret: a Secret with the witness's secret under the key `secret`." -}}
+{{- end -}}
+{{- if or .Values.hostName (include "sterna.isCluster" .) (include "sterna.jobs" . | fromYaml) .Values.frontends.count .Values.frontends.autoscaling.enabled (.Values.ingress).host .Values.tls.certManager.issuer (include "sterna.installed" . | fromJson).spec -}}
+{{- $wrong = append $wrong "witness.enabled runs only the witness: install it as a release of its own, without the values of a mail server." -}}
 {{- end -}}
 {{- $wrong | toJson -}}
 {{- end -}}

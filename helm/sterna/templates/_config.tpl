@@ -26,6 +26,11 @@
 {{- if or $region.primary (ne ($region.primaryName | default $region.name) $region.name) }}true{{ end -}}
 {{- end -}}
 
+{{/* Whether the regions can change their roles while they run. The values then do not show which is the primary one. */}}
+{{- define "sterna.hasRaftRegion" -}}
+{{- if and .Values.region.name (eq (include "sterna.engine" .) "raft") (not (include "sterna.moveTo" .)) }}true{{ end -}}
+{{- end -}}
+
 {{- define "sterna.metadataConfig" -}}
 engine: {{ include "sterna.engine" . }}
 {{- with include "sterna.moveTo" . }}
@@ -70,7 +75,7 @@ pods does not change the voters.
 {{- end -}}
 {{- end -}}
 
-{{/* Settings of a bucket: (list $ "bodies") or (list $ "backup"). */}}
+{{/* Settings of a bucket: (list $ "bodies"), (list $ "standbyBodies") or (list $ "backup"). */}}
 {{- define "sterna.bucketConfig" -}}
 {{- $values := (first .).Values -}}
 {{- $bucket := get $values (last .) -}}
@@ -91,11 +96,11 @@ interval_seconds: {{ int64 $bucket.intervalSeconds }}
 plain_http: true
 {{- end }}
 {{- if $bucket.caSecret }}
-authority: /run/sterna/{{ last . }}-authority/ca.crt
+authority: /run/sterna/{{ last . | kebabcase }}-authority/ca.crt
 {{- end }}
-{{- if and (eq (last .) "backup") ($bucket.credentials).file }}
+{{- if and (ne (last .) "bodies") ($bucket.credentials).file }}
 credentials: file
-credentials_file: /run/sterna/backup-credentials/{{ $bucket.credentials.file }}
+credentials_file: /run/sterna/{{ last . | kebabcase }}-credentials/{{ $bucket.credentials.file }}
 {{- else if $shared.file }}
 credentials: file
 credentials_file: /run/sterna/bucket/{{ $shared.file }}
@@ -165,6 +170,14 @@ voters:
 {{- end }}
 {{- end -}}
 
+{{- define "sterna.failoverConfig" -}}
+witness: {{ .Values.failover.witness | quote }}
+secret_file: /run/sterna/witness/secret
+{{- with .Values.failover.maxLagSeconds }}
+max_lag_seconds: {{ int64 . }}
+{{- end }}
+{{- end -}}
+
 {{/* Domain below which the other nodes find each pod. */}}
 {{- define "sterna.nodeDomain" -}}
 {{- default (printf "%s-nodes.%s.svc" (include "sterna.fullname" .) (include "sterna.namespace" .)) .Values.region.domain -}}
@@ -206,6 +219,12 @@ route:
 {{- if (index $.Values $section).bucket -}}
 {{- $_ := set $config $section (include "sterna.bucketConfig" (list $ $section) | fromYaml) -}}
 {{- end -}}
+{{- end -}}
+{{- if (.Values.standbyBodies).bucket -}}
+{{- $_ := set $config "standby" (dict "bodies" (include "sterna.bucketConfig" (list . "standbyBodies") | fromYaml)) -}}
+{{- end -}}
+{{- if (.Values.failover).witness -}}
+{{- $_ := set $config "failover" (include "sterna.failoverConfig" . | fromYaml) -}}
 {{- end -}}
 {{- if (.Values.adminApi).existingSecret -}}
 {{- $_ := set $config "http" (dict "listen" (list "[::]:8425") "token_file" "/run/sterna/admin-api/token") -}}

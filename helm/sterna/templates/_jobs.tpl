@@ -1,7 +1,17 @@
-{{/* The entries of `jobs`, and the one that applies `directory`, as YAML. */}}
+{{/* Seconds until the `notAfter` of a Job, negative if that has passed. Empty if it is not a time. */}}
+{{- define "sterna.secondsLeft" -}}
+{{- $time := toDate "2006-01-02T15:04Z07:00" (printf "%sZ" .notAfter) -}}
+{{- if not $time.IsZero }}{{ sub $time.Unix now.Unix }}{{ end -}}
+{{- end -}}
+
+{{- define "sterna.hasExpired" -}}
+{{- if and . .notAfter (lt (include "sterna.secondsLeft" . | int64) 0) }}true{{ end -}}
+{{- end -}}
+
+{{/* The entries of `jobs` that have not expired, and the one that applies `directory`, as YAML. */}}
 {{- define "sterna.jobs" -}}
 {{- range $name, $job := .Values.jobs }}
-{{- if $job }}
+{{- if and $job (not (include "sterna.hasExpired" $job)) }}
 {{ quote $name }}: {{ toJson $job }}
 {{- end }}
 {{- end }}
@@ -34,12 +44,13 @@ directory:
 -directory-{{ toJson .Values.directory.content | sha256sum | trunc 8 }}
 {{- end -}}
 
-{{/* The pod template of a Job: (list $ job). */}}
+{{/* The pod template of a Job: (list $ name job). */}}
 {{- define "sterna.jobPod" -}}
+{{- $labels := dict "app.kubernetes.io/component" (index . 1) -}}
 {{- $job := last . -}}
 {{- with first . -}}
 metadata:
-  labels: {{ merge (include "sterna.jobSelector" . | fromYaml) .Values.podLabels | toJson }}
+  labels: {{ merge $labels (include "sterna.jobSelector" . | fromYaml) .Values.podLabels | toJson }}
 spec:
   restartPolicy: Never
   {{- include "sterna.podSettings" . | nindent 2 }}

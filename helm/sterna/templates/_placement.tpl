@@ -1,6 +1,6 @@
-{{/* Names of the pods that vote, as a YAML list. */}}
+{{/* Names of the pods that vote, or would after a switch or promotion, as a YAML list. */}}
 {{- define "sterna.voterPods" -}}
-{{- if and (include "sterna.usesRaft" .) (not (include "sterna.isBackupRegion" .)) -}}
+{{- if and (include "sterna.usesRaft" .) (or .Values.region.standby (not (include "sterna.isBackupRegion" .))) -}}
 {{- range until (int (include "sterna.voters" .)) }}
 - {{ include "sterna.fullname" $ }}-{{ . }}
 {{- end -}}

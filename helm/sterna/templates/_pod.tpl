@@ -141,7 +141,7 @@ spec:
     {{- include "sterna.spread" . | trim | nindent 4 }}
 {{- end -}}
 
-{{/* What the pods of servers, Jobs and tests have in common. */}}
+{{/* What the pods of servers, the witness, Jobs and tests have in common. */}}
 {{- define "sterna.podSettings" -}}
 automountServiceAccountToken: false
 # Service links would set variables such as STERNA_PORT, which look like settings of the server but are not.
@@ -185,6 +185,9 @@ bucket: {{ and .Values.bodies.credentials.file .Values.bodies.credentials.existi
 bodies-authority: {{ .Values.bodies.caSecret | quote }}
 backup-credentials: {{ ((.Values.backup).credentials).existingSecret | quote }}
 backup-authority: {{ (.Values.backup).caSecret | quote }}
+standby-bodies-credentials: {{ ((.Values.standbyBodies).credentials).existingSecret | quote }}
+standby-bodies-authority: {{ (.Values.standbyBodies).caSecret | quote }}
+witness: {{ and (.Values.failover).witness .Values.failover.existingSecret | quote }}
 relay: {{ .Values.outbound.relay.existingSecret | quote }}
 admin-api: {{ (.Values.adminApi).existingSecret | quote }}
 {{- end -}}
@@ -200,6 +203,10 @@ admin-api: {{ (.Values.adminApi).existingSecret | quote }}
   value: "[$(POD_IP)]:8426"
 - name: STERNA_CLUSTER_FRONTEND
   value: "true"
+{{- if .Values.region.standby }}
+- name: STERNA_CLUSTER_STANDBY
+  value: "false"
+{{- end }}
 {{- else if include "sterna.isCluster" . }}
 - name: STERNA_CLUSTER_ADDRESS
   value: $(POD_NAME).{{ include "sterna.nodeDomain" . }}:8426

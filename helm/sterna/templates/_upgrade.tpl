@@ -17,10 +17,14 @@
 {{- if and $isOwn (lt $count $voters) (not (or $recovering (include "sterna.recovery" .) (include "sterna.isBackupRegion" .))) -}}
 {{- $wrong = append $wrong (printf "nodes.count is %d, but %d pods vote, and the cluster could lose its quorum: first reduce nodes.voters alone, and wait until `sterna cluster status` shows the new voters." $count $voters) -}}
 {{- end -}}
+{{- $standbys := min $installed.spec.replicas 5 -}}
+{{- if and ($old.cluster).standby $voters (or (not $isOwn) (include "sterna.isBackupRegion" .)) (lt $count $standbys) (not (include "sterna.recovery" .)) -}}
+{{- $wrong = append $wrong (printf "nodes.count is %d, but after a switch or promotion %d pods of this region vote. If `sterna region status` shows a backup region, set skipUpgradeChecks. Otherwise first remove region.primary, and reduce nodes.voters." $count $standbys) -}}
+{{- end -}}
 {{- if and (not $count) (not $old.cluster) -}}
 {{- $wrong = append $wrong "nodes.count is 0, but the cluster key is only on a volume: upgrade with nodes.count: 1 first." -}}
 {{- end -}}
-{{- if and (has "promote" $recovering) $installed.isServing (not $recovery.promote) (include "sterna.isBackupRegion" .) -}}
+{{- if and (has "promote" $recovering) $installed.isServing (not $recovery.promote) (include "sterna.isBackupRegion" .) (not (include "sterna.hasRaftRegion" .)) -}}
 {{- $wrong = append $wrong "This region was promoted: remove region.primary, region.primaryName and region.standby together with recovery.promote." -}}
 {{- end -}}
 {{- if and $recovery.migrateToBucket $old.bodies.bucket (not (has "migrate" $recovering)) -}}
@@ -31,10 +35,15 @@
 {{- if not (has $new.metadata.engine (list $old.metadata.engine $old.metadata.move_to)) -}}
 {{- $wrong = append $wrong (printf "The metadata engine would change from %s to %s, which does not have the mail: use recovery.migrateToBucket (docs/operate/kubernetes.md#from-one-pod-to-three) or metadata.moveTo (docs/start/kubernetes.md#foundationdb)." $old.metadata.engine $new.metadata.engine) -}}
 {{- end -}}
-{{- /* A wrong name may be corrected while no pod serves. A promoted standby changes to its own bucket. */ -}}
+{{- /* A wrong name may be corrected while no pod serves. A promoted region may name its own bucket in `bodies`. */ -}}
 {{- if $installed.isServing -}}
+{{- $second := ($old.standby).bodies -}}
+{{- $isAdopted := and $second (eq (include "sterna.place" $second) (include "sterna.place" $new.bodies)) -}}
+{{- if and $second (not $isAdopted) (ne (include "sterna.place" $second) (include "sterna.place" ($new.standby).bodies)) -}}
+{{- $wrong = append $wrong (printf "The standby's bucket %q would be dropped, but after a switch or promotion it has the stored messages. If it does not, set skipUpgradeChecks." ($second.bucket | default $second.folder)) -}}
+{{- end -}}
 {{- range $key := list "bucket" "prefix" -}}
-{{- if and (ne (get $old.bodies $key) (get $new.bodies $key)) (not $old.standby) -}}
+{{- if and (ne (get $old.bodies $key) (get $new.bodies $key)) (not $isAdopted) -}}
 {{- $wrong = append $wrong (printf "bodies.%s would change from %q to %q, and the stored messages could not be read." $key (get $old.bodies $key) (get $new.bodies $key)) -}}
 {{- end -}}
 {{- end -}}
@@ -54,7 +63,12 @@
 {{- $wrong | toJson -}}
 {{- end -}}
 
-{{/* The strings and lists of strings in a sterna.toml that the chart has written, as JSON. Helm 3.14 has no fromToml. */}}
+{{/* What identifies the place of a section such as [bodies]. */}}
+{{- define "sterna.place" -}}
+{{- range $key := list "bucket" "prefix" "folder" }}{{ get ($ | default dict) $key }}|{{ end -}}
+{{- end -}}
+
+{{/* The settings in a sterna.toml that the chart has written, as JSON. Helm 3.14 has no fromToml. */}}
 {{- define "sterna.readToml" -}}
 {{- $config := dict -}}
 {{- $section := dict -}}
@@ -64,7 +78,8 @@
 {{- $_ := set $config (trimAll "[]" .) $section -}}
 {{- else if contains " = " . -}}
 {{- $parts := splitn " = " 2 . -}}
-{{- $_ := set $section $parts._0 (printf `{"value": %s}` $parts._1 | fromJson).value -}}
+{{- $json := regexReplaceAll `(\{|, )(\w+) = ` $parts._1 `${1}"${2}": ` -}}
+{{- $_ := set $section $parts._0 (printf `{"value": %s}` $json | fromJson).value -}}
 {{- end -}}
 {{- end -}}
 {{- toJson $config -}}

@@ -1,3 +1,4 @@
+{{- if not (.Values.witness).enabled }}
 # The ConfigMap's name contains a hash of its content, and Helm keeps the previous ConfigMap. If an old pod
 # restarts during an upgrade, it therefore still finds its old settings.
 apiVersion: v1
@@ -13,3 +14,4 @@ data:
   local.toml: |
     {{- . | nindent 4 }}
   {{- end }}
+{{- end }}

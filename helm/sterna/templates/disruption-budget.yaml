@@ -1,4 +1,4 @@
-{{- if .Values.podDisruptionBudget.enabled }}
+{{- if and .Values.podDisruptionBudget.enabled (not (.Values.witness).enabled) }}
 {{- if gt (int .Values.nodes.count) 1 }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- if and .Values.networkPolicy.enabled (not (.Values.witness).enabled) }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -51,6 +51,9 @@ spec:
     # Health checks and metrics, from all pods of the Kubernetes cluster.
     - from:
         - namespaceSelector: {}
+        {{- range .Values.region.healthCheckers }}
+        - ipBlock: {cidr: {{ . | quote }}}
+        {{- end }}
       ports:
         - {protocol: TCP, port: monitoring}
 {{- end }}

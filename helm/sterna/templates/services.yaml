@@ -1,3 +1,4 @@
+{{- if not (.Values.witness).enabled }}
 {{- $proxied := eq .Values.mail.clientAddress "Proxy" }}
 {{- $services := include "sterna.services" . | fromYaml }}
 {{- $isClusterIP := has .Values.mail.type (list "ClusterIP" "HostPort") }}
@@ -86,6 +87,22 @@ spec:
   ports:
     - {name: admin, port: 8425}
 {{- end }}
+{{- with .Values.region.healthCheckers }}
+---
+# For a DNS service or global balancer that follows /health/primary.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "sterna.metadata" (list $ "-health" dict) | nindent 2 }}
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local
+  loadBalancerSourceRanges: {{ toJson . }}
+  selector:
+    {{- include "sterna.selector" $ | nindent 4 }}
+  ports:
+    - {name: health, port: 8427, targetPort: monitoring}
+{{- end }}
 {{- if .Values.region.service.type }}
 {{- range $index := until (int .Values.nodes.count) }}
 {{- $pod := printf "%s-%d" (include "sterna.fullname" $) $index }}
@@ -103,5 +120,6 @@ spec:
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   ports:
     - {name: cluster, port: 8426, targetPort: cluster}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- include "sterna.checks" . }}
+{{- if not (.Values.witness).enabled }}
 {{- $survivor := .Values.recovery.acceptLossOn }}
 {{- if and (include "sterna.recovery" .) (not $survivor) }}
 {{- $survivor = printf "%s-0" (include "sterna.fullname" .) }}
@@ -43,3 +44,4 @@ spec:
         resources:
           requests:
             storage: {{ .Values.nodes.volume.size }}
+{{- end }}

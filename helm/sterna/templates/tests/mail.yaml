@@ -1,3 +1,4 @@
+{{- if not (.Values.witness).enabled }}
 {{- $name := include "sterna.fullname" . }}
 {{- $annotations := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
 apiVersion: v1
@@ -41,7 +42,9 @@ spec:
         {{- end }}
       env:
         - {name: VOTERS, value: "{{ ternary (len (include "sterna.voterPods" . | fromYamlArray)) 0 (empty (include "sterna.moveTo" .)) }}"}
+        - {name: MAY_BE_BACKUP, value: "{{ include "sterna.hasRaftRegion" . }}"}
         - {name: SMTP_HOST, value: {{ include "sterna.internalService" . }}}
         - {name: SMTP_PORT, value: {{ .Values.mail.ports.smtp | default "" | quote }}}
     {{- end }}
       securityContext: {{ include "sterna.securityContext" . }}
+{{- end }}
