@@ -237,8 +237,11 @@ def restore_to_time() -> None:
         moment = int(time.time()) + 1
         site.until(f"(($(date +%s) > {moment}))")
         site.send("later")
+        *restore, finish = printed(RECOVER, "All volumes are lost")[0].splitlines()
         site.run("kubectl exec sterna-0 -- sterna backup run", "kubectl delete pvc --all --wait=false", "kubectl delete pod --all",
-                 f"time=$(date --utc --date @{moment} +%FT%T)", *printed(RECOVER, "All volumes are lost"))
+                 f"time=$(date --utc --date @{moment} +%FT%T)", *restore)
+        site.restart()
+        site.run(finish)
         site.await_voters()
         site.expect_mail("sterna-2", "first")
 
@@ -297,20 +300,28 @@ def two_regions() -> None:
 
 
 def switch_and_back(south: Site, north: Site) -> None:
+    """South has a frontend, and loses a volume while its values still name its own pods as the voters."""
     (switch,) = printed(REGIONS, "Switch")
+    south.run(f"{UPGRADE} --set frontends.count=1")
     north.await_standbys()
+    _, *promote, log = printed(REGIONS, "Promote")[0].splitlines()
+    north.refuses("{ time=$(date --utc --date '9 minutes' +%FT%R); " + "\n".join(promote) + "; }", "sterna-promote")
+    expect("the primary region still runs" in north.run(log), True)
     expect((south.is_primary(), north.is_primary()), (True, False))
     expect("Region north is the primary one now." in south.run(switch), True)
     north.await_voters()
     south.await_standbys()
     expect((south.is_primary(), north.is_primary()), (False, True))
     for site in (south, north):
-        expect(site.field("pod --selector app.kubernetes.io/name=sterna", "..restartCount"), "0 0 0")
+        expect(set(site.field("pod --selector app.kubernetes.io/name=sterna", "..restartCount").split()), {"0"})
         site.run("helm test sterna --logs")
     north.refuses(f"{UPGRADE} --set nodes.count=1", "3 pods of this region vote")
     south.send("switched")
     north.expect_mail("sterna-2", "first", "switched")
+    south.expect_mail(south.field("pod --selector app.kubernetes.io/component=frontend", "..metadata.name"), "first", "switched")
+    south.run(f"{UPGRADE} --set frontends.count=0", "kubectl delete pvc data-sterna-0 --wait=false", "kubectl delete pod sterna-0")
     south.await_standbys()
+    north.until("kubectl exec sterna-0 -- sterna cluster status | grep 'sterna-0.sterna-nodes.south.* removed'")
     expect("Region south is the primary one now." in north.run(switch.replace("north", "south")), True)
     south.await_voters()
     north.await_standbys()
@@ -356,6 +367,12 @@ def fail_over(primary: Site, standby: Site) -> None:
         primary.await_standbys("Failover: +automatic")
         stale = "jobs.switch.args={region,switch,north},jobs.switch.notAfter=2020-01-01T00:00"
         expect("jobs.switch does not run" in primary.run(f"{UPGRADE} --wait-for-jobs --set '{stale}'"), True)
+        # As after a rollback, the Job is created from a stored manifest whose time has passed.
+        current = stale.replace("2020-01-01T00:00", "$time")
+        primary.run("time=$(date --utc --date '9 minutes' +%FT%R)", "helm get values sterna --output yaml > installed.yaml",
+                    f'helm template sterna helm/sterna --values installed.yaml --set "{current},jobs.promote=null" '
+                    '--show-only templates/jobs.yaml | sed "s/$time/2020-01-01T00:00/" | kubectl create --filename -')
+        primary.until("kubectl logs --selector app.kubernetes.io/component=switch | grep 'not-after has passed'")
         expect((primary.is_primary(), standby.is_primary()), (False, True))
 
 

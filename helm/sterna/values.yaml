@@ -255,7 +255,7 @@ region:
 
 # Lets the standby region take over by itself (docs/operate/failover.md). Set the same values in both regions. Needs Raft.
 failover:
-  # Host and port of the witness, such as witness.example.net:8427.
+  # Host and port of the witness, such as witness.example.net:8428.
   witness: ""
   # Secret with the key `secret`, the same in both regions and at the witness. Not the join secret.
   existingSecret: ""

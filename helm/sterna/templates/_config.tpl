@@ -261,6 +261,13 @@ route:
 {{- end }}
 {{ end -}}
 
+{{/* sterna.toml of the frontends, if it differs: they cannot be standbys. A backup region has no frontends. */}}
+{{- define "sterna.frontendToml" -}}
+{{- if and .Values.region.standby (not (include "sterna.isBackupRegion" .)) -}}
+{{- include "sterna.toml" . | replace "\nstandby = true\n" "\n" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The installation from which recovery.migrateToBucket copies. */}}
 {{- define "sterna.localToml" -}}
 {{- if .Values.recovery.migrateToBucket -}}
@@ -271,5 +278,5 @@ data = {{ (include "sterna.serverConfig" . | fromYaml).data | quote }}
 {{- end -}}
 
 {{- define "sterna.configMap" -}}
-{{ include "sterna.fullname" . }}-{{ print (include "sterna.toml" .) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
+{{ include "sterna.fullname" . }}-{{ print (include "sterna.toml" .) (include "sterna.frontendToml" .) (include "sterna.localToml" .) | sha256sum | trunc 10 }}
 {{- end -}}

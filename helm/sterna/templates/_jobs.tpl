@@ -58,7 +58,12 @@ spec:
     - name: sterna
       image: {{ include "sterna.image" . }}
       imagePullPolicy: {{ include "sterna.pullPolicy" . }}
+      {{- if $job.notAfter }}
+      # `helm rollback` creates the Job again from a stored manifest, so the command checks the time too.
+      args: {{ prepend $job.args (printf "--not-after=%s" $job.notAfter) | toJson }}
+      {{- else }}
       args: {{ toJson $job.args }}
+      {{- end }}
       env:
         - {name: STERNA_SERVER, value: "http://{{ include "sterna.fullname" . }}-admin:8425"}
         - name: STERNA_TOKEN

@@ -107,7 +107,11 @@ spec:
       emptyDir: {}
     {{- end }}
     - name: config
+      {{- if and .isFrontend (include "sterna.frontendToml" .) }}
+      configMap: {name: {{ include "sterna.configMap" . }}, items: [{key: frontend.toml, path: sterna.toml}]}
+      {{- else }}
       configMap: {name: {{ include "sterna.configMap" . }}}
+      {{- end }}
     {{- with (.Values.foundationdb).configMap }}
     # Not a writable copy, which would go stale. The client follows new coordinators in memory, and reads the file
     # again if it reaches none.
@@ -203,10 +207,6 @@ admin-api: {{ (.Values.adminApi).existingSecret | quote }}
   value: "[$(POD_IP)]:8426"
 - name: STERNA_CLUSTER_FRONTEND
   value: "true"
-{{- if .Values.region.standby }}
-- name: STERNA_CLUSTER_STANDBY
-  value: "false"
-{{- end }}
 {{- else if include "sterna.isCluster" . }}
 - name: STERNA_CLUSTER_ADDRESS
   value: $(POD_NAME).{{ include "sterna.nodeDomain" . }}:8426

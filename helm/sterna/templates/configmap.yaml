@@ -10,6 +10,10 @@ immutable: true
 data:
   sterna.toml: |
     {{- include "sterna.toml" . | nindent 4 }}
+  {{- with include "sterna.frontendToml" . }}
+  frontend.toml: |
+    {{- . | nindent 4 }}
+  {{- end }}
   {{- with include "sterna.localToml" . }}
   local.toml: |
     {{- . | nindent 4 }}

@@ -30,9 +30,9 @@ spec:
         - name: witness
           image: {{ include "sterna.image" . }}
           imagePullPolicy: {{ include "sterna.pullPolicy" . }}
-          args: [witness, "--listen=[::]:8427", --data=/var/lib/sterna/witness, --secret-file=/run/sterna/witness/secret]
+          args: [witness, "--listen=[::]:8428", --data=/var/lib/sterna/witness, --secret-file=/run/sterna/witness/secret]
           ports:
-            - {name: witness, containerPort: 8427}
+            - {name: witness, containerPort: 8428}
           readinessProbe: {tcpSocket: {port: witness}, periodSeconds: 2}
           resources: {{ toJson $witness.resources }}
           securityContext: {{ include "sterna.securityContext" . }}
@@ -72,7 +72,7 @@ spec:
   {{- end }}
   selector: {{ toJson $selector }}
   ports:
-    - {name: witness, port: 8427, targetPort: witness}
+    - {name: witness, port: 8428, targetPort: witness}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
