@@ -404,7 +404,7 @@ mod tests {
             || InstallationDatabases { mail: south.database.clone(), config: south.database.clone() };
         let open = async || {
             let bucket = BodyStore::local_folder(folder.path().join("south")).await.expect("a folder").into();
-            FormerPrimary::open(databases(), bucket, Secret::new(KEY), &north.mail).await
+            FormerPrimary::open(databases(), bucket, Secret::new(KEY).into(), &north.mail).await
         };
         assert!(open().await.is_err(), "there was no promotion");
         for _ in 0..2 {
