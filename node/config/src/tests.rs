@@ -40,6 +40,8 @@ fn commented_example_settings_are_valid() {
         .lines()
         .map(|line| match line.strip_prefix("# ") {
             Some(setting) if setting.starts_with("[[") => setting,
+            // A witness needs a cluster, and the example is a single server.
+            Some(setting) if setting.starts_with("witness = ") => line,
             Some(setting) if setting.contains(" = ") && !setting.contains(": ") => setting,
             _ => line,
         })
