@@ -32,7 +32,7 @@ use super::pki::identity::{Identity, Incarnation};
 use super::placement::{Placement, Restart};
 use super::propagation::{AppliedVersion, OwnVersion, Propagation, RegionCalls, RpcHandler};
 use super::rpc::client::RpcClient;
-use super::standby::{Standby, copy_bucket_owner};
+use super::standby::{Standby, copy_bucket_owner, has_unused_copy};
 use super::{mirror, old_copies};
 use crate::old_copies::GROUP_RETRY_INTERVAL;
 use crate::readiness::{Readiness, STORES_CHECK_INTERVAL, is_available};
@@ -167,7 +167,9 @@ impl ClusterNode {
     pub(super) async fn start_standby_copy(&self) -> anyhow::Result<()> {
         let Placement { config, saved, .. } = &self.placement;
         let regions = saved.lock().clone().unwrap_or_default();
-        match self.standby().zip(copy_bucket_owner(config, self.identity, &regions)) {
+        // A voter goes on with its copy, so that `sterna region promote` can still move the bodies there.
+        let standby = self.standby.clone().filter(|_| self.is_backup() || has_unused_copy(config, &regions));
+        match standby.zip(copy_bucket_owner(config, self.identity, &regions)) {
             Some((standby, owner)) if !self.placement.is_frozen() => standby.start_copy(config, owner).await,
             _ => Ok(()),
         }

@@ -155,9 +155,10 @@ pub(crate) fn has_own_bodies(config: &Config) -> anyhow::Result<bool> {
     let folder = ClusterFolder::below(&config.server.data);
     let is_promoted = match folder.regions()?.filter(|_| config.has_raft_region()) {
         None => config.standby.is_promoted,
-        Some(_) => {
+        Some(regions) => {
             let is_begun = folder.promotion()?.is_some_and(|it| matches!(it.stage, Stage::Applied(_)));
-            is_begun || folder.members()?.primary_region == config.cluster.region
+            let is_primary = folder.members()?.primary_region == config.cluster.region;
+            is_begun || (is_primary && !crate::standby::has_unused_copy(config, &regions))
         }
     };
     Ok(config.standby.bodies.is_some() && !is_promoted)

@@ -90,6 +90,13 @@ fn records_folder(config: &Config) -> PathBuf {
     config.server.data.join(RECORDS_FOLDERS[usize::from(config.standby.is_promoted)])
 }
 
+/// Returns whether this node has copied bodies as a standby, and no switch or promotion has chosen a bucket since.
+/// That holds after an operator has moved the votes to it by `sterna cluster add` and `remove`.
+pub(crate) fn has_unused_copy(config: &Config, regions: &Regions) -> bool {
+    let is_configured = config.standby.bodies.is_some() && !config.standby.is_promoted;
+    is_configured && *regions == Regions::default() && records_folder(config).exists()
+}
+
 /// Deletes the records of copied bodies from the data folder. No copy may be running.
 pub(crate) fn delete_records(data: &Path) {
     for folder in RECORDS_FOLDERS.map(|name| data.join(name)).into_iter().filter(|folder| folder.exists()) {

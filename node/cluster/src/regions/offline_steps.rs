@@ -11,7 +11,7 @@ use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::placement::Restart;
 use crate::recovery::{folder_of_node, has_own_bodies, keep_only};
 use crate::region_files::{Plan, Promotion, Stage};
-use crate::standby::copy_bucket_owner;
+use crate::standby::{copy_bucket_owner, has_unused_copy};
 
 /// Takes the next step of a promotion, if one is under way. Must be called before the cluster node starts. Fails
 /// with [`Restart`] if the configuration must be read again.
@@ -59,13 +59,13 @@ pub fn record_promotion(config: &Config, former_voters: Vec<NodeAddress>) -> any
         folder.set_promoted(has_second)?;
         return Ok(has_second);
     }
-    if folder.members()?.primary_region.as_ref() == Some(&region) {
+    let regions = folder.regions()?.unwrap_or_default();
+    if folder.members()?.primary_region.as_ref() == Some(&region) && !has_unused_copy(config, &regions) {
         return Ok(config.standby.bodies.is_some());
     }
     let promotion = match folder.promotion()?.filter(|it| matches!(it.stage, Stage::Applied(_))) {
         Some(interrupted) => interrupted,
         None => {
-            let regions = folder.regions()?.unwrap_or_default();
             let to = Succession {
                 region: region.clone(),
                 voters: config.cluster.address.iter().cloned().collect(),

@@ -233,7 +233,9 @@ impl ClusterNode {
             if now.regions.epoch < promotion.epoch {
                 now.regions.epoch = promotion.epoch;
                 now.regions.turn += u64::from(now.regions.switch.is_some());
-                now.succeed(&plan.to, old_bucket);
+                // The old bucket is not this region's, even if its votes have been moved here before.
+                let is_new = now.primary.as_ref() != Some(&plan.to.region);
+                now.succeed(&plan.to, old_bucket.filter(|_| is_new));
             }
             Ok(())
         };
