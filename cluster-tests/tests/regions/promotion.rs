@@ -26,6 +26,7 @@ fn three_promoted_standbys_survive_loss_of_one() {
     assert!(shown.contains("Region north is the primary one now"), "{shown}");
     north[0].kill();
     wait_for("the other two to serve", || north[1..].iter().all(is_primary).then_some(()));
+    wait_for("a leader", || crate::support::mail::messages_now(&north[1], "ann"));
     wait_for("the other two to accept mail", || send(&north[1], "after").ok());
     await_subjects(&north[1], &["long", "held", "after"]);
 }

@@ -15,8 +15,8 @@ use super::promotion::await_merge;
 fn await_obstacle(standby: &TestServer, text: &str) {
     let has_it = || status(standby)["failover"]["obstacle"].as_str().is_some_and(|it| it.contains(text));
     wait_for(text, || has_it().then_some(()));
-    let (_, metrics) = standby.get(Service::Monitoring, "/metrics").expect("an open port");
-    assert!(metrics.contains("\nsterna_failover_blocked 1"), "{metrics}");
+    let is_blocked = |(_, metrics): &(u16, String)| metrics.contains("\nsterna_failover_blocked 1");
+    wait_for("the metric", || standby.get(Service::Monitoring, "/metrics").filter(is_blocked));
 }
 
 #[test]
