@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 
 use sterna_cluster_tests::background::Background;
 use sterna_cluster_tests::binary;
+use sterna_cluster_tests::cluster::node;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use tempfile::TempDir;
 
+use super::backup_mx::{found, join};
 use super::loss::stated_lag;
 use crate::disk::full::incompressible;
 use crate::support::mail::{self, send_text};
@@ -52,6 +54,15 @@ impl Places {
         }
     }
 
+    /// Starts a primary region `south` of one node, and `N` standbys in `north`.
+    pub(super) fn start<const N: usize>(&self) -> (TestServer, [TestServer; N]) {
+        let mut south = node(&self.options("south"));
+        found(&mut south);
+        let mut north = [(); N].map(|()| node(&self.options("north")));
+        north.iter_mut().for_each(|standby| join(standby, &south));
+        (south, north)
+    }
+
     /// Adds the settings of automatic failover.
     pub(super) fn add_witness(&self, options: &mut Options, witness: SocketAddr, max_lag_seconds: u64) {
         let [cluster, own] = ["cluster-secret", "witness-secret"].map(|name| self.path(name));
@@ -70,7 +81,7 @@ impl Places {
     }
 }
 
-/// Returns whether the node tells a global balancer that it is in the primary region.
+/// Returns whether the node's `/health/primary` answers 200.
 pub(super) fn is_primary(node: &TestServer) -> bool {
     node.get(Service::Monitoring, "/health/primary").is_some_and(|(status, _)| status == 200)
 }

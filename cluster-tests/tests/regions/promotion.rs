@@ -2,20 +2,16 @@
 
 use std::fs;
 
-use sterna_cluster_tests::cluster::{join_command, node};
+use sterna_cluster_tests::cluster::join_command;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
 
-use super::backup_mx::{found, join};
 use super::pair::{Places, await_copies, await_subjects, is_primary, send};
 
 #[test]
 fn three_promoted_standbys_survive_loss_of_one() {
     let places = Places::new();
-    let mut south = node(&places.options("south"));
-    found(&mut south);
-    let mut north = [(); 3].map(|()| node(&places.options("north")));
-    north.iter_mut().for_each(|standby| join(standby, &south));
+    let (mut south, mut north) = places.start::<3>();
     send(&south, "long").expect("accepted");
     north.iter().for_each(await_copies);
     south.kill();
@@ -34,9 +30,7 @@ fn three_promoted_standbys_survive_loss_of_one() {
 #[test]
 fn former_primary_merges_and_becomes_standby() {
     let places = Places::new();
-    let [mut south, mut north] = ["south", "north"].map(|region| node(&places.options(region)));
-    found(&mut south);
-    join(&mut north, &south);
+    let (mut south, [mut north]) = places.start();
     send(&south, "long, not copied").expect("accepted");
     await_subjects(&south, &["long, not copied"]);
     await_copies(&north);
@@ -93,9 +87,7 @@ fn remove_long_objects(folder: &std::path::Path) -> usize {
 #[test]
 fn rebuilt_region_creates_no_second_cluster() {
     let places = Places::new();
-    let [mut south, mut north] = ["south", "north"].map(|region| node(&places.options(region)));
-    found(&mut south);
-    join(&mut north, &south);
+    let (mut south, [north]) = places.start();
     await_copies(&north);
     south.kill();
     for folder in [south.data(), places.path("south")] {
@@ -115,10 +107,7 @@ fn rebuilt_region_creates_no_second_cluster() {
 #[test]
 fn standby_that_missed_promotion_gets_its_vote() {
     let places = Places::new();
-    let mut south = node(&places.options("south"));
-    found(&mut south);
-    let mut north = [(); 3].map(|()| node(&places.options("north")));
-    north.iter_mut().for_each(|standby| join(standby, &south));
+    let (mut south, mut north) = places.start::<3>();
     north.iter().for_each(await_copies);
     south.kill();
     north[2].kill();

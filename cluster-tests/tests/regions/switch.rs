@@ -11,9 +11,7 @@ use super::pair::{Places, await_copies, await_subjects, is_primary, send};
 use crate::support::mail;
 
 fn start(places: &Places) -> [TestServer; 2] {
-    let [mut south, mut north] = ["south", "north"].map(|region| node(&places.options(region)));
-    found(&mut south);
-    join(&mut north, &south);
+    let (south, [north]) = places.start();
     for subject in ["short", "long"] {
         send(&south, subject).expect("accepted");
     }

@@ -44,7 +44,7 @@ fn lagging_standby_leaves_takeover_to_operator() {
     let reason = || south.get(Service::Monitoring, "/health/ready").map(|(_, reason)| reason);
     wait_for("the reason", || reason().filter(|reason| reason.contains("no lease")));
 
-    // An operator who knows that both are lost goes on without them.
+    // With witness and standby lost, removing `[failover]` restores service.
     let configuration = fs::read_to_string(south.configuration()).expect("its configuration");
     let failover = configuration.split("\n[").find(|part| part.starts_with("failover]")).expect("a section");
     south.stop();

@@ -126,8 +126,7 @@ fn reply(wire: &mut LineClient) -> io::Result<String> {
     }
 }
 
-/// Returns the subject of each message in the account's INBOX whose whole text can be read, and the subjects that
-/// occur more than once.
+/// Returns the subjects of the readable messages in the account's INBOX, and the duplicates among them.
 pub(super) fn readable_subjects(node: &TestServer, account: &str) -> (BTreeSet<String>, Vec<String>) {
     let mut wire = mail::log_in(node, account);
     command(&mut wire, "EXAMINE INBOX");
