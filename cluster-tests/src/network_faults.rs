@@ -101,7 +101,9 @@ impl Network {
 
     fn join(&self, door: &SocketAddr, to: usize, ends: [TcpStream; 2]) {
         let joined = || -> io::Result<()> {
-            let from = owner(ends[0].peer_addr()?.port(), door.port()).unwrap_or(0);
+            // The kernel's table can skip a line while other sockets close. No fault would then apply.
+            let port = ends[0].peer_addr()?.port();
+            let from = (0..3).find_map(|_| owner(port, door.port())).unwrap_or(0);
             for end in &ends {
                 end.set_nodelay(true)?;
             }

@@ -138,10 +138,10 @@ fn text_of_documents_is_found_once_indexed() {
     }
     assert_eq!(found(&server, "TEXT broken.pdf"), "* SEARCH 1");
     server.cli(&["search", "rebuild", &address("ann")]);
-    wait_for("the text of the documents", || {
-        (found(&server, "BODY \"the word zeppelin\"") == "* SEARCH 1 2").then_some(())
-    });
+    // The indexer commits whenever its time slice ends, so the first messages can be found before the last.
+    wait_for_index(&server);
     for (key, expected) in [
+        ("BODY \"the word zeppelin\"", "* SEARCH 1 2"),
         ("TEXT 4711.5", "* SEARCH 3 4"),
         ("TEXT \"quarterly beacons\"", "* SEARCH 3 4"),
         ("TEXT broken.pdf", "* SEARCH 1"),

@@ -63,7 +63,7 @@ fn slow_mail_hosts_do_not_delay_other_mail() {
     let waited = begin.elapsed();
     fixture.print(&format!("mail to the quick host arrived after {waited:?}"));
     assert!(waited < Duration::from_secs(10));
-    assert_eq!(mail::queue(&fixture.server).len(), 40);
+    mail::wait_for_queue(&fixture.server, 40);
     fixture.finish();
 }
 

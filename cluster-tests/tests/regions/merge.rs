@@ -65,13 +65,14 @@ fn mail_of_former_primary_region_is_merged_once() {
     mail::deliver(&primary, "eve", "for a new account");
     wait_for("the standby to hold mail", || deliver(&standby, "held", "Hello.").ok());
     primary.kill();
-    network.heal();
     standby.terminate();
     standby.wait();
+    // Healing delivers what the link has held back. A running standby would receive the next log entries.
+    network.heal();
     standby.cli(&["region", "promote", "--accept-loss"]);
     standby.run();
     wait_for("held mail", || (subjects(&standby) == ["before", "held"]).then_some(()));
-    assert_eq!(mail::queue(&standby).len(), 1);
+    mail::wait_for_queue(&standby, 1);
 
     let data = primary.data().to_str().expect("a path").to_owned();
     let shown = standby.cli(&["region", "merge", &data, "--dry-run"]).all();

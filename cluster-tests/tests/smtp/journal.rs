@@ -43,6 +43,6 @@ fn archive_gets_all_mail_with_blind_copies() {
     server.cli(&["domain", "set", DOMAIN, "--no-journal"]);
     mail::deliver(&server, "bob", "private");
     mail::wait_for_messages(&server, "bob", 2);
+    mail::wait_for_empty_queue(&server);
     assert_eq!(mail::count(&server, "archive"), 2);
-    assert!(mail::queue(&server).is_empty());
 }

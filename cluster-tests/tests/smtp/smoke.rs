@@ -87,7 +87,7 @@ fn recipients_are_accepted_or_rejected_individually() {
     assert!(taken.starts_with("Return-Path: <>\r\n"), "{taken}");
     assert!(taken.contains("Received: from client.example"), "{taken}");
     assert!(!mail::wait_for_messages(&server, "postmaster", 1).is_empty());
-    assert!(mail::queue(&server).is_empty(), "the queue must be empty after delivery");
+    mail::wait_for_empty_queue(&server);
 }
 
 #[test]

@@ -172,15 +172,20 @@ pub(crate) fn queue(server: &TestServer) -> Vec<String> {
 
 /// Waits until the queue is empty. After [`TIMEOUT`], panics with the entries that are left.
 pub(crate) fn wait_for_empty_queue(server: &TestServer) {
+    wait_for_queue(server, 0);
+}
+
+/// Waits until the queue has so many entries. An entry is deleted only after its recipients have the message.
+pub(crate) fn wait_for_queue(server: &TestServer, entries: usize) {
     let begun = Instant::now();
-    wait_within(Duration::MAX, "an empty queue", || {
-        let is_empty = queue(server).is_empty();
+    wait_within(Duration::MAX, "the queue", || {
+        let is_reached = queue(server).len() == entries;
         assert!(
-            is_empty || begun.elapsed() < TIMEOUT,
-            "timed out waiting for an empty queue: {}",
+            is_reached || begun.elapsed() < TIMEOUT,
+            "timed out waiting for a queue of {entries} entries: {}",
             server.cli(&["queue", "list", "--json"]).stdout
         );
-        is_empty.then_some(())
+        is_reached.then_some(())
     });
 }
 
