@@ -1,6 +1,7 @@
 //! Reads this member's own state without contacting other nodes, so the result may be stale.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -14,6 +15,9 @@ use sterna_storage_types::{Error, Result};
 use super::group::Group;
 use super::type_config::Types;
 use crate::remote::READ_TIMEOUT;
+
+/// Interval at which a member checks whether a flush has finished.
+const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Group {
     /// Fails unless this member's state may be read.
@@ -57,6 +61,15 @@ impl Group {
     pub fn persist_replica(&self) {
         if self.check_readable().is_ok() {
             self.state.seal();
+        }
+    }
+
+    /// Like [`Self::persist_replica`], but waits for the flush, which closing the group would skip.
+    pub async fn persist_replica_and_wait(&self) {
+        let applied = self.status().applied_entries;
+        while self.check_readable().is_ok() && self.status().persisted_entries < applied {
+            self.state.seal();
+            tokio::time::sleep(FLUSH_CHECK_INTERVAL).await;
         }
     }
 

@@ -45,16 +45,20 @@ impl ClusterNode {
 
     /// Keeps this node's abilities in the topology current, and never returns.
     pub(super) async fn keep_announcing(&self) {
+        loop {
+            self.announce().await;
+            sleep(OBSERVE_INTERVAL).await;
+        }
+    }
+
+    async fn announce(&self) {
         let node = self.identity.node;
         let own =
             Abilities { is_standby: self.standby.is_some(), has_witness: self.placement.witness.is_some() };
-        loop {
-            let is_known = self.site.is_frontend
-                || self.placement.topology().is_none_or(|it| it.abilities.get(&node) == Some(&own));
-            if !is_known && let Err(error) = self.registrar.roster().set_abilities(node, own).await {
-                tracing::debug!(%error, "cannot record this node's abilities, trying again later");
-            }
-            sleep(OBSERVE_INTERVAL).await;
+        let is_known = self.site.is_frontend
+            || self.placement.topology().is_none_or(|it| it.abilities.get(&node) == Some(&own));
+        if !is_known && let Err(error) = self.registrar.roster().set_abilities(node, own).await {
+            tracing::debug!(%error, "cannot record this node's abilities, trying again later");
         }
     }
 
@@ -156,6 +160,8 @@ impl ClusterNode {
         }
         self.finish_promotion().await?;
         self.observe().await?;
+        // A switch or promotion gives votes only to the standbys that the topology names.
+        self.announce().await;
         self.follower().sync_once().await?;
         if placement.is_restarting() {
             return Ok(());

@@ -27,6 +27,8 @@ const PROMOTION_INTERVAL: Duration = Duration::from_millis(500);
 const PARTICIPANT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long the coordinator tries to mark the lost nodes in their bucket.
 const FENCE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a node waits for the flush of its replica of the directory.
+const PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns how many of so many standbys must refuse leases so that the others are no majority.
 pub(super) fn blocking_minority(standbys: usize) -> usize {
@@ -107,7 +109,13 @@ impl ClusterNode {
     async fn freeze(&self, promotion: &Promotion) -> Result<()> {
         tracing::warn!(epoch = promotion.epoch, coordinator = promotion.coordinator, "promoting this region");
         // The next start reads the topology from the tree's files.
-        self.config_group().iter().for_each(|group| group.persist_replica());
+        if let Some(group) = self.config_group()
+            && timeout(PERSIST_TIMEOUT, group.persist_replica_and_wait()).await.is_err()
+        {
+            tracing::warn!(
+                "cannot flush the directory: the promotion may leave out nodes that have just joined"
+            );
+        }
         if promotion.coordinator == self.identity.node.0 {
             // The others would otherwise begin only after this node's restart.
             self.ask_region(&self.replicated_topology().await?, promotion).await;

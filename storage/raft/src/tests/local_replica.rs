@@ -71,8 +71,8 @@ async fn persisted_replica_survives_restart_without_voters() {
     let learner = cluster.learner().await;
     fill(&cluster).await;
     let applied = learner.status().applied_entries;
-    learner.persist_replica();
-    wait_until(|| learner.status().persisted_entries >= applied).await;
+    learner.persist_replica_and_wait().await;
+    assert!(learner.status().persisted_entries >= applied);
     drop(learner);
     (1..=4).for_each(|node| cluster.kill(NodeId(node)));
     let learner = cluster.open(NodeId(4)).await.expect("opens");
