@@ -68,8 +68,8 @@ fn merge_works_after_rotations_in_both_regions() {
     rotate(&primary);
     deliver_long(&primary, "alone");
     primary.kill();
-    network.heal();
     standby.stop();
+    network.heal();
     standby.cli(&["region", "promote", "--accept-loss"]);
     standby.run();
     wait_for_subjects(&standby, &["before", "rotated"]);

@@ -66,9 +66,9 @@ impl Group {
 
     /// Like [`Self::persist_replica`], but waits for the flush, which closing the group would skip.
     pub async fn persist_replica_and_wait(&self) {
-        let applied = self.status().applied_entries;
-        while self.check_readable().is_ok() && self.status().persisted_entries < applied {
-            self.state.seal();
+        self.persist_replica();
+        let sealed = self.state.store().applied().sealed;
+        while self.check_readable().is_ok() && self.status().persisted_entries < sealed {
             tokio::time::sleep(FLUSH_CHECK_INTERVAL).await;
         }
     }
