@@ -43,8 +43,10 @@ impl DataFormat {
     pub const FLAG_RANGES: Self = Self(6);
     /// The cluster key can be rotated, which gives domains several keys. Only a rotation writes this format.
     pub const KEY_ROTATION: Self = Self(7);
+    /// The search index has text without accents, and its parts are replaced piece by piece.
+    pub const SIMPLIFIED_TEXT: Self = Self(8);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::KEY_ROTATION;
+    pub const CURRENT: Self = Self::SIMPLIFIED_TEXT;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {
