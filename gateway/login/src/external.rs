@@ -114,6 +114,6 @@ fn includes(domains: &[DomainName], domain: &DomainName) -> bool {
 
 /// Returns whether the value stands for "no password", as in `shadow(5)`.
 fn is_locked(hash: &str) -> bool {
-    let hash = hash.strip_prefix("{CRYPT}").unwrap_or(hash);
+    let hash = hash.strip_prefix('{').and_then(|rest| rest.split_once('}')).map_or(hash, |(_, value)| value);
     hash.is_empty() || hash.starts_with(['!', '*'])
 }

@@ -1,18 +1,22 @@
-//! Password hashes of other mail servers: bcrypt, SHA-crypt, MD5-crypt, (salted) SHA and MD5, and PBKDF2, in
-//! the forms of Dovecot, `crypt(3)`, LDAP and hMailServer. Sterna verifies such hashes but never creates
-//! them. After a successful login it replaces the hash with an argon2 hash.
+//! Password hashes of other mail servers: bcrypt, yescrypt, scrypt, SHA-crypt, MD5-crypt, (salted) SHA and
+//! MD5, PBKDF2 and SCRAM keys, in the forms of Dovecot, Courier, `crypt(3)`, LDAP servers and hMailServer.
+//! Sterna verifies such hashes but never creates them. After a successful login it replaces the hash with an
+//! argon2 hash.
 
+use std::borrow::Cow;
 use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
 
-use aws_lc_rs::{constant_time, digest, pbkdf2};
+use aws_lc_rs::{constant_time, digest, hmac, pbkdf2};
 use base64::Engine as _;
 use base64::alphabet::STANDARD as ALPHABET;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use md5::{Digest as _, Md5};
 use sha_crypt::{Sha256Params, Sha512Params};
+use zeroize::Zeroizing;
 
 use super::md5_crypt;
+use super::yescrypt_hash::YescryptHash;
 
 /// Maximum cost of an imported bcrypt hash: 2^14 rounds take about a second.
 const BCRYPT_COST: u32 = 14;
@@ -38,6 +42,7 @@ const PBKDF2_OCTETS: RangeInclusive<usize> = 16..=64;
 /// A hash that can be verified at an acceptable cost.
 pub(super) enum ForeignHash<'a> {
     Bcrypt(&'a str),
+    Yescrypt(YescryptHash),
     ShaCrypt {
         is_512: bool,
         rounds: u32,
@@ -50,6 +55,8 @@ pub(super) enum ForeignHash<'a> {
         octets: Vec<u8>,
     },
     Md5Crypt {
+        /// `$1$`, or Apache's `$apr1$`.
+        magic: &'static str,
         salt: &'a str,
         hash: &'a str,
     },
@@ -66,6 +73,29 @@ pub(super) enum ForeignHash<'a> {
         salt: Vec<u8>,
         hash: Vec<u8>,
     },
+    /// The ServerKey of RFC 5802 §3.
+    Scram {
+        is_256: bool,
+        rounds: NonZeroU32,
+        salt: Vec<u8>,
+        server_key: Vec<u8>,
+    },
+}
+
+/// Decodes a hash that is text and has been encoded once more, such as Dovecot's `{SHA512-CRYPT.B64}`.
+/// Returns other hashes unchanged.
+pub(super) fn decoded(hash: &str) -> Cow<'_, str> {
+    let decode = || {
+        let (scheme, value) = hash.strip_prefix('{')?.split_once('}')?;
+        let scheme = scheme.to_ascii_uppercase();
+        let (scheme, encoding) = scheme.split_once('.')?;
+        let text = String::from_utf8(decode_as(encoding, value)?).ok()?;
+        let is_text = scheme.ends_with("CRYPT")
+            || ["ARGON2", "PBKDF2", "SCRAM-"].iter().any(|start| scheme.starts_with(start))
+            || scheme == "MD5" && text.len() > MD5_OCTETS;
+        is_text.then(|| format!("{{{scheme}}}{}", text.trim_end()))
+    };
+    decode().map_or(Cow::Borrowed(hash), Cow::Owned)
 }
 
 /// Removes a Dovecot prefix such as `{BLF-CRYPT}` if the rest of the hash begins with `$`. The text after
@@ -92,9 +122,12 @@ impl<'a> ForeignHash<'a> {
         };
         let (kind, rest) = hash_of_kind.split_once('$')?;
         match kind {
-            "1" => {
+            "y" => YescryptHash::parse(rest).map(Self::Yescrypt),
+            "7" => YescryptHash::parse_scrypt(rest).map(Self::Yescrypt),
+            "1" | "apr1" => {
+                let magic = if kind == "1" { "$1$" } else { "$apr1$" };
                 let (salt, hash) = rest.split_once('$')?;
-                (salt.len() <= 8 && hash.len() == 22).then_some(Self::Md5Crypt { salt, hash })
+                (salt.len() <= 8 && hash.len() == 22).then_some(Self::Md5Crypt { magic, salt, hash })
             }
             "2" | "2a" | "2b" | "2x" | "2y" => {
                 let (cost, text) = rest.split_once('$')?;
@@ -124,33 +157,69 @@ impl<'a> ForeignHash<'a> {
 
     /// Parses the value that follows a Dovecot or LDAP scheme prefix.
     fn of_scheme(scheme: &str, value: &str) -> Option<Self> {
-        if scheme == "HMAILSERVER" {
-            // Six characters of salt, then the hash in hexadecimal digits.
-            let (salt, hash) = value.split_at_checked(6)?;
-            let hash = hexadecimal(hash).filter(|hash| hash.len() == digest::SHA256.output_len())?;
-            return Some(Self::HMailServer { salt: salt.as_bytes().to_vec(), hash });
+        match scheme {
+            "HMAILSERVER" => {
+                // Six characters of salt, then the hash in hexadecimal digits.
+                let (salt, hash) = value.split_at_checked(6)?;
+                let hash = hexadecimal(hash).filter(|hash| hash.len() == digest::SHA256.output_len())?;
+                Some(Self::HMailServer { salt: salt.as_bytes().to_vec(), hash })
+            }
+            "PBKDF2" if value.starts_with('$') => Self::dovecot_pbkdf2(value),
+            // OpenLDAP and 389 Directory Server.
+            "PBKDF2" | "PBKDF2-SHA1" => Self::pbkdf2(pbkdf2::PBKDF2_HMAC_SHA1, value),
+            "PBKDF2-SHA256" => Self::pbkdf2(pbkdf2::PBKDF2_HMAC_SHA256, value),
+            "PBKDF2-SHA512" => Self::pbkdf2(pbkdf2::PBKDF2_HMAC_SHA512, value),
+            "PBKDF2_SHA256" => Self::binary_pbkdf2(value),
+            "SCRAM-SHA-1" | "SCRAM-SHA-256" => Self::scram(scheme.ends_with("256"), value),
+            // Courier.
+            "MD5RAW" => Self::of_digest("PLAIN-MD5.HEX", value),
+            _ => Self::of_digest(scheme, value),
         }
-        if scheme == "PBKDF2" {
-            // The format is `$1$salt$rounds$hash`, where `hash` is 20 octets in hexadecimal digits.
-            let mut parts = value.strip_prefix("$1$")?.split('$');
-            let salt = parts.next()?;
-            let rounds = rounds(parts.next()?)?;
-            let hash = hexadecimal(parts.next()?)?;
-            PBKDF2_OCTETS.contains(&hash.len()).then_some(())?;
-            let algorithm = pbkdf2::PBKDF2_HMAC_SHA1;
-            let salt = salt.as_bytes().to_vec();
-            return Some(Self::Pbkdf2 { algorithm, rounds, salt, hash });
-        }
-        // Dovecot uses the length of an MD5 value to decide whether it is hexadecimal or base64.
-        let is_hex = matches!(scheme, "MD5" | "PLAIN-MD5" | "LDAP-MD5") && value.len() == 2 * MD5_OCTETS;
-        let (scheme, encoding) =
-            scheme.split_once('.').unwrap_or((scheme, if is_hex { "HEX" } else { "B64" }));
-        let octets = match encoding {
-            "B64" | "BASE64" => BASE64.decode(value).ok()?,
-            "HEX" => hexadecimal(value)?,
-            _ => return None,
+    }
+
+    /// Parses `$1$salt$rounds$hash`, where `hash` is 20 octets in hexadecimal digits.
+    fn dovecot_pbkdf2(value: &str) -> Option<Self> {
+        let mut parts = value.strip_prefix("$1$")?.split('$');
+        let salt = parts.next()?.as_bytes().to_vec();
+        let rounds = rounds(parts.next()?)?;
+        let hash = hexadecimal(parts.next()?)?;
+        PBKDF2_OCTETS.contains(&hash.len()).then_some(())?;
+        Some(Self::Pbkdf2 { algorithm: pbkdf2::PBKDF2_HMAC_SHA1, rounds, salt, hash })
+    }
+
+    /// Parses the older form of 389 Directory Server and FreeIPA: four octets of rounds, 64 of salt and 256 of
+    /// hash. The first block of the hash is enough to verify a password.
+    fn binary_pbkdf2(value: &str) -> Option<Self> {
+        let octets = BASE64.decode(value).ok()?;
+        let (rounds, rest) = octets.split_first_chunk()?;
+        let (salt, hash) = rest.split_at_checked(64).filter(|(_, hash)| hash.len() == 256)?;
+        let rounds =
+            NonZeroU32::new(u32::from_be_bytes(*rounds)).filter(|rounds| rounds.get() <= PBKDF2_ROUNDS)?;
+        let hash = hash[..digest::SHA256_OUTPUT_LEN].to_vec();
+        Some(Self::Pbkdf2 { algorithm: pbkdf2::PBKDF2_HMAC_SHA256, rounds, salt: salt.to_vec(), hash })
+    }
+
+    /// Parses Dovecot's `rounds,salt,StoredKey,ServerKey`.
+    fn scram(is_256: bool, value: &str) -> Option<Self> {
+        let mut parts = value.split(',');
+        let rounds = rounds(parts.next()?)?;
+        let salt = BASE64.decode(parts.next()?).ok()?;
+        let server_key = BASE64.decode(parts.nth(1)?).ok()?;
+        let octets = if is_256 { digest::SHA256_OUTPUT_LEN } else { digest::SHA1_OUTPUT_LEN };
+        (server_key.len() == octets).then_some(Self::Scram { is_256, rounds, salt, server_key })
+    }
+
+    /// Parses an MD5 or SHA digest, which a salt may follow.
+    fn of_digest(scheme: &str, value: &str) -> Option<Self> {
+        let (scheme, encoding) = scheme.split_once('.').unwrap_or((scheme, ""));
+        // Dovecot uses the length of an unsalted value to decide whether it is hexadecimal or base64.
+        let decode = |digest_octets: usize, is_salted: bool| match encoding {
+            "" if !is_salted && value.len() == 2 * digest_octets => hexadecimal(value),
+            "" => BASE64.decode(value).ok(),
+            _ => decode_as(encoding, value),
         };
         if matches!(scheme, "MD5" | "PLAIN-MD5" | "LDAP-MD5" | "SMD5") {
+            let octets = decode(MD5_OCTETS, scheme == "SMD5")?;
             let is_valid = octets.len() == MD5_OCTETS || scheme == "SMD5" && octets.len() > MD5_OCTETS;
             return is_valid.then_some(Self::Md5(octets));
         }
@@ -159,12 +228,15 @@ impl<'a> ForeignHash<'a> {
             "SSHA" => (&digest::SHA1_FOR_LEGACY_USE_ONLY, true),
             "SHA256" => (&digest::SHA256, false),
             "SSHA256" => (&digest::SHA256, true),
+            "SHA384" => (&digest::SHA384, false),
+            "SSHA384" => (&digest::SHA384, true),
             "SHA512" => (&digest::SHA512, false),
             "SSHA512" => (&digest::SHA512, true),
             _ => return None,
         };
-        let length = octets.len();
         let digest = algorithm.output_len();
+        let octets = decode(digest, is_salted)?;
+        let length = octets.len();
         (length == digest || is_salted && length > digest).then_some(Self::Digest { algorithm, octets })
     }
 
@@ -185,6 +257,7 @@ impl<'a> ForeignHash<'a> {
         let is_equal = |one: &[u8], other: &[u8]| constant_time::verify_slices_are_equal(one, other).is_ok();
         match self {
             Self::Bcrypt(hash) => bcrypt::verify(password, hash).unwrap_or(false),
+            Self::Yescrypt(hash) => hash.is_right(password),
             Self::ShaCrypt { is_512, rounds, salt, hash } => {
                 let password = password.as_bytes();
                 let salt = salt.as_bytes();
@@ -204,8 +277,8 @@ impl<'a> ForeignHash<'a> {
                 context.update(salt);
                 is_equal(context.finish().as_ref(), hash)
             }
-            Self::Md5Crypt { salt, hash } => {
-                is_equal(&md5_crypt::hash(password.as_bytes(), salt.as_bytes()), hash.as_bytes())
+            Self::Md5Crypt { magic, salt, hash } => {
+                is_equal(&md5_crypt::hash(magic, password.as_bytes(), salt.as_bytes()), hash.as_bytes())
             }
             Self::Md5(octets) => {
                 let (hash, salt) = octets.split_at(MD5_OCTETS);
@@ -220,12 +293,29 @@ impl<'a> ForeignHash<'a> {
             Self::Pbkdf2 { algorithm, rounds, salt, hash } => {
                 pbkdf2::verify(*algorithm, *rounds, salt, password.as_bytes(), hash).is_ok()
             }
+            Self::Scram { is_256, rounds, salt, server_key } => {
+                let (derivation, mac) = match is_256 {
+                    true => (pbkdf2::PBKDF2_HMAC_SHA256, hmac::HMAC_SHA256),
+                    false => (pbkdf2::PBKDF2_HMAC_SHA1, hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
+                };
+                let mut salted = Zeroizing::new(vec![0; server_key.len()]);
+                pbkdf2::derive(derivation, *rounds, salt, password.as_bytes(), &mut salted);
+                hmac::verify(&hmac::Key::new(mac, &salted), b"Server Key", server_key).is_ok()
+            }
         }
     }
 }
 
 fn rounds(text: &str) -> Option<NonZeroU32> {
     text.parse().ok().filter(|rounds: &NonZeroU32| rounds.get() <= PBKDF2_ROUNDS)
+}
+
+fn decode_as(encoding: &str, value: &str) -> Option<Vec<u8>> {
+    match encoding {
+        "B64" | "BASE64" => BASE64.decode(value).ok(),
+        "HEX" => hexadecimal(value),
+        _ => None,
+    }
 }
 
 fn hexadecimal(text: &str) -> Option<Vec<u8>> {

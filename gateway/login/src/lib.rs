@@ -4,15 +4,16 @@
 //!
 //! Reading order: [`sasl`] (turns client lines into credentials), `throttle` (limits on failed logins),
 //! `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
-//! [`app_password`], [`totp`] (codes of authenticator apps), `ldap`, `sql` and `external` (passwords that are
-//! kept elsewhere), `provider_client`, `introspection`, `token_claims` and `identity_provider` (tokens),
-//! [`Authenticator`] (combines all of the above), [`session_validity`] (when sessions end), [`RecentLogins`]
-//! (the login history that account owners see).
+//! [`app_password`], [`totp`] (codes of authenticator apps), `failover`, `ldap`, `sql` and `external`
+//! (passwords that are kept elsewhere), `provider_client`, `introspection`, `token_claims` and
+//! `identity_provider` (tokens), [`Authenticator`] (combines all of the above), [`session_validity`] (when
+//! sessions end), [`RecentLogins`] (the login history that account owners see).
 
 pub mod app_password;
 mod authenticator;
 mod error;
 mod external;
+mod failover;
 mod foreign_hash;
 mod identity_provider;
 mod introspection;
@@ -33,6 +34,7 @@ mod sql;
 mod throttle;
 mod token_claims;
 pub mod totp;
+mod yescrypt_hash;
 
 pub use authenticator::{Authenticator, LoginConfig};
 pub use error::LoginError;

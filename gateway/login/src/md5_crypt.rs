@@ -4,12 +4,13 @@
 use md5::{Digest as _, Md5};
 
 const ROUNDS: usize = 1000;
-const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+/// The digits of `crypt(3)`.
+pub(super) const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 /// Computes the hash, and returns its encoded form: the 22 characters that follow the salt in a `$1$` string.
-pub(super) fn hash(password: &[u8], salt: &[u8]) -> Vec<u8> {
+pub(super) fn hash(magic: &str, password: &[u8], salt: &[u8]) -> Vec<u8> {
     let alternate = Md5::new().chain_update(password).chain_update(salt).chain_update(password).finalize();
-    let mut first = Md5::new().chain_update(password).chain_update(b"$1$").chain_update(salt);
+    let mut first = Md5::new().chain_update(password).chain_update(magic).chain_update(salt);
     password.chunks(alternate.len()).for_each(|chunk| first.update(&alternate[..chunk.len()]));
     let mut bits = password.len();
     while bits > 0 {
@@ -38,6 +39,9 @@ mod tests {
 
     #[test]
     fn long_password_agrees_with_openssl() {
-        assert_eq!(hash(b"correct horse battery staple, longer than 32", b"ab"), b".jqMZbD1HVgSYqjdKn49D.");
+        assert_eq!(
+            hash("$1$", b"correct horse battery staple, longer than 32", b"ab"),
+            b".jqMZbD1HVgSYqjdKn49D."
+        );
     }
 }

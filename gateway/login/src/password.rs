@@ -11,7 +11,7 @@ use sterna_storage_types::Secret;
 use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
-use super::foreign_hash::{ForeignHash, without_prefix};
+use super::foreign_hash::{ForeignHash, decoded, without_prefix};
 use super::ranked_slots::{Rank, RankedSlots};
 use super::scram;
 
@@ -89,7 +89,8 @@ fn is_space(character: char) -> bool {
 /// within `PASSWORD_HASH_MEMORY_KIB` and `PASSWORD_HASH_PASSES`. Other kinds of hash have
 /// similar limits.
 pub fn is_usable_hash(hash: &str) -> bool {
-    is_own_hash(hash) || ForeignHash::parse(hash).is_some()
+    let hash = decoded(hash);
+    is_own_hash(&hash) || ForeignHash::parse(&hash).is_some()
 }
 
 /// Returns whether this is an argon2 hash, the kind that this server creates.
@@ -234,10 +235,11 @@ impl PasswordPool {
 }
 
 fn is_right(hash: &Secret<String>, prepared: &Secret<String>) -> bool {
-    if let Some(foreign) = ForeignHash::parse(hash.expose()) {
+    let hash = decoded(hash.expose());
+    if let Some(foreign) = ForeignHash::parse(&hash) {
         return foreign.is_right(prepared.expose());
     }
-    let Ok(hash) = PasswordHash::new(without_prefix(hash.expose())) else { return false };
+    let Ok(hash) = PasswordHash::new(without_prefix(&hash)) else { return false };
     Argon2::default().verify_password(prepared.expose().as_bytes(), &hash).is_ok()
 }
 
@@ -361,5 +363,15 @@ mod tests {
         futures::future::try_join_all(checks).await.expect("not busy");
         let place = served.lock().iter().position(|priority| *priority == CheckPriority::High);
         assert_eq!(place, Some(1), "only the check that already has the low-priority slot runs earlier");
+    }
+
+    #[test]
+    fn hashes_of_directories_accept_only_their_password() {
+        let secret = |text: &str| Secret::new(text.to_owned());
+        for hash in include_str!("../tests/data/hashes.txt").lines().skip(1) {
+            assert!(is_usable_hash(hash), "{hash}");
+            assert!(is_right(&secret(hash), &secret("correct horse")), "{hash}");
+            assert!(!is_right(&secret(hash), &secret("Correct horse")), "{hash}");
+        }
     }
 }

@@ -76,7 +76,7 @@ pub(in crate::http) fn check_password_hash(hash: Option<String>) -> ApiResult<Op
     match hash {
         Some(hash) if !is_usable_hash(&hash) => Err(ApiError::invalid(
             "password_hash: unknown scheme, or cost parameters too high; accepted schemes are argon2, \
-             bcrypt, SHA-crypt, SSHA and PBKDF2",
+             bcrypt, yescrypt, SHA-crypt, SSHA and PBKDF2",
         )
         .in_field("password_hash")),
         hash => Ok(hash.map(Secret::new)),
