@@ -15,6 +15,7 @@ use sterna_storage_types::{Address, DomainName, Secret};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::failover::Failover;
 use super::password::PasswordError;
 use super::password_file;
 use super::placeholders::fill_in;
@@ -25,6 +26,10 @@ const LDAP_CONNECTIONS: usize = 32;
 /// Timeout for a password check by one LDAP server. Mail programs give up after about a minute, and several
 /// servers may have to be tried.
 const LDAP_TIMEOUT: Duration = Duration::from_secs(8);
+/// Timeout for connecting, TLS included, if another server is left to try.
+const LDAP_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum wait for a free connection. It outlasts a failover past two silent servers.
+const LDAP_QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
 const DISABLING_ATTRIBUTES: [&str; 3] = ["userAccountControl", "nsAccountLock", "pwdAccountLockedTime"];
@@ -79,12 +84,13 @@ pub(super) struct LdapDirectory {
     tls: Arc<ClientConfig>,
     /// One permit for each connection.
     connections: Semaphore,
+    failover: Failover,
 }
 
 impl LdapDirectory {
     pub(super) fn new(config: LdapConfig) -> Result<Self, TlsError> {
         let tls = tls::verified(config.authority.as_deref())?;
-        Ok(Self { config, tls, connections: Semaphore::new(LDAP_CONNECTIONS) })
+        Ok(Self { config, tls, connections: Semaphore::new(LDAP_CONNECTIONS), failover: Failover::default() })
     }
 
     /// Returns the domains that this LDAP directory serves. An empty list means all domains.
@@ -116,13 +122,24 @@ impl LdapDirectory {
         address: &Address,
         password: Option<&Secret<String>>,
     ) -> Result<LdapAnswer, PasswordError> {
-        let _permit = self.connections.acquire().await.map_err(|_| PasswordError::Unchecked)?;
-        for server in &self.config.servers {
-            let reason = match timeout(LDAP_TIMEOUT, self.ask(server, address, password)).await {
-                Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(reason)) => reason,
-                Err(_) => "timed out".to_owned(),
-            };
+        let Ok(Ok(_permit)) = timeout(LDAP_QUEUE_TIMEOUT, self.connections.acquire()).await else {
+            tracing::warn!("cannot check a password: all LDAP connections are in use");
+            return Err(PasswordError::Unchecked);
+        };
+        let order = self.failover.order(self.config.servers.len());
+        for index in &order {
+            let server = &self.config.servers[*index];
+            let connect_timeout =
+                if order.last() == Some(index) { LDAP_TIMEOUT } else { LDAP_CONNECT_TIMEOUT };
+            let reason =
+                match timeout(LDAP_TIMEOUT, self.ask(server, connect_timeout, address, password)).await {
+                    Ok(Ok(answer)) => {
+                        self.failover.answered(&order, *index);
+                        return Ok(answer);
+                    }
+                    Ok(Err(reason)) => reason,
+                    Err(_) => "timed out".to_owned(),
+                };
             tracing::warn!(server, reason, "LDAP server cannot check a password");
         }
         Err(PasswordError::Unchecked)
@@ -131,12 +148,13 @@ impl LdapDirectory {
     async fn ask(
         &self,
         server: &str,
+        connect_timeout: Duration,
         address: &Address,
         password: Option<&Secret<String>>,
     ) -> Result<LdapAnswer, String> {
         let text = |error: ldap3::LdapError| error.to_string();
         let settings = LdapConnSettings::new()
-            .set_conn_timeout(LDAP_TIMEOUT)
+            .set_conn_timeout(connect_timeout)
             .set_starttls(self.config.starttls && server.starts_with("ldap:"))
             .set_config(self.tls.clone());
         let (connection, mut ldap) = LdapConnAsync::with_settings(settings, server).await.map_err(text)?;
@@ -263,5 +281,21 @@ mod tests {
         assert_eq!(name, "uid=a\\2cb)(*,dc=example.org,x={y}");
         let filter = fill_in("(&(mail={address})(objectClass=*))", &address, ldap_escape);
         assert_eq!(filter, "(&(mail=a,b\\29\\28\\2a@example.org)(objectClass=*))");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_servers_delay_logins_for_limited_time() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let servers = vec![format!("ldaps://{}", silent.local_addr().expect("bound")); 2];
+        let user = LdapUser::Name("{address}".into());
+        let config = LdapConfig { domains: Vec::new(), servers, starttls: false, authority: None, user };
+        let directory = LdapDirectory::new(config).expect("valid");
+        let address = "ann@a.example".parse().expect("an address");
+        let password = Secret::new("secret".to_owned());
+        let began = tokio::time::Instant::now();
+        let checks = (0..10 * LDAP_CONNECTIONS).map(|_| directory.check(&address, &password));
+        let results = futures::future::join_all(checks).await;
+        assert!(results.iter().all(|result| matches!(result, Err(PasswordError::Unchecked))));
+        assert!(began.elapsed().as_secs() <= 30, "{:?}", began.elapsed());
     }
 }

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::config::{SqlConfig, SqlKind, SqlServer};
 use super::mysql::{self, MySql};
 use super::postgres::{Postgres, SQL_TIMEOUT};
+use crate::failover::Failover;
 use crate::password::PasswordError;
 use crate::password_file;
 
@@ -28,6 +29,7 @@ pub(crate) struct SqlDirectory {
     /// One permit for each connection in use.
     permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
+    failover: Failover,
 }
 
 enum Connection {
@@ -44,7 +46,13 @@ impl SqlDirectory {
             true => Some((tls::verified(authority)?, mysql::tls_options(authority))),
             false => None,
         };
-        Ok(Self { config, tls, permits: Semaphore::new(SQL_CONNECTIONS), idle: Mutex::default() })
+        Ok(Self {
+            config,
+            tls,
+            permits: Semaphore::new(SQL_CONNECTIONS),
+            idle: Mutex::default(),
+            failover: Failover::default(),
+        })
     }
 
     /// Returns the domains that this database serves. An empty list means all domains.
@@ -68,10 +76,15 @@ impl SqlDirectory {
                 _ => self.idle.lock().clear(),
             }
         }
-        for server in &self.config.servers {
+        let order = self.failover.order(self.config.servers.len());
+        for index in &order {
+            let server = &self.config.servers[*index];
             let ask = Box::pin(async { self.query(self.connect(server).await?, address).await });
             let reason = match timeout(SQL_TIMEOUT, ask).await {
-                Ok(Ok(hash)) => return Ok(hash),
+                Ok(Ok(hash)) => {
+                    self.failover.answered(&order, *index);
+                    return Ok(hash);
+                }
                 Ok(Err(reason)) => reason,
                 Err(_) => "timed out".to_owned(),
             };
