@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use jsonwebtoken::jwk::{Jwk, JwkSet};
+use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use sterna_gateway_net::TlsError;
 use sterna_storage_types::{DomainName, Secret};
@@ -75,6 +75,18 @@ struct Shared {
 struct KnownKeys {
     set: JwkSet,
     fetched: Instant,
+}
+
+/// A key set whose keys have not been parsed yet.
+#[derive(serde::Deserialize)]
+struct PublishedKeys {
+    keys: Vec<serde_json::Value>,
+}
+
+/// Returns the keys that can verify tokens. Keys of unknown kinds and keys for encryption are skipped.
+fn signing_keys(published: PublishedKeys) -> JwkSet {
+    let known = published.keys.into_iter().filter_map(|key| serde_json::from_value::<Jwk>(key).ok());
+    JwkSet { keys: known.filter(|key| key.common.public_key_use != Some(PublicKeyUse::Encryption)).collect() }
 }
 
 /// Returns the issuer that a token names, without checking anything.
@@ -178,9 +190,9 @@ impl IdentityProvider {
     async fn request_keys(&self) -> Result<JwkSet, String> {
         let Shared { config, client, .. } = &*self.0;
         let url = client.discover(&config.issuer).await?.jwks_uri.ok_or("provider has no jwks_uri")?;
-        let set: JwkSet = client.get(&url).await?;
+        let set = signing_keys(client.get(&url).await?);
         // An empty set would replace the known keys, so that every token would be rejected.
-        if set.keys.is_empty() { Err(format!("{url} has no keys")) } else { Ok(set) }
+        if set.keys.is_empty() { Err(format!("{url} has no keys of a supported kind")) } else { Ok(set) }
     }
 }
 
