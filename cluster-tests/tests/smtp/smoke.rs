@@ -51,9 +51,16 @@ fn smtp_banner_shows_host_name_without_version() {
     assert!(!banner.contains(env!("CARGO_PKG_VERSION")), "{banner}");
     let extensions = wire.ask("EHLO client.example", "250");
     assert!(extensions[0].contains(HOST_NAME), "{extensions:?}");
-    for extension in
-        ["PIPELINING", "SIZE", "8BITMIME", "STARTTLS", "SMTPUTF8", "CHUNKING", "ENHANCEDSTATUSCODES"]
-    {
+    for extension in [
+        "PIPELINING",
+        "SIZE",
+        "8BITMIME",
+        "STARTTLS",
+        "SMTPUTF8",
+        "CHUNKING",
+        "LIMITS",
+        "ENHANCEDSTATUSCODES",
+    ] {
         assert!(
             extensions.iter().any(|line| line[4..].starts_with(extension)),
             "{extension}: {extensions:?}"

@@ -18,6 +18,7 @@ use super::request::ClaimCheck;
 use super::route_config::{SourceAddress, TlsPolicy};
 use super::route_rules::{RouteRule, TlsRequirement};
 use super::sender_key::SenderKey;
+use super::session_usage::SessionUsage;
 use super::stream::{ClientStream, OUTBOUND_WRITE_OCTETS};
 use super::time_limit::{TimeLimit, TooSlow};
 
@@ -164,7 +165,7 @@ pub(super) struct ClientConnection {
     /// Name of the host. If the route verifies certificates, the server's certificate was checked against
     /// this name.
     pub(super) host: String,
-    pub(super) transactions: u32,
+    pub(super) usage: SessionUsage,
     /// When the connection last became idle.
     pub(super) idle_since: Instant,
 }
@@ -191,7 +192,7 @@ impl ClientConnection {
             tls_policy: options.rule.config.tls,
             required_by: options.rule.required_by,
             host: options.host.to_owned(),
-            transactions: 0,
+            usage: SessionUsage::default(),
             idle_since: Instant::now(),
         };
         if is_implicit {
@@ -286,7 +287,6 @@ impl ClientConnection {
         may_end: &ClaimCheck,
         time: &mut TimeLimit<'_>,
     ) -> Result<client::TransactionReplies, TransactionError> {
-        self.transactions += 1;
         self.client.begin(transaction);
         let mut rest = match time.run(self.send_up_to_dot(content, may_end)).await? {
             Progress::Answered(outcome) => return Ok(outcome),

@@ -28,9 +28,6 @@ use super::time_limit::{SlowDeliveries, TimeLimit};
 use crate::deliver::{RecipientFailure, reply_excerpt};
 use crate::reports::{self, Observer};
 
-/// Maximum number of messages that are sent over one connection, because some servers accept no more than a
-/// hundred. The next message uses a new connection.
-const OUTBOUND_TRANSACTIONS: u32 = 100;
 /// Maximum addresses of a host that one delivery attempt connects to (RFC 5321 §5.1: at least two). The next
 /// attempt starts with other addresses.
 const OUTBOUND_HOST_CONNECTS: usize = 2;
@@ -183,13 +180,15 @@ impl<'r> DestinationAttempt<'r> {
 
     async fn try_address(&mut self, host: &str, address: SocketAddr) -> Next {
         let label = format!("{host} [{}]", address.ip());
+        let mut untried: Vec<usize> = self.results.pending().collect();
         // A cached connection may be stale. In that case a new connection is opened.
         if let Some(connection) =
             self.servers.connections.take_idle(&self.rule, host, address, self.request.sender_key())
         {
-            match self.transact(connection, &label).await {
-                Ok(next) => return next,
-                Err(broken) if broken.is_stale() => {}
+            match self.transact(connection, &label, &mut untried).await {
+                Ok(Some(next)) => return next,
+                Ok(None) => {}
+                Err(broken) if broken.is_stale() => untried = self.results.pending().collect(),
                 Err(broken) => return self.connection_failed(&broken, address, &label),
             }
         }
@@ -199,17 +198,23 @@ impl<'r> DestinationAttempt<'r> {
             self.results.fail_pending(&RecipientFailure::temporary("4.4.1", text, None));
             return Next::UncountedAddress;
         }
-        let connected =
-            self.time.run(self.servers.connector.connect(&self.rule, host, address, self.request)).await;
-        self.observe(host, &connected);
-        let sent = match connected {
-            Ok(connection) => self.transact(connection, &label).await,
-            Err(why) => {
-                self.results.is_without_ipv4 |= !is_ipv6(address) && is_without_network(&why);
-                Err(TransactionError { why, final_dot_sent: false })
+        loop {
+            let connected =
+                self.time.run(self.servers.connector.connect(&self.rule, host, address, self.request)).await;
+            self.observe(host, &connected);
+            let sent = match connected {
+                Ok(connection) => self.transact(connection, &label, &mut untried).await,
+                Err(why) => {
+                    self.results.is_without_ipv4 |= !is_ipv6(address) && is_without_network(&why);
+                    Err(TransactionError { why, final_dot_sent: false })
+                }
+            };
+            match sent {
+                Ok(Some(next)) => return next,
+                Ok(None) => {}
+                Err(broken) => return self.connection_failed(&broken, address, &label),
             }
-        };
-        sent.unwrap_or_else(|broken| self.connection_failed(&broken, address, &label))
+        }
     }
 
     /// Counts a connection for the TLS report to the domain. Connections that themselves deliver a report are
@@ -224,30 +229,41 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
+    /// Sends the message to the recipients in `untried`, and removes them from it. Returns `None` if the
+    /// server's limits require another connection for the rest.
     async fn transact(
         &mut self,
         mut connection: ClientConnection,
         label: &str,
-    ) -> Result<Next, TransactionError> {
+        untried: &mut Vec<usize>,
+    ) -> Result<Option<Next>, TransactionError> {
         if self.request.transaction.needs_require_tls() && !connection.extensions().require_tls {
             let text = "the sender requires REQUIRETLS, but the server does not support it";
             self.results.cannot_protect(RecipientFailure::permanent("5.7.30", text, Some(label.to_owned())));
             self.cache_or_quit(connection);
-            return Ok(Next::Address);
+            return Ok(Some(Next::Address));
         }
         self.results.is_retry_useful = true;
         if self.is_this_server(&connection) {
             let text = format!("{label} is this server itself: correct the domain's mailbox server");
             self.results.fail_pending(&RecipientFailure::temporary("4.4.6", text, None));
             tokio::spawn(connection.quit());
-            return Ok(Next::Stop);
+            return Ok(Some(Next::Stop));
         }
         let message = ServerMessage::new(self.request, connection.extensions()).await?;
-        let mut wanted: Vec<usize> = self.results.pending().collect();
-        loop {
+        let limits = connection.extensions().limits;
+        while !untried.is_empty() {
+            let mut wanted =
+                connection.usage.next_transaction(limits, &self.request.transaction.recipients, untried);
+            if wanted.is_empty() {
+                self.cache_or_quit(connection);
+                return Ok(None);
+            }
             let transaction = message.transaction(&mut wanted, &mut self.results, &connection, label);
             if wanted.is_empty() {
-                break;
+                let pending: Vec<usize> = self.results.pending().collect();
+                untried.retain(|index| pending.binary_search(index).is_ok());
+                continue;
             }
             let claim_check = &*self.request.claim_check;
             let outcome =
@@ -255,7 +271,7 @@ impl<'r> DestinationAttempt<'r> {
             let mut has_taken = false;
             let mut surplus = Vec::new();
             let mut wants_tls = false;
-            for (index, outcome) in std::mem::take(&mut wanted).into_iter().zip(outcome.recipients) {
+            for (index, outcome) in wanted.into_iter().zip(outcome.recipients) {
                 has_taken |= matches!(outcome, RecipientReply::Accepted(_));
                 surplus.extend(is_recipient_limit(&outcome).then_some(index));
                 wants_tls |= self.requires_tls(&outcome, &connection);
@@ -265,16 +281,15 @@ impl<'r> DestinationAttempt<'r> {
             if wants_tls {
                 self.servers.connector.hosts.try_tls_again(connection.address);
                 tokio::spawn(connection.quit());
-                return Ok(Next::Address);
-            }
-            if !has_taken {
-                break;
+                return Ok(Some(Next::Address));
             }
             // Recipients beyond the server's limit are sent in another transaction (RFC 5321 §4.5.3.1.10).
-            wanted = surplus;
+            if has_taken {
+                untried.extend(surplus);
+            }
         }
         self.cache_or_quit(connection);
-        Ok(if self.results.pending().next().is_none() { Next::Stop } else { Next::Address })
+        Ok(Some(if self.results.pending().next().is_none() { Next::Stop } else { Next::Address }))
     }
 
     /// Returns whether the mailbox server of a relay domain is this server itself. In that case the mail
@@ -392,10 +407,9 @@ impl<'r> DestinationAttempt<'r> {
     }
 
     fn cache_or_quit(&self, connection: ClientConnection) {
-        let surplus = if connection.transactions < OUTBOUND_TRANSACTIONS {
-            self.servers.connections.keep_idle(connection)
-        } else {
-            Some(connection)
+        let surplus = match connection.usage.is_exhausted(connection.extensions().limits) {
+            true => Some(connection),
+            false => self.servers.connections.keep_idle(connection),
         };
         if let Some(connection) = surplus {
             // QUIT runs in the background, so that the delivery does not wait for it. It has its own timeout.

@@ -33,6 +33,7 @@ mod route_rules;
 mod sender;
 mod sender_key;
 mod server_transaction;
+mod session_usage;
 #[cfg(test)]
 mod slow_server_tests;
 mod stream;

@@ -1,5 +1,6 @@
 //! Tests of deliveries to servers on loopback. Each server is a socket that takes its replies from a table.
 
+mod limits;
 mod sts;
 
 use std::net::SocketAddr;

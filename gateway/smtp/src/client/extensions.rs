@@ -1,6 +1,7 @@
 //! Extensions that a server announces in its reply to EHLO or LHLO (RFC 5321 §4.1.1.1).
 
 use super::super::codec::PeerReply;
+use super::limits::Limits;
 
 /// The announced extensions that this client uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -23,6 +24,8 @@ pub struct Extensions {
     pub auth_login: bool,
     /// SIZE (RFC 1870): the largest message in octets; 0 if the server states no limit.
     pub size_octets: Option<u64>,
+    /// LIMITS (RFC 9422).
+    pub limits: Limits,
 }
 
 impl Extensions {
@@ -45,6 +48,7 @@ impl Extensions {
                     extensions.auth_login |= offers("LOGIN");
                 }
                 "SIZE" => extensions.size_octets = Some(value.trim().parse().unwrap_or(0)),
+                "LIMITS" => extensions.limits = Limits::parse(value).unwrap_or_default(),
                 _ => {}
             }
         }

@@ -8,6 +8,7 @@
 //! each recipient; the connection can then be reused.
 
 mod extensions;
+mod limits;
 mod login;
 mod machine;
 mod request;
@@ -15,6 +16,7 @@ mod request;
 mod tests;
 
 pub use extensions::Extensions;
+pub use limits::Limits;
 pub use login::ClientCredentials;
 pub use machine::{Client, ClientConfig, ClientError, RecipientReply, Step, TlsUse, TransactionReplies};
 pub use request::{OutgoingRecipient, OutgoingTransaction};

@@ -45,8 +45,8 @@ impl<A> Session<A> {
     /// Returns the host name and the supported extensions, one per line.
     fn ehlo_extensions(&self) -> String {
         let mut offers = format!(
-            "{}\nPIPELINING\nSIZE {}\n8BITMIME\nSMTPUTF8\nCHUNKING\nDSN\nENHANCEDSTATUSCODES",
-            self.config.host_name, self.config.message_octets
+            "{}\nPIPELINING\nSIZE {}\n8BITMIME\nSMTPUTF8\nCHUNKING\nDSN\nLIMITS RCPTMAX={}\nENHANCEDSTATUSCODES",
+            self.config.host_name, self.config.message_octets, self.config.recipients
         );
         if self.config.starttls && self.channel != ChannelSecurity::Tls {
             offers.push_str("\nSTARTTLS");
