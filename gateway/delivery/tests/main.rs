@@ -3,6 +3,7 @@
 mod abuse;
 mod group_mail;
 mod queue_run;
+mod resumed_groups;
 mod server;
 mod sieve;
 mod smtp_delivery;

@@ -37,7 +37,7 @@ use tokio::net::TcpListener;
 use crate::server::TIMEOUT;
 
 pub(crate) struct TestQueue {
-    database: Database,
+    pub(crate) database: Database,
     pub(crate) directory: Directory,
     bodies: BodyStore,
     mail: MailStore,
@@ -157,6 +157,13 @@ impl TestQueue {
         self.put(envelope, &staged).await;
     }
 
+    /// Queues a short message under this id.
+    pub(crate) async fn put_as(&self, id: QueueId, envelope: &Envelope) {
+        let octets = b"From: ann@us.test\r\n\r\n";
+        let staged = self.bodies.write(self.ann.domain, octets).await.expect("staged");
+        self.put_entry(&Entry { id, ..Self::entry(envelope, &staged) }, &staged).await;
+    }
+
     async fn put(&self, envelope: Envelope, staged: &StagedBody) {
         self.put_entry(&Self::entry(&envelope, staged), staged).await;
     }
@@ -183,7 +190,7 @@ impl TestQueue {
         }
     }
 
-    fn envelope(&self, recipient: Recipient) -> Envelope {
+    pub(crate) fn envelope(&self, recipient: Recipient) -> Envelope {
         let sender = Some("ann@us.test".parse().expect("an address"));
         let origin = Origin { account: Some(self.ann.id), ..Origin::here(Timestamp::now()) };
         let added_header = "Received: by mx.us.test\r\n".into();

@@ -142,6 +142,11 @@ impl Worker {
         let original = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(claim.entry.id);
         let database = &self.inner.parts.database;
         let group_key = served::group_key(original, group);
+        let own_key = served::distributor_key(claim.entry.id, position);
+        if after.is_none() && served::is_served(&mut database.begin(), own_key).await? {
+            // An earlier attempt has committed the first page without learning so, and saved no progress.
+            after = Some(String::new());
+        }
         if after.is_none() {
             if state.passed.contains(&group.address)
                 || served::is_served(&mut database.begin(), group_key).await?
@@ -160,7 +165,7 @@ impl Worker {
         let mut count = 0;
         while after.as_deref() != Some(ALL_MEMBERS) {
             let mut page = self.member_page(envelope, &distribution, after.as_deref()).await?;
-            page.served.extend(after.is_none().then_some(group_key));
+            page.served.extend([group_key, own_key].into_iter().filter(|_| after.is_none()));
             let new = page.recipients.len();
             let entries = self.member_entries(claim, envelope, &mailing, &mut page).await?;
             let mut changed = envelope.clone();
@@ -294,7 +299,7 @@ impl Worker {
         let parts = &self.inner.parts;
         let payload = page.original.payload();
         let commit = parts.database.run_once(OperationId::random(), async |tx| {
-            if !served::record(tx, page.served).await? {
+            if !served::record(tx, page.served, self.inner.schedule.give_up_after).await? {
                 return Ok(false);
             }
             for MemberEntry { entry, .. } in page.entries {

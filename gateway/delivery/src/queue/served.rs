@@ -1,12 +1,17 @@
 //! Records which groups have distributed an original message, and which recipients have got it from a group.
 //! The records are shared by all entries that stem from the message, so that groups in groups send one copy.
 
-use sterna_storage_kv::database::OPERATION_RETENTION;
+use std::time::Duration;
+
 use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_stores::directory::AddressGroup;
 use sterna_storage_types::{OperationId, QueueId, Result};
 
 use crate::deliver::envelope::{DeliveryTarget, Recipient};
+
+/// How long the records outlast the lifetime of queued mail. The last attempt can be a day late, or later if
+/// the entry is on hold.
+const SERVED_EXTRA_RETENTION: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 
 /// Identifies the record for one original message, and one group or recipient.
 pub(super) type ServedKey = [u8; 16];
@@ -26,6 +31,11 @@ pub(super) fn group_key(original: QueueId, group: &AddressGroup) -> ServedKey {
     key(original, b"group", &group.id.to_be_bytes())
 }
 
+/// Returns the key which says that the recipient at `position` of this entry has begun a distribution.
+pub(super) fn distributor_key(entry: QueueId, position: u32) -> ServedKey {
+    key(entry, b"distributor", &position.to_be_bytes())
+}
+
 /// The string literals that go into a key are part of stored ids, so they must not change.
 fn key(original: QueueId, kind: &[u8], name: &[u8]) -> ServedKey {
     OperationId::derived(&[b"served by group", &original.0, kind, name]).0
@@ -36,14 +46,15 @@ pub(super) async fn is_served(tx: &mut Transaction, key: ServedKey) -> Result<bo
     Ok(idempotency::load_result::<()>(tx, OperationId(key)).await?.is_some())
 }
 
-/// Writes the records. Returns `false`, and writes nothing, if one of them exists.
-pub(super) async fn record(tx: &mut Transaction, keys: &[ServedKey]) -> Result<bool> {
+/// Writes the records. Returns `false`, and writes nothing, if one of them exists. `lifetime` is the time for
+/// which an interrupted distribution is retried.
+pub(super) async fn record(tx: &mut Transaction, keys: &[ServedKey], lifetime: Duration) -> Result<bool> {
     for key in keys {
         if is_served(tx, *key).await? {
             return Ok(false);
         }
     }
-    let until = tx.now().await?.plus(OPERATION_RETENTION);
+    let until = tx.now().await?.plus(lifetime + SERVED_EXTRA_RETENTION);
     keys.iter().try_for_each(|key| idempotency::store_result(tx, OperationId(*key), until, &()))?;
     Ok(true)
 }
