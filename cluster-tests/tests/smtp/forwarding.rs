@@ -180,3 +180,23 @@ fn copy_stays_where_dmarc_fails_elsewhere() {
     forwarder.send(FORGED, "away", "550 5.7.1 Message refused by policy (dmarc-fail)");
     forwarder.send(FORGED, "ann", "250");
 }
+
+#[test]
+fn held_junk_expires_unless_administrator_holds_it() {
+    require!(needs::program("smtp-sink"));
+    let mut forwarder = Forwarder::start("[queue]\nheld_junk_seconds = 3600\n");
+    let [kept, _] = [FORGED, ""].map(|sender| forwarder.send(sender, "away", "250"));
+    assert_eq!(forwarder.held().len(), 2);
+    let counts = forwarder.server.cli(&["queue", "counts", "--json"]).stdout;
+    assert!(counts.contains("\"oldest\": null"), "{counts}");
+    forwarder.server.cli(&["queue", "hold", &kept]);
+    forwarder.server.reconfigure("held_junk_seconds = 3600", "held_junk_seconds = 1");
+    // The cleanup runs at each start.
+    wait_for("the junk to expire", || {
+        forwarder.server.stop();
+        forwarder.server.run();
+        (forwarder.held().len() < 2).then_some(())
+    });
+    assert_eq!(forwarder.held(), [kept]);
+    assert_eq!(forwarder.sink.messages(), [""; 0]);
+}

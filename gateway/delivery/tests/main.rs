@@ -2,6 +2,7 @@
 
 mod abuse;
 mod group_mail;
+mod held_junk;
 mod queue_run;
 mod resumed_groups;
 mod server;

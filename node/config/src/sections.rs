@@ -437,6 +437,8 @@ pub struct QueueSection {
     pub delay_notice_seconds: u64,
     /// Age of a message at which delivery is given up and the sender gets a bounce.
     pub lifetime_seconds: u64,
+    /// Time after which junk on hold is deleted.
+    pub held_junk_seconds: u64,
     /// Maximum number of messages that are processed concurrently.
     pub entries: usize,
 }
@@ -448,6 +450,7 @@ impl Default for QueueSection {
             longest_retry_seconds: 4 * 60 * 60,
             delay_notice_seconds: 4 * 60 * 60,
             lifetime_seconds: 5 * 24 * 60 * 60,
+            held_junk_seconds: 30 * 24 * 60 * 60,
             entries: WorkerConfig::default().entries,
         }
     }

@@ -109,6 +109,7 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
         ("queue.longest_retry_seconds", queue.longest_retry_seconds, 1..=DAY_SECONDS),
         ("queue.delay_notice_seconds", queue.delay_notice_seconds, 1..=30 * DAY_SECONDS),
         ("queue.lifetime_seconds", queue.lifetime_seconds, 1..=30 * DAY_SECONDS),
+        ("queue.held_junk_seconds", queue.held_junk_seconds, 1..=3650 * DAY_SECONDS),
         ("audit.days", config.audit.days, 0..=36500),
         ("trace.days", config.trace.days, 0..=3650),
         ("trace.octets", config.trace.octets, MIB..=1024 * GIB),

@@ -36,6 +36,8 @@ pub(crate) struct Retentions {
     pub(crate) trace: Retention,
     /// Retention of the audit log, which records changes made by administrators and users.
     pub(crate) audit: Retention,
+    /// How long junk stays on hold in the queue.
+    pub(crate) held_junk: Duration,
 }
 
 /// Starts the cleanup tasks, which run until `stop` is cancelled.
@@ -94,8 +96,13 @@ async fn keep_expiring(stores: Stores, kept: Retentions, shards: Shards) {
     }
 }
 
+async fn delete_held_junk(stores: &Stores, retention: Duration) -> Result<()> {
+    let until = stores.mail_db.now().await?.minus(retention);
+    stores.queue.delete_held_junk(until, |id| tracing::info!(%id, "held junk expired, message deleted")).await
+}
+
 /// Returns the jobs that delete expired records. The name of a job determines its shard.
-fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 9] {
+fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 10] {
     let mail = &stores.mail_db;
     let results = async {
         stores.directory_db.delete_expired_results(stores.directory_db.now().await?).await?;
@@ -111,6 +118,7 @@ fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'
         ("cached TLS policies", async { PolicyCache::new(mail.clone()).delete_expired().await }.boxed()),
         ("old reports", async { ReportStore::new(mail.clone()).delete_expired().await }.boxed()),
         ("old observations", async { ObservationStore::new(mail.clone()).delete_expired().await }.boxed()),
+        ("held junk", delete_held_junk(stores, kept.held_junk).boxed()),
         ("journal", trim_journal(stores).boxed()),
         ("message trace", trim_trace(stores, kept.trace).boxed()),
         (

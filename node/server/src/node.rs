@@ -405,7 +405,11 @@ impl Workers {
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
         let moving = background::take_part_in_move(context.clone(), is_backup);
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
-        let kept = cleanup::Retentions { trace: config.trace.retention(), audit: config.audit.retention() };
+        let kept = cleanup::Retentions {
+            trace: config.trace.retention(),
+            audit: config.audit.retention(),
+            held_junk: Duration::from_secs(config.queue.held_junk_seconds),
+        };
         cleanup::spawn(stores.clone(), kept, sharing.shards(Duty::Expiry), &tasks, stop.clone());
         let counters = SharedCounters::new(stores.mail_db.clone());
         tasks.spawn(context.rates.clone().share(counters.clone(), stop.clone()));

@@ -25,8 +25,8 @@ use super::remote::DueRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
-use crate::deliver::metrics;
 use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
+use crate::deliver::{forwarding, metrics};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -34,6 +34,16 @@ use crate::trace::{Trace, steps};
 /// postpones the entry by this time, and may claim and postpone it again whenever it is due. The backoff is
 /// short, so that these repetitions add little delay.
 const QUEUE_NEWER_BACKOFF: Duration = Duration::from_secs(60);
+
+/// Returns whether each unreported failure is junk that is not forwarded, or junk that the server of a relay
+/// domain has not taken.
+fn only_junk_has_failed(envelope: &Envelope, servers: &MailboxServers) -> bool {
+    let mut failed =
+        envelope.recipients.iter().filter(|one| one.state == RecipientState::Failed && !one.reported);
+    failed.all(|one| {
+        forwarding::is_held(one) || servers.relay_domain(one).is_some_and(|domain| envelope.is_junk(domain))
+    })
+}
 
 impl Worker {
     /// Processes a claimed entry. `permit` counts it towards this node's limit on entries in progress.
@@ -94,17 +104,18 @@ impl Worker {
         }
         let servers = due.servers;
         self.give_up_expired(&claim, &mut envelope, &servers);
+        let is_junk = only_junk_has_failed(&envelope, &servers);
         if envelope.holds_on_failure
             && envelope.recipients.iter().all(Recipient::is_final)
             && envelope.reopen_unreported()
         {
-            match envelope.is_junk(envelope.body_domain) {
+            match is_junk || envelope.is_junk(envelope.body_domain) {
                 true => tracing::info!(%id, "junk not forwarded, message put on hold"),
                 false => {
                     tracing::error!(%id, "delivery failed and the DSN is suppressed, message put on hold")
                 }
             }
-            return self.hold(&claim, &envelope.payload()).await;
+            return self.hold(&claim, &envelope.payload(), is_junk).await;
         }
         self.record_list_bounces(&envelope).await;
         self.end_attempt(&claim, envelope, &servers).await;
@@ -142,21 +153,24 @@ impl Worker {
     /// Puts an entry that cannot be decoded on hold, until an operator acts on it.
     async fn hold_unreadable(&self, claim: &Claim, error: &Error) {
         tracing::error!(id = %claim.entry.id, %error, "cannot decode queue entry, holding it");
-        self.hold(claim, &claim.entry.payload).await;
+        self.hold(claim, &claim.entry.payload, false).await;
     }
 
-    /// Ends the claim and puts the entry on hold.
-    async fn hold(&self, claim: &Claim, payload: &Bytes) {
+    /// Ends the claim and puts the entry on hold. The hold of junk expires.
+    async fn hold(&self, claim: &Claim, payload: &Bytes, is_junk: bool) {
         let id = claim.entry.id;
         let queue = &self.inner.parts.queue;
         self.trace().record(steps::step("held").with("reason", "needs an administrator").of(id));
         let mut tries = EndBackoff::new(id, QUEUE_BACKOFF);
         loop {
-            let held = match queue.hold(id).await {
-                Ok(_) => queue.reschedule(claim, claim.entry.due, payload).await,
-                Err(error) => Err(error),
+            let hold = async {
+                if is_junk {
+                    return queue.hold_as_junk(claim, payload).await;
+                }
+                queue.hold(id).await?;
+                queue.reschedule(claim, claim.entry.due, payload).await
             };
-            if tries.wait_unless_done(held).await {
+            if tries.wait_unless_done(hold.await).await {
                 return;
             }
         }

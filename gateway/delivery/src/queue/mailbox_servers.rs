@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath};
-use sterna_storage_types::{DomainName, QueueId};
+use sterna_storage_types::{DomainId, DomainName, QueueId};
 
 use super::schedule::RetrySchedule;
 use super::worker::Worker;
@@ -14,7 +14,7 @@ use crate::reports::is_report_sender;
 
 /// The mailbox servers for the pending recipients of one message.
 pub(super) struct MailboxServers {
-    by_domain: HashMap<DomainName, Destination>,
+    by_domain: HashMap<DomainName, (DomainId, Destination)>,
     /// Whether the directory lookup succeeded for every recipient domain.
     is_complete: bool,
 }
@@ -22,6 +22,15 @@ pub(super) struct MailboxServers {
 impl MailboxServers {
     /// Returns the server that has the recipient's mailbox, or `None` for recipients of other domains.
     pub(super) fn destination(&self, recipient: &Recipient) -> Option<&Destination> {
+        self.find(recipient).map(|(_, destination)| destination)
+    }
+
+    /// Returns the recipient's domain if it is a relay domain.
+    pub(super) fn relay_domain(&self, recipient: &Recipient) -> Option<DomainId> {
+        self.find(recipient).map(|(domain, _)| *domain)
+    }
+
+    fn find(&self, recipient: &Recipient) -> Option<&(DomainId, Destination)> {
         match (&recipient.target, recipient.address.domain()) {
             (DeliveryTarget::Remote, MailDomain::Name(name)) => self.by_domain.get(name),
             _ => None,
@@ -54,11 +63,14 @@ impl Worker {
         for name in names.collect::<HashSet<_>>() {
             match self.inner.parts.directory.domain(name).await {
                 Ok(domain) => {
-                    let relay = domain.and_then(|domain| domain.relay.clone());
-                    found.by_domain.extend(relay.map(|relay| {
+                    let relay = domain.and_then(|domain| Some((domain.id, domain.relay.clone()?)));
+                    found.by_domain.extend(relay.map(|(domain, relay)| {
                         let host = relay.host;
                         let port = relay.port;
-                        (name.clone(), Destination::MailboxServer { domain: name.clone(), host, port })
+                        (
+                            name.clone(),
+                            (domain, Destination::MailboxServer { domain: name.clone(), host, port }),
+                        )
                     }));
                 }
                 Err(error) => {

@@ -1,6 +1,6 @@
 //! Stored form of an entry. A small header changes with each claim. The payload is stored in separate pieces,
-//! which are rewritten only when the payload changes. An entry also has at most one index key, by due time or
-//! by claim.
+//! which are rewritten only when the payload changes. An entry also has at most one index key, by due time, by
+//! claim, or by the time since which it is held as junk.
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -23,6 +23,8 @@ pub(super) const SIGNALS: u8 = 8;
 const CLAIMED: u8 = 0xff;
 /// Takes the place of the shard number in the keys of the wake-up counters.
 const SIGNAL: u8 = 0xfe;
+/// Takes the place of the shard number in the keys of held junk.
+const JUNK: u8 = 0xfd;
 
 /// A message that waits for delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,6 +90,9 @@ pub(super) struct EntryHeader {
     /// Whether `blame` is the only reason for `held`.
     #[serde(default)]
     pub(super) is_held_for_crashes: bool,
+    /// Since when the entry is held as junk, by the store clock. Only such a hold expires.
+    #[serde(default)]
+    pub(super) junk_since: Option<Timestamp>,
 }
 
 impl Record for EntryHeader {
@@ -109,6 +114,7 @@ impl EntryHeader {
             blame: 0,
             blamed_by: None,
             is_held_for_crashes: false,
+            junk_since: None,
         }
     }
 
@@ -138,7 +144,7 @@ impl EntryHeader {
     pub(super) fn index_key(&self, id: QueueId) -> Option<Bytes> {
         match self.claim {
             Some(incarnation) => Some(claim_key(incarnation, id)),
-            None if self.held => None,
+            None if self.held => self.junk_since.map(|since| junk_key(since, id)),
             None => Some(due_key(self.due, id)),
         }
     }
@@ -178,6 +184,16 @@ fn payload_keys(id: QueueId) -> KeyRange {
 /// `D shard due id`: the entry is due at this time.
 fn due_key(due: Timestamp, id: QueueId) -> Bytes {
     KeyWriter::new(subspace::DUE).u8(id.0[9] % SHARDS).u64(due_millis(due)).fixed(&id.0).finish()
+}
+
+/// `D JUNK since id`: the entry is held as junk since this time.
+fn junk_key(since: Timestamp, id: QueueId) -> Bytes {
+    KeyWriter::new(subspace::DUE).u8(JUNK).u64(due_millis(since)).fixed(&id.0).finish()
+}
+
+/// Returns the key range of the junk that was put on hold at or before `until`.
+pub(super) fn junk(until: Timestamp) -> KeyRange {
+    shard(JUNK, Some(until))
 }
 
 fn due_millis(due: Timestamp) -> u64 {

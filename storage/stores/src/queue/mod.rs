@@ -15,6 +15,7 @@ mod entry;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod heartbeat;
+mod held_junk;
 mod known_ids;
 mod late_entries;
 mod sent;

@@ -82,7 +82,7 @@ pub struct Counts {
     pub claimed: u64,
     /// Entries on hold.
     pub held: u64,
-    /// When the oldest entry was accepted.
+    /// When the oldest entry was accepted. Held junk does not count, because it needs no attention.
     pub oldest: Option<Timestamp>,
 }
 
@@ -176,13 +176,16 @@ impl Queue {
                 counts.entries += 1;
                 counts.claimed += u64::from(head.claim.is_some());
                 counts.held += u64::from(head.held);
-                counts.oldest = Some(counts.oldest.map_or(head.created, |oldest| oldest.min(head.created)));
+                if head.junk_since.is_none() {
+                    counts.oldest =
+                        Some(counts.oldest.map_or(head.created, |oldest| oldest.min(head.created)));
+                }
             }
         }
     }
 
     /// Puts the entry on hold, which stops further delivery attempts. A worker that has claimed it finishes
-    /// its attempt first. Fails with `NotFound` if there is no such entry.
+    /// its attempt first. Held junk no longer expires. Fails with `NotFound` if there is no such entry.
     pub async fn hold(&self, id: QueueId) -> Result<()> {
         self.set_held(id, true).await
     }
@@ -199,6 +202,7 @@ impl Queue {
                 *head = head.without_blame();
             }
             (head.held, head.is_held_for_crashes) = (held, false);
+            head.junk_since = None;
             Ok(())
         };
         self.change(id, set).await
