@@ -48,7 +48,11 @@ pub fn generate(selector: &str, algorithm: DkimAlgorithm, now: Timestamp) -> Res
 }
 
 fn generate_rsa() -> Result<(Vec<u8>, Vec<u8>), aws_lc_rs::error::Unspecified> {
-    let pair = KeyPair::generate(KeySize::Rsa2048)?;
+    encode_rsa(&KeyPair::generate(KeySize::Rsa2048)?)
+}
+
+/// Returns the private and the public key in their stored forms.
+pub(crate) fn encode_rsa(pair: &KeyPair) -> Result<(Vec<u8>, Vec<u8>), aws_lc_rs::error::Unspecified> {
     let private: Pkcs8V1Der<'_> = pair.as_der()?;
     let public: PublicKeyX509Der<'_> = pair.public_key().as_der()?;
     Ok((private.as_ref().to_vec(), public.as_ref().to_vec()))

@@ -8,6 +8,7 @@
 pub mod backup_mx;
 pub mod deliver;
 pub mod dkim;
+pub mod dkim_import;
 pub mod inbound;
 pub mod mta_sts;
 pub mod outbound;

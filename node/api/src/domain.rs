@@ -225,13 +225,17 @@ pub struct DomainChange {
 }
 
 /// A DKIM key to create.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewDkimView {
     /// The label below `_domainkey`.
     pub selector: String,
-    /// Signature algorithm.
-    pub algorithm: AlgorithmView,
+    /// Signature algorithm. Default: that of `private_key`, or else `rsa`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub algorithm: Option<AlgorithmView>,
+    /// An existing key to use instead of a new one, in PEM or base64: RSA of 2048 to 4096 bits, or Ed25519.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private_key: Option<String>,
 }
 
 /// Signature algorithm of a DKIM key.

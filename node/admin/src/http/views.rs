@@ -12,8 +12,8 @@ use serde_json::{Map, Value};
 use super::caller::Caller;
 
 /// Fields of requests that are never shown or stored.
-pub(super) const SECRETS: [&str; 6] =
-    ["code", "password", "password_hash", "temporary_password", "current", "new"];
+pub(super) const SECRETS: [&str; 7] =
+    ["private_key", "code", "password", "password_hash", "temporary_password", "current", "new"];
 
 /// Shows the objects of one route.
 #[derive(Clone)]

@@ -102,9 +102,12 @@ pub enum DomainCommand {
         name: DomainName,
         /// DKIM selector: the label below _domainkey
         selector: String,
-        /// Signature algorithm
-        #[arg(long, value_enum, default_value = "rsa")]
-        algorithm: AlgorithmView,
+        /// Signature algorithm. Default: that of --key-file, or else rsa
+        #[arg(long, value_enum)]
+        algorithm: Option<AlgorithmView>,
+        /// Use the private key of a former server, whose DNS record is published already
+        #[arg(long, value_name = "FILE")]
+        key_file: Option<PathBuf>,
     },
     /// Delete a DKIM signing key
     DeleteKey {

@@ -1,9 +1,17 @@
 //! `sterna domain`
 
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 
+use anyhow::Context as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use sterna_gateway_delivery::dkim_import::DKIM_KEY_FILE_OCTETS;
 use sterna_node_api::client::requests;
-use sterna_node_api::{AliasDomainView, DnsRecord, DomainChange, DomainView, NewDkimView, NewDomainView};
+use sterna_node_api::{
+    AlgorithmView, AliasDomainView, DnsRecord, DomainChange, DomainView, NewDkimView, NewDomainView,
+};
 use sterna_node_config::Config;
 use sterna_storage_types::DomainName;
 
@@ -55,13 +63,9 @@ impl ApiCommands {
                 self.changed(&format!("Domain alias {name} is deleted."), &result)
             }
             DomainCommand::Names => self.show_all(&requests::domain_aliases(), NAME_COLUMNS).await,
-            DomainCommand::AddKey { name, selector, algorithm } => {
-                let new = NewDkimView { selector, algorithm };
-                let made = self.client.send(&requests::create_dkim_key(&name, &new)).await?;
-                let hint = format!(
-                    "The key is created. `sterna domain dns {name}` prints its DNS record: publish it now."
-                );
-                self.changed(&hint, &made)
+            DomainCommand::AddKey { name, selector, algorithm, key_file } => {
+                let private_key = key_file.as_deref().map(read_key).transpose()?;
+                self.add_key(&name, NewDkimView { selector, algorithm, private_key }).await
             }
             DomainCommand::DeleteKey { name, selector } => {
                 let result = self.client.send(&requests::delete_dkim_key(&name, &selector)).await?;
@@ -86,6 +90,17 @@ impl ApiCommands {
         let hint =
             format!("Domain {name} is created. `sterna domain dns {name}` prints the records to publish.");
         self.changed(&hint, &made)
+    }
+
+    async fn add_key(&self, name: &DomainName, mut new: NewDkimView) -> anyhow::Result<()> {
+        let hint = if new.private_key.is_some() {
+            format!("The key is imported. `sterna doctor {name}` compares it with the published record.")
+        } else {
+            // A server of an earlier release has no default.
+            new.algorithm.get_or_insert(AlgorithmView::Rsa);
+            format!("The key is created. `sterna domain dns {name}` prints its DNS record: publish it now.")
+        };
+        self.changed(&hint, &self.client.send(&requests::create_dkim_key(name, &new)).await?)
     }
 
     async fn change_domain(&self, changes: DomainChanges) -> anyhow::Result<()> {
@@ -136,6 +151,15 @@ impl ApiCommands {
         }
         Ok(())
     }
+}
+
+/// Reads a file with a private key. Returns a binary key in base64.
+fn read_key(path: &Path) -> anyhow::Result<String> {
+    let mut octets = Vec::new();
+    let read =
+        File::open(path).and_then(|file| file.take(DKIM_KEY_FILE_OCTETS as u64 + 1).read_to_end(&mut octets));
+    read.with_context(|| format!("reading {}", path.display()))?;
+    Ok(String::from_utf8(octets).unwrap_or_else(|binary| STANDARD.encode(binary.as_bytes())))
 }
 
 /// Splits the text of a TXT record into quoted strings of at most 255 octets (RFC 1035 §3.3.14).

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sterna_gateway_delivery::dkim;
+use sterna_gateway_delivery::{dkim, dkim_import};
 use sterna_gateway_net::budget;
 use sterna_node_api::{
     DeletedView, DomainChange, DomainView, NewDkimView, NewDomainView, Page, SearchQuery, TypedAddress,
@@ -299,13 +299,28 @@ async fn delete_accounts(state: &ApiState, name: &DomainName, progress: &Progres
     }
 }
 
+/// Parses the DKIM key of a request, or generates one.
+async fn requested_key(given: NewDkimView) -> ApiResult<DkimKey> {
+    let NewDkimView { selector, algorithm, private_key } = given;
+    let algorithm = algorithm.map(DkimAlgorithm::from);
+    let Some(text) = private_key else {
+        return generate(selector, algorithm.unwrap_or(DkimAlgorithm::RsaSha256)).await;
+    };
+    let task = budget::spawn_compute(move || dkim_import::parse(&selector, &text, Timestamp::now()));
+    match task.await.map_err(ApiError::internal)? {
+        Ok(key) if algorithm.is_none_or(|wanted| wanted == key.algorithm) => Ok(key),
+        Ok(_) => Err(ApiError::invalid("the key is for another algorithm").in_field("algorithm")),
+        Err(error) => Err(ApiError::invalid(error.to_string()).in_field("private_key")),
+    }
+}
+
 pub(in crate::http) async fn create_dkim(
     state: Context,
     name: ApiPath<DomainName>,
     if_match: IfMatch,
     given: ApiJson<NewDkimView>,
 ) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
-    let key = generate(given.0.selector, given.0.algorithm.into()).await?;
+    let key = requested_key(given.0).await?;
     let add = |domain: &mut Domain| {
         domain.dkim.push(key.clone());
         Ok(())
