@@ -12,4 +12,4 @@ pub mod mbox;
 pub mod source;
 pub mod text;
 
-pub use imap::session::{IMPORT_FIRST_BACKOFF, IMPORT_MAX_BACKOFF};
+pub use imap::backoff::{IMPORT_FIRST_BACKOFF, IMPORT_MAX_BACKOFF};

@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use zeroize::Zeroizing;
 
+use super::backoff::is_temporary;
 use super::response::{Response, Value, announced_literal};
 
 /// Timeout for connecting to an IMAP server from which mail is imported, and for its TLS handshake.
@@ -58,6 +59,8 @@ pub struct ImapServer {
     pub login: String,
     /// The credential of the user.
     pub proof: LoginProof,
+    /// Whether temporary failures are retried without a time limit.
+    pub keeps_trying: bool,
 }
 
 /// The credential with which the user logs in.
@@ -99,7 +102,7 @@ pub(super) struct Connection {
     tag: u32,
     pub(super) capabilities: Vec<String>,
     limit_octets: u64,
-    /// Counts the responses that contained a literal and were received completely.
+    /// Counts the messages that were received completely.
     pub(super) texts: u64,
 }
 
@@ -188,10 +191,7 @@ impl Connection {
         };
         match done {
             Ok(_) => Ok(()),
-            // RFC 9051 §7.1: these codes mean a problem of the server, not a wrong password.
-            Err(ImapError::Refused { text, .. })
-                if ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]"].iter().any(|code| text.contains(code)) =>
-            {
+            Err(ImapError::Refused { text, .. }) if is_temporary(&text) => {
                 Err(ImapError::Lost(format!("{host} refused the login temporarily: {text}")))
             }
             Err(ImapError::Refused { text, .. }) => {
@@ -309,7 +309,7 @@ impl Connection {
                         response.text()
                     )));
                 }
-                self.texts += u64::from(!response.literals.is_empty());
+                self.texts += u64::from(name == "FETCH" && !response.literals.is_empty());
                 each(response.values());
             } else if let Some(result) = response.text().strip_prefix(&tag) {
                 return match result.get(..2).is_some_and(|start| start.eq_ignore_ascii_case("OK")) {

@@ -4,6 +4,7 @@
 //! `session` (reconnects when a server closes the connection or asks to try again later), `folders`,
 //! `notice` (texts that stand in for a message), `source`.
 
+pub(crate) mod backoff;
 mod connection;
 mod folders;
 mod notice;

@@ -2,22 +2,12 @@
 //! later, the session waits, reconnects and continues in the same mailbox.
 
 use std::io::{self, Write as _};
-use std::time::Duration;
 
 use anyhow::bail;
 use sterna_node_mailbox::printable;
 
+use super::backoff::{Backoff, NOT_CONNECTED, is_temporary};
 use super::connection::{Connection, ImapError, ImapServer, quoted};
-
-/// Initial backoff of an import before it retries a request to the source server or to Sterna. It doubles
-/// each time.
-pub const IMPORT_FIRST_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum backoff of an import. If the attempt after this backoff fails too, the import ends, about two
-/// minutes after the first failure.
-pub const IMPORT_MAX_BACKOFF: Duration = Duration::from_secs(64);
-
-/// Response codes of temporary refusals (RFC 9051 §7.1), including those that Gmail and Microsoft 365 send.
-const TEMPORARY: [&str; 6] = ["[UNAVAILABLE]", "[INUSE]", "[LIMIT]", "[OVERQUOTA]", "[THROTTLED]", "Backoff"];
 
 /// The mailbox that is open.
 #[derive(Debug, Clone)]
@@ -35,11 +25,16 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Connects and logs in. If this first attempt fails, it is not retried, because the cause is often a
-    /// wrong host name.
+    /// Connects and logs in. This first attempt is retried only if the server asks for that, because the cause
+    /// of other failures is often a wrong host name.
     pub(super) async fn start(server: ImapServer, limit_octets: u64) -> anyhow::Result<Self> {
-        let connection = Some(Connection::open(&server, limit_octets).await?);
-        Ok(Self { server, limit_octets, connection, opened: None })
+        let mut backoff = Backoff::new(server.keeps_trying);
+        loop {
+            match Connection::open(&server, limit_octets).await {
+                Err(ImapError::Lost(text)) if is_temporary(&text) => pause(&mut backoff, &text).await?,
+                opened => return Ok(Self { server, limit_octets, connection: Some(opened?), opened: None }),
+            }
+        }
     }
 
     pub(super) fn server(&self) -> &ImapServer {
@@ -60,7 +55,7 @@ impl Session {
         &mut self,
         mut work: impl AsyncFnMut(&mut Connection) -> Result<T, ImapError>,
     ) -> anyhow::Result<T> {
-        let mut wait = IMPORT_FIRST_BACKOFF;
+        let mut backoff = Backoff::new(self.server.keeps_trying);
         loop {
             let done = match self.connected().await {
                 Ok(connection) => work(connection).await,
@@ -70,29 +65,18 @@ impl Session {
                 Ok(value) => return Ok(value),
                 Err(error) => error,
             };
+            // Some servers close or throttle each connection after a number of messages. The backoff is
+            // therefore reset if the connection has made progress.
+            if self.connection.as_mut().is_some_and(|connection| std::mem::take(&mut connection.texts) > 0) {
+                backoff = Backoff::new(self.server.keeps_trying);
+            }
             match &error {
-                ImapError::Lost(_) => {
-                    // Some servers close each connection after a number of messages. The backoff is therefore
-                    // reset if the lost connection had made progress.
-                    if self.connection.take().is_some_and(|connection| connection.texts > 0) {
-                        wait = IMPORT_FIRST_BACKOFF;
-                    }
-                }
-                ImapError::Refused { text, .. } if TEMPORARY.iter().any(|code| text.contains(code)) => {}
+                ImapError::Lost(_) => self.connection = None,
+                ImapError::Refused { text, .. } if text.contains(NOT_CONNECTED) => self.connection = None,
+                ImapError::Refused { text, .. } if is_temporary(text) => {}
                 _ => return Err(error.into()),
             }
-            if wait > IMPORT_MAX_BACKOFF {
-                bail!("{error}. Run the command again later to resume the import");
-            }
-            // If standard error is closed, there is nowhere to report the failure.
-            let _ = writeln!(
-                io::stderr(),
-                "{}: trying again in {} s",
-                printable::line(&error.to_string()),
-                wait.as_secs()
-            );
-            tokio::time::sleep(wait).await;
-            wait *= 2;
+            pause(&mut backoff, &error.to_string()).await?;
         }
     }
 
@@ -112,6 +96,17 @@ impl Session {
         }
         self.connection.as_mut().ok_or_else(|| ImapError::Lost("no connection".into()))
     }
+}
+
+/// Waits before the next attempt. Fails if there is none.
+async fn pause(backoff: &mut Backoff, failure: &str) -> anyhow::Result<()> {
+    let Some(wait) = backoff.after(failure) else {
+        bail!("{failure}. Run the command again later to resume the import, or now with --keep-trying");
+    };
+    // If standard error is closed, there is nowhere to report the failure.
+    let _ = writeln!(io::stderr(), "{}: trying again in {} s", printable::line(failure), wait.as_secs());
+    tokio::time::sleep(wait).await;
+    Ok(())
 }
 
 async fn examine(connection: &mut Connection, name: &str) -> Result<(u32, Option<u64>), ImapError> {

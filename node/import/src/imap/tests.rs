@@ -72,6 +72,7 @@ fn login(address: SocketAddr) -> ImapServer {
         security: Security::None,
         authority: None,
         any_certificate: false,
+        keeps_trying: false,
         login: "ann".to_owned(),
         proof: super::LoginProof::Password(Secret::new("pass word".to_owned())),
     }
@@ -123,4 +124,15 @@ async fn wrong_password_is_not_tried_again() {
         LOGIN.split("    S: TAG OK welcome").next().expect("a part").to_owned() + "S: TAG NO wrong password";
     let error = ImapSource::connect(login(serve(vec![refused]).await), 1000).await.err().expect("refused");
     assert!(error.to_string().contains("refused the login of ann: NO wrong password"), "{error}");
+}
+
+#[tokio::test]
+async fn throttled_login_and_commands_are_repeated() {
+    let throttled = "S: TAG BAD Request is throttled. Suggested Backoff Time: 2 milliseconds\n";
+    let refused = LOGIN.split("S: TAG OK welcome").next().expect("a part").to_owned() + throttled;
+    let list = "C: LIST \"\" \"*\"\n";
+    let second = format!("{LOGIN}{list}{throttled}{list}S: TAG OK done\nC: LSUB \"\" \"*\"\nS: TAG OK done");
+    let server = login(serve(vec![refused, second]).await);
+    let mut source = ImapSource::connect(server, 1000).await.expect("logs in");
+    assert_eq!(source.folders().await.expect("lists").len(), 1);
 }

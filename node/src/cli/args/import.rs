@@ -113,4 +113,7 @@ pub struct ImapServerArgs {
     /// Accept any certificate, even if it has expired or is for another name
     #[arg(long)]
     pub any_certificate: bool,
+    /// Wait as long as the server throttles or is unreachable, for example at Gmail's daily limit
+    #[arg(long)]
+    pub keep_trying: bool,
 }

@@ -58,5 +58,6 @@ fn imap_server(given: ImapServerArgs, account: &Address) -> anyhow::Result<ImapS
         security: given.security,
         authority: given.authority,
         any_certificate: given.any_certificate,
+        keeps_trying: given.keep_trying,
     })
 }
