@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{python, run};
@@ -108,4 +110,38 @@ fn public_folders_keep_their_mail_and_rights() {
         let listed = scene.as_ann("LIST \"\" Shared/*");
         assert!(listed.contains("Public/Trash") && !listed.contains("Closed"), "{listed}");
     }
+}
+
+#[test]
+fn lists_with_login_accept_no_external_sender() {
+    let scene = Scene { server: TestServer::start(&[]), backup: tempfile::tempdir().expect("a folder") };
+    // The list's name, `ListMode`, `RequiresAuth`, its second member and its sender, and who may write.
+    let lists = [
+        ("open", 1, 0, "eve@far.test", json!(["members", []])),
+        ("local", 1, 1, "bob@old.test", json!(["members", []])),
+        ("mixed", 1, 1, "eve@far.test", json!(["named", [ANN]])),
+        ("news", 2, 1, "bob@old.test", json!(["named", ["bob@old.test"]])),
+        ("far", 2, 1, "eve@far.test", json!(["named", []])),
+    ];
+    let elements = lists.each_ref().map(|(name, mode, login, other, _)| {
+        format!(
+            "<DistributionList Name='{name}@old.test' Active='1' ListMode='{mode}' RequiresAuth='{login}' \
+             RequiresAuthAddress='{other}'><DistributionList><Recipient Name='{ANN}'/><Recipient Name='{other}'/>\
+             </DistributionList></DistributionList>"
+        )
+    });
+    let backup = format!(
+        "<Backup><Domains><Domain Name='old.test' Active='1'><DistributionLists>{}</DistributionLists></Domain>\
+         </Domains></Backup>",
+        elements.concat()
+    );
+    std::fs::write(scene.backup.path().join("hMailServerBackup.xml"), backup.replace('\'', "\""))
+        .expect("written");
+    std::fs::create_dir(scene.backup.path().join("DataBackup")).expect("made");
+    let warnings = run(&mut scene.import()).succeeded().stderr;
+    for (name, .., expected) in lists {
+        let group = ApiCaller::token(&scene.server).get(&format!("/groups/{name}@old.test"));
+        assert_eq!(json!([group["senders"], group["named_senders"]]), expected, "{name}");
+    }
+    assert_eq!(warnings.matches("required a login").count(), 2, "{warnings}");
 }

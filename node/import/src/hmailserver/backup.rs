@@ -130,6 +130,8 @@ pub struct List {
     pub is_active: bool,
     /// The addresses that may write to it.
     pub senders: ListSenders,
+    /// Whether a sender must also have logged in.
+    pub needs_login: bool,
     /// Addresses of its members.
     pub members: Vec<String>,
 }

@@ -288,6 +288,7 @@ fn list(attributes: &Attributes) -> List {
         address: attributes.text("Name"),
         is_active: attributes.is_set("Active"),
         senders,
+        needs_login: attributes.is_set("RequiresAuth"),
         members: Vec::new(),
     }
 }

@@ -18,6 +18,10 @@ use super::plan::{Removal, plan};
 use super::run::Applied;
 use crate::cli::api_commands::ApiCommands;
 
+/// Maximum total length of the members that become named senders, in octets. They are part of the group's
+/// record, which has at most 64 KiB.
+const NAMED_MEMBERS_OCTETS: usize = 32 * 1024;
+
 impl ApiCommands {
     /// Changes the directory, and warns of what is left out.
     pub(in crate::cli) async fn add_hmailserver(
@@ -29,7 +33,9 @@ impl ApiCommands {
             backup.domains.iter().filter_map(|domain| domain.name.parse().ok()).collect();
         let found = current(&self.client, Some(&names)).await?;
         let passwords = (!dry_run).then(|| PasswordPool::new(HashCost::default(), 1)).transpose()?;
-        let mut merge = Merge { state: found.clone(), passwords, warnings: Vec::new() };
+        let local = backup.domains.iter().flat_map(|domain| domain.names.iter().chain([&domain.name]));
+        let local_names = local.filter_map(|name| name.parse().ok()).collect();
+        let mut merge = Merge { local_names, state: found.clone(), passwords, warnings: Vec::new() };
         for domain in &backup.domains {
             merge.domain(domain).await?;
         }
@@ -44,6 +50,8 @@ impl ApiCommands {
 
 /// The directory of domains and accounts while the backup is being merged into it.
 struct Merge {
+    /// The domains of the backup, and their aliases.
+    local_names: BTreeSet<DomainName>,
     state: DirectoryState,
     /// Hashes passwords. `None` in a dry run, which only shows that a password would be set.
     passwords: Option<PasswordPool>,
@@ -119,16 +127,39 @@ impl Merge {
         Ok(())
     }
 
+    /// Returns who may write to a list, and its named senders. If the list needs a login, addresses at other
+    /// systems cannot write to it.
+    fn senders(&mut self, list: &List, members: &[TypedAddress]) -> (GroupSenders, Vec<TypedAddress>) {
+        let allowed = match &list.senders {
+            ListSenders::Anyone => return (GroupSenders::Anyone, Vec::new()),
+            ListSenders::Domain => return (GroupSenders::Domain, Vec::new()),
+            ListSenders::Members => members.to_vec(),
+            ListSenders::Only(sender) => self.valid(sender).into_iter().collect(),
+        };
+        let may_write = |one: &TypedAddress| !list.needs_login || self.local_names.contains(one.domain());
+        let (mut named, external): (Vec<_>, Vec<_>) = allowed.into_iter().partition(may_write);
+        match external.first() {
+            None if list.senders == ListSenders::Members => return (GroupSenders::Members, Vec::new()),
+            None => {}
+            Some(first) => {
+                if named.iter().map(|one| one.to_string().len()).sum::<usize>() > NAMED_MEMBERS_OCTETS {
+                    named.clear();
+                }
+                self.warnings.push(format!(
+                    "{} required a login: its owner and {} named senders may write, but no external address such as {first}",
+                    list.address,
+                    named.len()
+                ));
+            }
+        }
+        (GroupSenders::Named, named)
+    }
+
     fn list(&mut self, list: &List, owner: &str) {
         let (Some(address), Some(owner)) = (self.valid(&list.address), self.valid(owner)) else { return };
         let members: Vec<TypedAddress> =
             list.members.iter().filter_map(|member| self.valid(member)).collect();
-        let (senders, named) = match &list.senders {
-            ListSenders::Anyone => (GroupSenders::Anyone, None),
-            ListSenders::Members => (GroupSenders::Members, None),
-            ListSenders::Domain => (GroupSenders::Domain, None),
-            ListSenders::Only(sender) => (GroupSenders::Named, self.valid::<TypedAddress>(sender)),
-        };
+        let (senders, named) = self.senders(list, &members);
         let new = GroupState { owners: BTreeSet::from([owner]), ..GroupState::default() };
         let state = self.state.groups.entry(address).or_insert(new);
         state.senders = Some(senders);
