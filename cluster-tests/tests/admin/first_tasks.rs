@@ -214,10 +214,32 @@ fn root_restores_backup_as_owner_of_data_folder() {
     fs::set_permissions(key.parent().expect("a folder"), fs::Permissions::from_mode(0o755))
         .expect("chmod succeeds");
     let restore = ["backup", "restore", "--all", "--cluster-key", key.to_str().expect("UTF-8")];
-    server.cli(&restore);
+    assert!(server.cli(&restore).stderr.contains("objects and keys\n"), "progress in a pipe");
     let foreign = run(Command::new("find").arg(server.data()).args(["!", "-uid", &owner])).succeeded();
     assert_eq!(foreign.stdout, "");
     server.run();
     server.stop();
     assert!(server.cli(&restore).all().contains("already restored"), "a pod repeats the command");
+}
+
+#[test]
+fn root_checks_folders_as_owner_of_data_folder() {
+    require!(needs::root());
+    let disk = tempfile::tempdir().expect("a temporary folder");
+    let [backups, bodies] = ["backups", "bodies"].map(|name| disk.path().join(name));
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {backups:?}\n[bodies]\nfolder = {bodies:?}\n");
+    let server = TestServer::prepare(&Options { settings, ..Options::default() });
+    fs::create_dir_all(server.data()).expect("made");
+    chown(server.data(), Some(OWNER), Some(OWNER)).expect("allowed as root");
+    let errors = run(&mut server.command(&["check"])).failed().stderr;
+    for folder in [backups, bodies] {
+        assert!(
+            errors.contains(&format!("the user nobody cannot write to {}", folder.display())),
+            "{errors}"
+        );
+    }
+    chown(&disk, Some(OWNER), None).expect("allowed as root");
+    server.cli(&["check"]);
+    assert_eq!(fs::read_dir(&disk).expect("readable").count(), 0);
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::Value;
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
@@ -178,6 +179,14 @@ fn scheduled_backup_without_target_is_reported() {
         page.lines().any(|line| line == "sterna_backup_failed 1").then_some(())
     });
     assert!(server.log().contains("backup failed"), "{}", server.log());
+    let cause = format!("cannot write to {}", file.join("backups").display());
+    let findings = || ApiCaller::token(&server).get("/checks?hosts=false").to_string();
+    for shown in [run(&mut server.command(&["backup", "run"])).failed().stderr, server.log(), findings()] {
+        assert!(shown.contains(&cause), "{shown}");
+    }
+    std::fs::remove_file(file).expect("removed");
+    server.cli(&["backup", "run"]);
+    assert!(findings().contains("the last backup is"));
 }
 
 #[test]

@@ -141,7 +141,7 @@ fn todo_comments_name_their_issue() {
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
 /// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 69] = [
+const WALL_CLOCK: [(&str, &str); 70] = [
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("node/src/cli/dispatch.rs", "the deadline of `--not-after`"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
@@ -194,6 +194,7 @@ const WALL_CLOCK: [(&str, &str); 69] = [
     ("gateway/delivery/src/queue/bounce.rs", "the date of a report"),
     ("gateway/delivery/src/reports/send.rs", "the date of a report"),
     ("node/admin/src/doctor/server.rs", "the age of queued messages"),
+    ("node/admin/src/doctor/backups.rs", "the age of the last backup"),
     ("node/admin/src/doctor/checker.rs", "certificates"),
     ("node/admin/src/doctor/machine.rs", "compares the clock with a time server"),
     ("node/admin/src/doctor/schedule.rs", "the hour of the daily checks"),

@@ -6,6 +6,7 @@ pub mod backups;
 pub mod client_setup;
 pub mod console;
 pub mod doctor;
+pub mod folder_access;
 pub mod host_records;
 pub mod http;
 pub mod list_pages;

@@ -14,7 +14,7 @@ use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
 use tokio::sync::{Mutex, OnceCell, watch};
 
-use super::target::open_target;
+use super::target::{open_target, with_cause};
 
 /// Backups of this installation; cheap to clone.
 #[derive(Clone)]
@@ -56,7 +56,7 @@ impl BackupService {
     }
 
     /// Returns the time between two automatic backups, or `None` if none are made.
-    pub(super) fn interval(&self) -> Option<Duration> {
+    pub(crate) fn interval(&self) -> Option<Duration> {
         let seconds = self.0.config.interval_seconds;
         (self.is_configured() && seconds > 0).then(|| Duration::from_secs(seconds))
     }
@@ -122,7 +122,10 @@ impl BackupService {
             }
             let target = self.target().await?;
             let run = BackupRun { source: &source, target, octets_per_second, keep, is_new_target, progress };
-            run.run().await.map(Some)
+            match run.run().await {
+                Err(error @ Error::Unavailable(_)) => Err(with_cause(config, error).await),
+                outcome => outcome.map(Some),
+            }
         };
         let outcome = lease.hold(Box::pin(in_background(work))).await;
         match &outcome {

@@ -4,12 +4,17 @@ use sterna_node_config::{BackupLocation, BackupSection};
 use sterna_storage_transfer::backup::BackupTarget;
 use sterna_storage_types::{ClusterKey, Error, Result};
 
+use crate::folder_access::SystemUser;
+
 /// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if no target is
 /// configured.
 pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Result<BackupTarget> {
     match config.location() {
         None => Err(Error::Invalid("no place for backups is configured: set backup.store".into())),
-        Some(BackupLocation::Folder(path)) => BackupTarget::folder(&path, cluster_key).await,
+        Some(BackupLocation::Folder(path)) => match BackupTarget::folder(&path, cluster_key).await {
+            Err(error) => Err(with_cause(config, error).await),
+            opened => opened,
+        },
         Some(BackupLocation::Bucket(bucket)) => {
             BackupTarget::bucket(&bucket, cluster_key).map_err(|error| match error {
                 // The error names a setting in `[bodies]`. The settings in `[backup]` have the same names.
@@ -17,5 +22,14 @@ pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Res
                 error => error,
             })
         }
+    }
+}
+
+/// Replaces the error by one that names the folder and the user, if the folder for backups is not writable.
+pub(super) async fn with_cause(config: &BackupSection, error: Error) -> Error {
+    let Some(BackupLocation::Folder(path)) = config.location() else { return error };
+    match tokio::task::spawn_blocking(move || SystemUser::current().write_problem(&path)).await {
+        Ok(Some(problem)) => Error::Unavailable(format!("backup.folder: {problem}").into()),
+        _ => error,
     }
 }

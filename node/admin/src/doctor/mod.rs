@@ -9,6 +9,7 @@
 //! [`Doctor`] runs all checks and stores the result, `history` compares that result with the result of the
 //! previous run, and `schedule` starts a run each day.
 
+mod backups;
 mod blocklists;
 mod bodies;
 mod caa;
@@ -29,6 +30,7 @@ mod tests;
 mod tls_ports;
 mod web;
 
+pub use backups::check_backups;
 pub use bodies::check_bodies;
 pub use caa::DOCTOR_PARALLEL;
 pub use checker::{CheckSettings, Checker};

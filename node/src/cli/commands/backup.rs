@@ -1,6 +1,7 @@
 //! `sterna backup`
 
 use anyhow::Context as _;
+use parking_lot::Mutex;
 use sterna_node_api::client::requests;
 use sterna_node_api::{RestoreQuery, RestoredMailboxView, StoredBackupView, field};
 use sterna_node_config::{Config, cluster_key, data_folder};
@@ -9,6 +10,7 @@ use sterna_node_server::migrate::restore_all as restore_all_mail;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
 use crate::cli::output::{ApiColumn, Output, shown};
+use crate::cli::progress_bar::Bar;
 
 const COLUMNS: &[ApiColumn<StoredBackupView>] = &[
     ("TIME", |item| shown!(item, at)),
@@ -45,10 +47,11 @@ pub(in crate::cli) async fn restore_all(
         data_folder::make_folder(&config.server.data)?;
         cluster_key::save(&config.server.data.join("cluster.key"), &key)?;
     }
-    let progress = |done| drop(output.progress("objects and keys", done));
+    let bar = Mutex::new(Bar::new());
+    let progress = |done| drop(bar.lock().draw("restored", None, &format!("{done} objects and keys")));
     let restored = restore_all_mail(config, at, &progress).await?;
     std::fs::write(note, text)?;
-    output.progress_ends()?;
+    bar.lock().finish()?;
     output.value(&serde_json::json!({
         "at": restored.summary.at.as_millis(),
         "accounts": restored.summary.accounts,

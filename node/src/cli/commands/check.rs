@@ -1,8 +1,10 @@
 //! `sterna check`
 
 use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt as _;
 
-use sterna_node_config::Config;
+use sterna_node_admin::folder_access::SystemUser;
+use sterna_node_config::{BackupLocation, Config, StoreKind};
 use sterna_storage_types::Timestamp;
 
 use crate::cli::args::{CheckArgs, GlobalOptions};
@@ -20,7 +22,11 @@ pub(in crate::cli) fn run(
 ) -> anyhow::Result<()> {
     let files = match arguments.no_files {
         true => FileFindings::default(),
-        false => file_checks::check(config, Timestamp::now()),
+        false => {
+            let mut files = file_checks::check(config, Timestamp::now());
+            check_folders(config, &mut files);
+            files
+        }
     };
     let warnings = config.warnings().into_iter().chain(files.warnings).chain(open_api(&config.http.listen));
     for warning in warnings {
@@ -34,6 +40,34 @@ pub(in crate::cli) fn run(
         None => output.say(format!("{DEFAULT_CONFIG} does not exist: using the defaults."))?,
     }
     Ok(())
+}
+
+/// Tests whether the server can write to the folders for backups and bodies. The server's user is the owner of
+/// the data folder. Before the first start that user is only assumed, so that a failure is only a warning.
+fn check_folders(config: &Config, findings: &mut FileFindings) {
+    let data = &config.server.data;
+    let (user, problems) = match std::fs::metadata(data) {
+        // In a container, root owns the volume, and the server writes to it through a group.
+        Ok(folder) if folder.uid() == 0 && !rustix::process::geteuid().is_root() => {
+            (SystemUser::current(), &mut findings.warnings)
+        }
+        Ok(folder) => (SystemUser::with_id(folder.uid(), folder.gid()), &mut findings.errors),
+        Err(_) => (SystemUser::named("sterna").unwrap_or_else(SystemUser::current), &mut findings.warnings),
+    };
+    let mut folders = Vec::new();
+    if let Some(BackupLocation::Folder(folder)) = config.backup.location() {
+        folders.push(("backup.folder", folder));
+    }
+    for (setting, bodies) in
+        [("bodies.folder", Some(&config.bodies)), ("standby.bodies.folder", config.standby.bodies.as_ref())]
+    {
+        let bodies = bodies.filter(|bodies| bodies.store == StoreKind::Folder);
+        folders.extend(bodies.map(|bodies| (setting, bodies.folder(data))));
+    }
+    // systemd creates the data folder at the first start.
+    for (setting, folder) in folders.iter().filter(|(_, folder)| data.exists() || !folder.starts_with(data)) {
+        problems.extend(user.write_problem(folder).map(|problem| format!("{setting}: {problem}")));
+    }
 }
 
 /// Returns a warning if other machines can reach the admin API, which has no TLS.

@@ -13,7 +13,7 @@ use super::account::ADMIN_PAGE_ITEMS;
 use super::domain::load_or_404;
 use super::{cluster, dns_records, queue};
 use crate::doctor::{
-    Checker, Finding, Installation, RECORDS, State, check_bodies, check_server, check_versions,
+    Checker, Finding, Installation, RECORDS, State, check_backups, check_bodies, check_server, check_versions,
 };
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -63,6 +63,9 @@ async fn server_findings(
             tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
     {
         findings.push(check_versions(&nodes));
+    }
+    if let Some(backups) = &state.backups {
+        findings.push(check_backups(backups).await);
     }
     let mut hosts = Vec::new();
     if with_hosts {

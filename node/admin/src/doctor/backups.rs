@@ -1,0 +1,69 @@
+//! Checks that backups are set up, and that the last one is recent.
+
+use std::time::Duration;
+
+use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_storage_types::Timestamp;
+
+use crate::backups::BackupService;
+
+/// A backup is reported if the next one is late by more than this time.
+const BACKUP_LATE: Duration = Duration::from_secs(24 * 60 * 60);
+/// The interval that is assumed if backups are made only by command.
+const ASSUMED_BACKUP_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+fn finding(state: State, text: impl Into<String>) -> Finding {
+    Finding::new(SERVER, "backup", state, text)
+}
+
+/// Checks the state of backups that all nodes share.
+pub async fn check_backups(backups: &BackupService) -> Finding {
+    if !backups.is_configured() {
+        return finding(State::Optional, "no backup is set up")
+            .with_cure("set [backup]: see docs/operate/backup.md");
+    }
+    let state = match backups.state().await {
+        Ok(state) => state,
+        Err(error) => return finding(State::Unknown, error.to_string()),
+    };
+    match state.failure {
+        Some(failure) => finding(State::Problem, format!("the last backup failed: {}", failure.reason))
+            .with_values(["failed"])
+            .with_cure("remove the cause, then run `sterna backup run`"),
+        None => judge_age(state.last.map(|last| Timestamp::now().since(last.at)), backups.interval()),
+    }
+}
+
+fn judge_age(age: Option<Duration>, interval: Option<Duration>) -> Finding {
+    let cure = "run `sterna backup run`";
+    let Some(age) = age else {
+        // With a schedule, the first backup may be running.
+        let state = if interval.is_some() { State::Unknown } else { State::Problem };
+        return finding(state, "no backup is complete yet").with_cure(cure);
+    };
+    let text = format!("the last backup is {:.1} hours old", age.as_secs_f64() / 3600.0);
+    match age.saturating_sub(interval.unwrap_or(ASSUMED_BACKUP_INTERVAL)) > BACKUP_LATE {
+        true => finding(State::Problem, text).with_values(["old"]).with_cure(cure),
+        false => finding(State::Ok, text).with_values(["recent"]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backup_a_day_late_is_problem() {
+        let hours = |count: Option<u64>| count.map(|count| Duration::from_secs(count * 3600));
+        for (age, interval, expected) in [
+            (Some(25), Some(1), State::Ok),
+            (Some(26), Some(1), State::Problem),
+            (Some(192), None, State::Ok),
+            (Some(193), None, State::Problem),
+            (None, Some(1), State::Unknown),
+            (None, None, State::Problem),
+        ] {
+            assert_eq!(judge_age(hours(age), hours(interval)).state, expected, "{age:?} {interval:?}");
+        }
+    }
+}
