@@ -64,6 +64,8 @@ fn commands_of_readme_lead_to_green_doctor() {
         let _after = publish(&(host + &published));
         let findings = typed(doctor).succeeded().stdout;
         assert!(findings.contains("No problems; 0 checks without a result"), "{findings}");
-        assert_eq!(findings.matches("replace the self-signed certificate").count(), 3, "{findings}");
+        let texts =
+            ["self-signed", "\nmail.example.org\n", "no backup is set up", "UnknownIssuer", "valid until"];
+        assert_eq!(texts.map(|text| findings.matches(text).count()), [1, 1, 1, 0, 0], "{findings}");
     });
 }

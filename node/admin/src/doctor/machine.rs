@@ -30,7 +30,7 @@ const TIME_SERVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Seconds from the NTP epoch (1900) to the Unix epoch (1970).
 const NTP_EPOCH_SECONDS: i64 = 2_208_988_800;
 
-/// Checks when the certificates expire.
+/// Checks when the certificates expire, and whether they are self-signed.
 pub(super) fn check_certificates(loaded: &[Arc<CertifiedKey>], now: Timestamp) -> Vec<Finding> {
     loaded.iter().filter_map(|key| check_certificate(key.cert.first()?, now)).collect()
 }
@@ -48,6 +48,11 @@ fn check_certificate(octets: &[u8], now: Timestamp) -> Option<Finding> {
     let text = match until.timestamp() - now.as_secs() {
         left if left < 0 => format!("expired on {until}: mail programs refuse to connect"),
         left if left < notice => format!("expires on {until}: then mail programs refuse to connect"),
+        _ if leaf.issuer() == leaf.subject() => {
+            let text = "the certificate is self-signed: mail programs warn, and senders that verify it cannot deliver";
+            let finding = Finding::new(SERVER, &check, State::Optional, text);
+            return Some(finding.with_cure("get one from an authority: set [acme] or [tls]"));
+        }
         _ => return Some(Finding::new(SERVER, &check, State::Ok, format!("valid until {until}"))),
     };
     let finding = Finding::new(SERVER, &check, State::Problem, text);
@@ -142,10 +147,10 @@ mod tests {
     fn certificate_notice_depends_on_lifetime() {
         let until = date_time_ymd(2026, 12, 31);
         for (first_month, days_left, expected) in [
-            (1, 22, State::Ok),
+            (1, 22, State::Optional),
             (1, 20, State::Problem),
             (1, -1, State::Problem),
-            (12, 10, State::Ok),
+            (12, 10, State::Optional),
             (12, 7, State::Problem),
         ] {
             let mut params = CertificateParams::new(vec!["mx.a.example".to_owned()]).expect("a name");

@@ -119,6 +119,10 @@ impl TlsClient {
         let finding = |state, text: String| Finding::new(host, check, state, text);
         let reason = match outcome {
             Some(Ok(())) => return finding(State::Ok, "answers, with a valid certificate".into()),
+            // The check of the server's certificates reports this once for all ports.
+            Some(Err(reason)) if self.is_self_signed && reason.contains("UnknownIssuer") => {
+                return finding(State::Ok, "answers with TLS".into());
+            }
             Some(Err(reason)) => reason,
             // Many routers do not let a machine reach its own public address.
             None => return finding(State::Unknown, "timed out from this machine".into()),

@@ -1,6 +1,6 @@
 //! `sterna doctor`
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use anyhow::Context as _;
 use futures::stream::{self, StreamExt as _};
@@ -169,7 +169,7 @@ impl ApiCommands {
 
     fn say_lines(&self, findings: &[Finding], with_ids: bool) -> anyhow::Result<()> {
         let mut subject = "";
-        for finding in findings {
+        for finding in by_subject(findings) {
             if finding.subject != subject {
                 subject = &finding.subject;
                 self.output.say(format!("\n{subject}"))?;
@@ -191,4 +191,13 @@ impl ApiCommands {
             _ => anyhow::bail!("{problems} problems; {unknown} checks without a result"),
         }
     }
+}
+
+/// Groups findings by their subjects, in the order in which these first occur.
+fn by_subject(findings: &[Finding]) -> Vec<&Finding> {
+    let first: HashMap<_, _> =
+        findings.iter().enumerate().rev().map(|(at, one)| (&one.subject, at)).collect();
+    let mut sorted: Vec<_> = findings.iter().collect();
+    sorted.sort_by_key(|one| first[&one.subject]);
+    sorted
 }
