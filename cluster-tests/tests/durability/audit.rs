@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io;
 
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::server::{Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 
@@ -179,7 +180,11 @@ fn quota(at: usize, server: &TestServer, world: &SharedState, account: usize, oc
     let place = Mailbox { account, mailbox: MAILBOXES[1] };
     let limit = |octets: u64| {
         let owner = address(ACCOUNTS[account]);
-        server.cli(&["account", "set", &owner, "--quota", &octets.to_string()]);
+        ApiCaller::token(server).ok(
+            "PATCH",
+            &format!("/accounts/{owner}"),
+            &serde_json::json!({ "quota_octets": octets }),
+        );
     };
     limit(whole - 1);
     world.retry(Service::Imap, at, RetryMode::Patient, |line| {

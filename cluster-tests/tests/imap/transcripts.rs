@@ -72,7 +72,7 @@ fn play_all(nodes: &[TestServer]) {
 
 fn create_account(node: &TestServer, address: &str, quota_octets: Option<u64>) {
     let mut command = node.command(&["account", "add", address, "--password-stdin"]);
-    command.args(quota_octets.map(|quota| format!("--quota={quota}")));
+    command.args(quota_octets.map(|quota| format!("--quota={quota}B")));
     run_with(&mut command, format!("{PASSWORD}\n").as_bytes()).succeeded();
 }
 

@@ -39,6 +39,11 @@ impl ConfigErrors {
     pub(super) fn of_toml(text: &str, error: &toml::de::Error) -> Self {
         let span = error.span().unwrap_or(0..0);
         let line = Some(line_of(text, span.start));
+        if error.message() == "duplicate key"
+            && let Some(error) = repetition(text, line_of(text, span.start))
+        {
+            return Self { file: None, errors: vec![error] };
+        }
         let key = DeTable::parse(text).ok().and_then(|table| key_at(table.get_ref(), &span));
         let message = match error.message() {
             "invalid socket address syntax" => {
@@ -89,6 +94,21 @@ impl fmt::Display for ConfigErrors {
         }
         Ok(())
     }
+}
+
+/// Describes the section or setting in `line`, which an earlier line has too.
+fn repetition(text: &str, line: usize) -> Option<ConfigError> {
+    let name_in = |line: &str| {
+        line.split(['=', '#']).next().unwrap_or_default().replace([' ', '\t', '"', '\'', '\u{feff}'], "")
+    };
+    let mut names: Vec<String> = text.lines().take(line).map(name_in).collect();
+    let key = names.pop()?;
+    let first = 1 + names.iter().rposition(|name| *name == key)?;
+    let message = match key.starts_with('[') {
+        true => format!("this section already begins in line {first}: move its settings there"),
+        false => format!("is already set in line {first}: keep one of the two"),
+    };
+    Some(ConfigError { line: Some(line), key, message })
 }
 
 fn line_of(text: &str, at: usize) -> usize {

@@ -21,6 +21,15 @@ pub(super) fn connect(options: &GlobalOptions, config: &Config) -> anyhow::Resul
     let token = match (&options.token_file, std::env::var("STERNA_TOKEN")) {
         (Some(file), _) => read_token(file)?,
         (None, Ok(token)) => Secret::new(token),
+        (None, Err(_))
+            if options.server.is_none() && matches!(config.token_file().try_exists(), Ok(false)) =>
+        {
+            bail!(
+                "the server is not running: start it with `systemctl start sterna` or `sterna serve`. Its first start \
+             creates {}. For a server with another configuration, use --config",
+                config.token_file().display()
+            )
+        }
         (None, Err(_)) => read_token(&config.token_file())?,
     };
     Ok(Client::new(base, token))

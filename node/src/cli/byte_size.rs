@@ -8,7 +8,7 @@ use std::str::FromStr;
 pub(super) struct Octets(pub u64);
 
 /// A storage limit. `0` is refused: in other mail servers it means "no limit", but in Sterna a limit of 0
-/// would reject all mail.
+/// would reject all mail. A small number needs a unit, because other servers count in megabytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quota(pub u64);
 
@@ -16,10 +16,16 @@ impl FromStr for Quota {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        match text.parse()? {
+        let in_octets =
+            text.strip_suffix(['B', 'b']).filter(|number| number.trim_end().parse::<u64>().is_ok());
+        match in_octets.unwrap_or(text).parse()? {
             Octets(0) => {
                 Err("a limit of 0 would reject all mail: for no limit use --no-quota, or leave out --quota"
                     .into())
+            }
+            Octets(number @ ..1_000_000) if !text.contains(char::is_alphabetic) => {
+                let unit = if number < 100 { "GB" } else { "MB" };
+                Err(format!("did you mean {number}{unit}? For {number} octets, write {number}B"))
             }
             Octets(limit) => Ok(Self(limit)),
         }

@@ -16,7 +16,9 @@ export function size(octets) {
 export function readQuota(text) {
   if (!text) return null;
   const found = /^(\d+(?:[.,]\d+)?)\s*([KMGTP]?)(i?)B?$/i.exec(text.trim());
-  if (!found) throw new Error(t('Enter a size such as 5 GB'));
+  // A small number is hardly meant in octets, and `1,000` has two readings.
+  const isUnclear = /^[\d.,]{1,6}$|[.,]\d{3}/.test(text.trim());
+  if (!found || isUnclear) throw new Error(t('Enter a size such as 5 GB'));
   const power = ' KMGTP'.indexOf(found[2].toUpperCase() || ' ');
   return Math.round(Number(found[1].replace(',', '.')) * (found[3] ? 1024 : 1000) ** power);
 }
