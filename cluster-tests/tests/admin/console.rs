@@ -118,8 +118,12 @@ fn check_content_security_policy(browser: &Browser) {
 }
 
 fn check_domain_and_group(server: &TestServer, browser: &Browser) {
+    let international = "bücher.παράδειγμα.例え.test";
+    server.cli(&["domain", "add", international]);
     browser.click("Domains");
     browser.await_text("Unknown addresses");
+    browser.await_text(international);
+    server.cli(&["domain", "delete", international]);
     inspect(browser, "domains");
     browser.type_into("Search", "nothing");
     browser.await_text("Nothing matches.");

@@ -13,3 +13,4 @@ mod migrate;
 mod monitoring;
 mod openapi;
 mod readme;
+mod set_up;

@@ -99,4 +99,4 @@ pub use settings::{SettingsChange, SettingsView};
 pub use share::{ShareChange, ShareView, SharesRepaired};
 pub use trace::{TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
-pub use typed_address::into_addresses;
+pub use typed_address::{into_addresses, unicode_name};

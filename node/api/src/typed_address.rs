@@ -34,6 +34,15 @@ pub fn into_addresses(typed: Vec<TypedAddress>) -> Vec<Address> {
     typed.into_iter().map(TypedAddress::into_inner).collect()
 }
 
+/// Returns a domain name or an address with U-labels in place of its A-labels (RFC 5890 §2.3.2.1).
+pub fn unicode_name(text: &str) -> String {
+    let (local_part, domain) = text.split_at(text.rfind('@').map_or(0, |at| at + 1));
+    match domain.contains("xn--").then(|| idna::domain_to_unicode(domain)) {
+        Some((name, Ok(()))) => format!("{local_part}{name}"),
+        _ => text.to_owned(),
+    }
+}
+
 impl FromStr for TypedAddress {
     type Err = String;
 

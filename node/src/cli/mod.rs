@@ -26,6 +26,7 @@ mod password;
 mod progress_bar;
 mod references;
 mod rejected_lines;
+mod table_layout;
 mod zone_plan;
 
 pub use args::{Cli, Command, GlobalOptions};

@@ -23,6 +23,15 @@ pub(super) fn age(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_secs(u64::from(number) * seconds))
 }
 
+/// Converts a time as tables have it, `2027-01-31 14:00:00Z`, to `5m ago` or `in 2h`.
+pub(super) fn relative(text: &str) -> Option<String> {
+    let ahead = absolute(text).filter(|_| text.ends_with('Z'))?.as_secs() - Timestamp::now().as_secs();
+    let seconds = ahead.unsigned_abs();
+    let (unit, length) = UNITS.into_iter().rfind(|(_, length)| seconds >= 2 * length).unwrap_or(UNITS[0]);
+    let count = seconds / length;
+    Some(if ahead > 0 { format!("in {count}{unit}") } else { format!("{count}{unit} ago") })
+}
+
 impl FromStr for Moment {
     type Err = String;
 

@@ -12,6 +12,7 @@ use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::{DateTime, Day};
 
 use super::byte_size::Octets;
+use super::table_layout::{self, TextColumn};
 
 /// Whether a JSON document was printed. A command prints at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);
@@ -110,7 +111,8 @@ impl Output {
             (false, Value::Object(fields)) => {
                 let width = fields.keys().map(String::len).max().unwrap_or(0);
                 for (name, value) in fields {
-                    write_line(&mut out, &format!("{name:width$}  {}", format_value(name, value)))?;
+                    let shown = with_unicode_domains(name, format_value(name, value));
+                    write_line(&mut out, &format!("{name:width$}  {shown}"))?;
                 }
                 Ok(())
             }
@@ -125,19 +127,12 @@ impl Output {
         if self.json {
             return write_json(&mut out, &serde_json::to_value(items)?);
         }
-        let row = |item: &T| {
-            columns.iter().map(|(_, cell)| printable::line(&cell(item)).into_owned()).collect::<Vec<_>>()
+        let column = |&(title, cell): &Column<T>| {
+            let shown = |item: &T| printable::line(&with_unicode_domains(title, cell(item))).into_owned();
+            TextColumn { title, cells: items.iter().map(shown).collect() }
         };
-        let mut rows = vec![columns.iter().map(|(title, _)| (*title).to_owned()).collect::<Vec<_>>()];
-        rows.extend(items.iter().map(row));
-        let widest = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-        let widths = fit(terminal_width(), (0..columns.len()).map(widest).collect());
-        for row in &rows {
-            let cells =
-                row.iter().zip(&widths).map(|(cell, width)| format!("{:width$}", shorten(cell, *width)));
-            writeln!(out, "{}", cells.collect::<Vec<_>>().join("  ").trim_end())?;
-        }
-        Ok(())
+        let lines = table_layout::lines(columns.iter().map(column).collect(), terminal_width());
+        lines.iter().try_for_each(|line| writeln!(out, "{line}"))
     }
 
     /// Shows the progress of a long operation, on a terminal only. Overwrites the previous line.
@@ -159,30 +154,14 @@ fn terminal_width() -> Option<usize> {
     (size.ws_col > 0).then_some(size.ws_col.into())
 }
 
-/// Narrows the widest columns until a table fits the terminal. No column is narrowed to less than 12
-/// characters.
-fn fit(terminal: Option<usize>, mut widths: Vec<usize>) -> Vec<usize> {
-    const NARROWEST: usize = 12;
-    let Some(terminal) = terminal else { return widths };
-    let gaps = 2 * widths.len().saturating_sub(1);
-    while widths.iter().sum::<usize>() + gaps > terminal {
-        match widths.iter_mut().max() {
-            Some(widest) if *widest > NARROWEST => *widest -= 1,
-            _ => break,
-        }
+/// Writes the domain names in a column or field as people do: `bücher.example` for `xn--bcher-kva.example`.
+/// Senders and targets keep their A-labels, so that a foreign name cannot pass for a local one.
+fn with_unicode_domains(title: &str, text: String) -> String {
+    const LOCAL: [&str; 7] = ["account", "address", "alias", "domain", "domains", "group", "name"];
+    if !text.contains("xn--") || !LOCAL.iter().any(|local| local.eq_ignore_ascii_case(title)) {
+        return text;
     }
-    widths
-}
-
-/// Leaves out the middle of a text that is longer than `width` characters.
-fn shorten(text: &str, width: usize) -> String {
-    let length = text.chars().count();
-    if length <= width {
-        return text.to_owned();
-    }
-    let start = width / 2;
-    let end = width.saturating_sub(width / 2 + 1);
-    text.chars().take(start).chain(['…']).chain(text.chars().skip(length - end)).collect()
+    text.split(", ").map(sterna_node_api::unicode_name).collect::<Vec<_>>().join(", ")
 }
 
 /// Formats a value as text. The field's name determines whether the value is shown as a size or a time.
@@ -256,17 +235,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn tables_fit_the_terminal() {
-        assert_eq!(fit(None, vec![90, 20]), [90, 20]);
-        assert_eq!(fit(Some(80), vec![90, 20, 4]), [52, 20, 4]);
-        assert_eq!(fit(Some(20), vec![30, 30]), [12, 12]);
-        assert_eq!(
-            (shorten("ann@a.example", 13), shorten("ann@a.example", 8)),
-            ("ann@a.example".into(), "ann@…ple".into())
-        );
-    }
 
     #[test]
     fn output_values_are_human_readable() {

@@ -32,6 +32,7 @@ pub(super) const FILES: &[File] = files![
     "groups.js",
     "i18n.js",
     "icon.svg",
+    "names.js",
     "pages/account.js",
     "pages/accounts.js",
     "pages/audit.js",

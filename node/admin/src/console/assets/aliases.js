@@ -4,12 +4,13 @@ import { get, path, post, remove } from './api.js';
 import { fill, h } from './dom.js';
 import { date } from './format.js';
 import { t } from './i18n.js';
+import { readable } from './names.js';
 import { button, card, cardTitle, changed, choice, confirm, copy, dialog, field, pages, table } from './ui.js';
 
 /** The address of an alias and, for a personal alias, when it expires. */
 export function aliasCell({ address, personal, expires }) {
   const life = expires ? t('Personal, until {date}', { date: date(expires) }) : t('Personal');
-  return [h('span', { class: 'break' }, address), personal && h('span', { class: 'sub' }, life)];
+  return [h('span', { class: 'break' }, readable(address)), personal && h('span', { class: 'sub' }, life)];
 }
 
 /** A card with the aliases of an account. */

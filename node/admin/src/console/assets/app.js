@@ -3,6 +3,7 @@
 import { currentSession, logIn, remove, whenLoggedOut } from './api.js';
 import { fill, h, icon } from './dom.js';
 import { language, setLanguage, t } from './i18n.js';
+import { readable } from './names.js';
 import { attempt, button, choice, field, form } from './ui.js';
 
 /**
@@ -95,7 +96,7 @@ function frame(current) {
       h('header', { class: 'sidebar' },
         h('div', { class: 'brand' }, h('img', { src: 'console/icon.svg', alt: '', width: 26, height: 26 }), 'Sterna'),
         h('nav', { 'aria-label': t('Pages') }, entries.map(link)),
-        h('div', { class: 'who' }, h('a', { href: '#/mine', title: session.address }, session.address),
+        h('div', { class: 'who' }, h('a', { href: '#/mine', title: session.address }, readable(session.address)),
           h('div', { class: 'row' }, languages(), button(t('Log out'), logOut, 'plain')))),
       content));
   // On a phone the navigation is wider than the screen.

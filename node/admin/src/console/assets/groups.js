@@ -4,9 +4,10 @@ import { get, path, post } from './api.js';
 import { fill, h } from './dom.js';
 import { number } from './format.js';
 import { t } from './i18n.js';
+import { readable } from './names.js';
 import { button, card, changed, checkbox, dialog, field, pages, searchTitle, table } from './ui.js';
 
-const link = (group) => h('a', { href: `#/${path(['groups', group.address])}` }, group.address);
+const link = (group) => h('a', { href: `#/${path(['groups', group.address])}` }, readable(group.address));
 const columns = () => [
   [t('Address'), (group) => [link(group), group.name && h('span', { class: 'sub' }, group.name)]],
   [t('Kind'), (group) => (group.list ? t('Mailing list') : t('Group'))],

@@ -1,6 +1,7 @@
 //! Searches the lists that the directory stores, such as its domains or aliases. One request reads only a
 //! limited number of records.
 
+use sterna_node_api::unicode_name;
 use sterna_node_jmap::ADMIN_SEARCHED_RECORDS;
 use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, Page};
 use sterna_storage_types::Result;
@@ -20,7 +21,10 @@ impl SearchText {
     }
 
     pub(super) fn is_in(&self, text: &impl ToString) -> bool {
-        self.is_empty() || text.to_string().to_lowercase().contains(&self.0)
+        let is_part = |text: &str| {
+            text.contains(&self.0) || (text.contains("xn--") && unicode_name(text).contains(&self.0))
+        };
+        self.is_empty() || is_part(&text.to_string().to_lowercase())
     }
 }
 

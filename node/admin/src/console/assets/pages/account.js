@@ -8,6 +8,7 @@ import { devices } from '../devices.js';
 import { h } from '../dom.js';
 import { date, number, readQuota, size } from '../format.js';
 import { t } from '../i18n.js';
+import { readable } from '../names.js';
 import { generatePassword } from '../password.js';
 import { secondFactor } from '../second_factor.js';
 import { attempt, button, card, changed, checkbox, confirm, dialog, field, form, head, showSecret } from '../ui.js';
@@ -29,7 +30,7 @@ export async function showAccount(address, session) {
     button(t('Delete'), () => deleteAccount(account), 'danger'),
   ];
   return [
-    head(address, { crumb: [t('Accounts'), '#/accounts'], below, actions }),
+    head(readable(address), { crumb: [t('Accounts'), '#/accounts'], below, actions }),
     h('div', { class: 'columns' },
       h('div', { class: 'stack' }, settings(account, session), aliasesOf(address)),
       h('div', { class: 'stack' }, storage(account), (session.role.mail_access || address === session.address) && absence(address), secondFactor(address, address === session.address), appPasswords(address, address === session.address), roleCard(address, role, session))),

@@ -4,6 +4,7 @@ import { get, path, post } from '../api.js';
 import { fill, h } from '../dom.js';
 import { number, readQuota } from '../format.js';
 import { t } from '../i18n.js';
+import { readable } from '../names.js';
 import { generatePassword } from '../password.js';
 import { button, card, changed, choice, dialog, field, head, pages, searchInput, showSecret, table } from '../ui.js';
 import { state, usage } from '../usage.js';
@@ -27,7 +28,7 @@ export async function show({ session, parts, query }) {
     chosen.search = text;
     remember();
   }, { value: chosen.search, placeholder: t('Part of the address or name') });
-  const domain = choice('domain', [['', t('All domains')], ...domains.map((name) => [name, name])], chosen.domain);
+  const domain = choice('domain', [['', t('All domains')], ...domains.map((name) => [name, readable(name)])], chosen.domain);
   domain.addEventListener('change', () => {
     chosen.domain = domain.value;
     remember();
@@ -39,7 +40,7 @@ export async function show({ session, parts, query }) {
 }
 
 const COLUMNS = () => [
-  [t('Address'), (account) => [h('a', { href: `#/${path(['accounts', account.address])}` }, account.address), account.name && h('span', { class: 'sub' }, account.name)]],
+  [t('Address'), (account) => [h('a', { href: `#/${path(['accounts', account.address])}` }, readable(account.address)), account.name && h('span', { class: 'sub' }, account.name)]],
   [t('Storage'), usage, 'number'],
   [t('Messages'), (account) => number(account.messages), 'number right'],
   [t('State'), state],

@@ -6,6 +6,7 @@ import { fill, h } from '../dom.js';
 import { date, readQuota, size } from '../format.js';
 import { groupsOfDomain } from '../groups.js';
 import { t } from '../i18n.js';
+import { readable } from '../names.js';
 import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, confirm, copy, dialog, field, findings, form, head, pages, searchTitle, table } from '../ui.js';
 
 export async function showDomain(name, session) {
@@ -18,7 +19,7 @@ export async function showDomain(name, session) {
   const actions = [h('a', { class: 'button', href: `#/${path(['accounts'], { domain: name })}` }, t('Accounts'))];
   if (session.role.server) actions.push(button(t('Delete'), () => deleteDomain(name), 'danger'));
   return [
-    head(name, { crumb: [t('Domains'), '#/domains'], below, actions }),
+    head(readable(name), { crumb: [t('Domains'), '#/domains'], below, actions }),
     checks(name),
     dns(records),
     h('div', { class: 'columns' }, settings(domain, session), h('div', { class: 'stack' }, keys(domain), names(domain, session))),
@@ -142,7 +143,7 @@ function names(domain, session) {
       return { ...page, items: page.items.filter((one) => one.target === domain.name) };
     },
     show: (items) => table([
-      [t('Name'), (one) => one.name],
+      [t('Name'), (one) => readable(one.name)],
       ['', (one) => session.role.server && button(t('Delete'), () => drop(one.name), 'plain danger'), 'actions'],
     ], items, t('Further names')),
     empty: t('ann@further.example is then the same as ann@{domain}.', { domain: domain.name }),

@@ -4,6 +4,7 @@ import { get, path, post } from '../api.js';
 import { fill, h } from '../dom.js';
 import { readQuota, size } from '../format.js';
 import { t } from '../i18n.js';
+import { readable } from '../names.js';
 import { badge, button, card, changed, dialog, field, head, pages, searchInput, table } from '../ui.js';
 import { showDomain } from './domain.js';
 
@@ -22,7 +23,7 @@ export async function show({ session, parts, query }) {
 }
 
 const COLUMNS = () => [
-  [t('Domain'), (domain) => h('a', { href: `#/${path(['domains', domain.name])}` }, domain.name)],
+  [t('Domain'), (domain) => h('a', { href: `#/${path(['domains', domain.name])}` }, readable(domain.name))],
   [t('State'), (domain) => (domain.enabled ? badge(t('Active'), 'good') : badge(t('Disabled'), 'warn'))],
   [t('Unknown addresses'), (domain) => domain.catch_all ?? h('span', { class: 'muted' }, t('refused'))],
   [t('Quota'), (domain) => (domain.quota_octets === null ? h('span', { class: 'muted' }, t('none')) : size(domain.quota_octets)), 'number'],
@@ -36,7 +37,7 @@ function create() {
   ];
   const submit = async ({ name, quota }) => {
     const domain = await post('domains', { name, quota_octets: readQuota(quota) });
-    changed(t('{name} is created. Publish its DNS records next.', { name: domain.name }), domain);
+    changed(t('{name} is created. Publish its DNS records next.', { name: readable(domain.name) }), domain);
     location.hash = `#/${path(['domains', domain.name])}`;
   };
   dialog({ title: t('Create a domain'), content, submit, label: t('Create') });

@@ -4,6 +4,7 @@ import { get, patch, path, remove } from '../api.js';
 import { fill, h } from '../dom.js';
 import { date } from '../format.js';
 import { t } from '../i18n.js';
+import { readable } from '../names.js';
 import { attempt, badge, button, card, cardTitle, changed, choice, confirm, dialog, field, form, head, pages, table } from '../ui.js';
 
 const addresses = (text) => text.split(/[\s,]+/).filter(Boolean);
@@ -16,7 +17,7 @@ export async function show({ session, parts }) {
   const crumb = isAdmin ? [domain, `#/${path(['domains', domain])}`] : [t('My account'), '#/mine'];
   const below = h('p', { class: 'muted' }, group.list ? t('Mailing list') : t('Group'));
   return [
-    head(address, { crumb, below, actions: [button(t('Delete'), () => drop(address, crumb[1]), 'danger')] }),
+    head(readable(address), { crumb, below, actions: [button(t('Delete'), () => drop(address, crumb[1]), 'danger')] }),
     h('div', { class: 'columns' }, settings(group), members(group)),
   ];
 }

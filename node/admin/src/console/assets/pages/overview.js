@@ -4,6 +4,7 @@ import { get, path } from '../api.js';
 import { fill, h } from '../dom.js';
 import { ago, number, size } from '../format.js';
 import { t } from '../i18n.js';
+import { readable } from '../names.js';
 import { badge, card, cardTitle, findings, head } from '../ui.js';
 
 /** Number of domains for which the DNS records are checked automatically. */
@@ -57,7 +58,7 @@ function zone(domain) {
     fill(state, badge(label, kind));
     fill(text, detail);
   });
-  return h('li', {}, state, h('span', { class: 'break' }, h('a', { href: `#/${path(['domains', domain.name])}` }, domain.name), ' ', text));
+  return h('li', {}, state, h('span', { class: 'break' }, h('a', { href: `#/${path(['domains', domain.name])}` }, readable(domain.name)), ' ', text));
 }
 
 /** Returns the state of a domain's DNS records in a few words. */
