@@ -190,13 +190,8 @@ fn held_junk_expires_unless_administrator_holds_it() {
     let counts = forwarder.server.cli(&["queue", "counts", "--json"]).stdout;
     assert!(counts.contains("\"oldest\": null"), "{counts}");
     forwarder.server.cli(&["queue", "hold", &kept]);
-    forwarder.server.reconfigure("held_junk_seconds = 3600", "held_junk_seconds = 1");
-    // The cleanup runs at each start.
-    wait_for("the junk to expire", || {
-        forwarder.server.stop();
-        forwarder.server.run();
-        (forwarder.held().len() < 2).then_some(())
-    });
+    forwarder.server.restart_with("held_junk_seconds = 3600", "held_junk_seconds = 1");
+    wait_for("the junk to expire", || (forwarder.held().len() < 2).then_some(()));
     assert_eq!(forwarder.held(), [kept]);
     assert_eq!(forwarder.sink.messages(), [""; 0]);
 }

@@ -92,7 +92,8 @@ async fn keep_expiring(stores: Stores, kept: Retentions, shards: Shards) {
         if !has_failed {
             shards.caught_up(begun);
         }
-        let _ = tokio::time::timeout(OPERATIONS_TRIM_INTERVAL, shards.changed_from(owned)).await;
+        let interval = OPERATIONS_TRIM_INTERVAL.min(kept.held_junk);
+        let _ = tokio::time::timeout(interval, shards.changed_from(owned)).await;
     }
 }
 
