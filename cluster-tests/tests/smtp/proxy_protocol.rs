@@ -140,3 +140,18 @@ fn hidden_client_addresses_cause_one_warning() {
         "{warnings:#?}"
     );
 }
+
+#[test]
+fn health_check_of_balancer_may_have_header() {
+    let server = server("");
+    let status = |source, header: &[u8]| {
+        let mut wire = LineClient::connect_from(source, server.port(Service::Monitoring));
+        wire.send(&[header, b"GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n"].concat());
+        wire.expect("HTTP/1.1 ")
+    };
+    let text = b"PROXY TCP4 192.0.2.1 127.0.0.1 1 2\r\n";
+    for header in [&b""[..], text, b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0"] {
+        assert_eq!(status(haproxy::ADDRESS, header), "HTTP/1.1 200 OK", "{header:?}");
+    }
+    assert!(status(Ipv4Addr::LOCALHOST, text).contains("400"));
+}

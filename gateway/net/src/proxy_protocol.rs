@@ -28,6 +28,7 @@ pub struct ProxyProtocol {
     balancers: Vec<Network>,
     waiting: ConnectionLimits,
     warnings: LogRateLimit,
+    is_optional: bool,
 }
 
 /// Why a connection of a balancer has no usable header.
@@ -47,7 +48,13 @@ impl ProxyProtocol {
     /// counts towards the total limit of `clients`.
     pub fn new(balancers: Vec<Network>, clients: &ConnectionLimits) -> Self {
         let waiting = ConnectionLimits::new(PROXY_HEADERS_WAITING, usize::MAX).with_shared_total(clients);
-        Self { balancers, waiting, warnings: LogRateLimit::new(PROXY_WARNING_INTERVAL) }
+        Self { balancers, waiting, warnings: LogRateLimit::new(PROXY_WARNING_INTERVAL), is_optional: false }
+    }
+
+    /// Also serves balancers that send no header. Only for protocols in which the client speaks first, and for
+    /// ports that grant nothing by address: a client behind such a balancer can forge a header.
+    pub fn optional(self) -> Self {
+        Self { is_optional: true, ..self }
     }
 
     /// Returns whether connections from this address must begin with a header.
@@ -68,6 +75,9 @@ impl ProxyProtocol {
         socket: &mut TcpStream,
         balancer: SocketAddr,
     ) -> Option<SocketAddr> {
+        if self.is_optional && !begins_with_header(socket).await {
+            return Some(balancer);
+        }
         let reading = tokio::time::timeout(PROXY_HEADER_TIMEOUT, read_header(socket));
         match reading.await.unwrap_or(Err(HeaderFailure::Timeout)) {
             Ok(header) => Some(header.client.unwrap_or(balancer)),
@@ -89,6 +99,15 @@ impl ProxyProtocol {
                 None
             }
         }
+    }
+}
+
+/// Returns whether the first octets that arrive can be those of a header. Consumes nothing.
+async fn begins_with_header(socket: &TcpStream) -> bool {
+    let mut start = [0; 8];
+    match tokio::time::timeout(PROXY_HEADER_TIMEOUT, socket.peek(&mut start)).await {
+        Ok(Ok(arrived)) => proxy_header::parse(&start[..arrived]) != Err(ProxyHeaderError::Missing),
+        _ => false,
     }
 }
 

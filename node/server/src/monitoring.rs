@@ -1,9 +1,10 @@
 //! The monitoring port. It opens before the stores do, so that an orchestrator can distinguish a waiting node
 //! from a failed one. At shutdown it closes last.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_gateway_net::{ConnectionLimits, Drain};
+use sterna_gateway_net::{ConnectionLimits, Drain, ProxyProtocol};
 use sterna_node_admin::http;
 use sterna_node_admin::metrics::{MeasuredNode, MetricsExporter};
 use sterna_node_cluster::readiness::Readiness;
@@ -31,11 +32,14 @@ impl MonitoringPorts {
         drain.spawn(metrics.clone().run_upkeep());
         let options = ListenerOptions { name: "monitoring", ..admin_options() };
         let permits = ConnectionLimits::new(options.connections, options.connections_per_source);
+        // Some balancers, such as AWS's, send a PROXY header in health checks too.
+        let balancers =
+            Arc::new(ProxyProtocol::new(config.proxy_protocol.networks.clone(), &permits).optional());
         for address in &config.monitoring.listen {
             let (listener, address) = listen(*address, &options, &permits)?;
             tracing::info!(role = options.name, %address, "listening");
             let handler = http::monitoring_handler(readiness.clone(), metrics.clone(), drain.clone());
-            drain.spawn(listener.serve(drain.clone(), handler));
+            drain.spawn(listener.behind(Arc::clone(&balancers)).serve(drain.clone(), handler));
         }
         Ok(Self { drain, metrics: Some(metrics) })
     }
