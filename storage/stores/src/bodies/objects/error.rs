@@ -58,6 +58,12 @@ pub(super) fn rejected_setting(error: &E) -> Option<String> {
     if BUCKET.iter().any(|code| text.contains(code)) {
         return Some("bodies.bucket is not a name that the service allows".into());
     }
+    // Azure deletes in batches. `object_store` reports the refusal of a batch or of its parts only as text.
+    if text.to_ascii_lowercase().contains("bulk delete request")
+        && ["(code: 403)", "403 Forbidden"].iter().any(|code| text.contains(code))
+    {
+        return Some("the credentials lack the permission to delete objects".into());
+    }
     REGION.iter().any(|code| text.contains(code)).then(|| {
         let region = text.split_once("<Region>").and_then(|(_, rest)| rest.split_once("</Region>"));
         match region {
@@ -111,4 +117,21 @@ pub(super) fn in_one_line(error: &E) -> String {
     const CHARACTERS: usize = 400;
     let words: Vec<String> = error.to_string().split_whitespace().map(str::to_owned).collect();
     words.join(" ").chars().take(CHARACTERS).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refused_deletion_on_azure_is_not_retried() {
+        for (text, expected) in [
+            ("Bulk delete request failed for key a: Not authorized (code: 403)", false),
+            ("Error performing bulk delete request: non-2xx status code: 403 Forbidden", false),
+            ("Bulk delete request failed for key 403: Busy (code: 503)", true),
+        ] {
+            let error = E::Generic { store: "MicrosoftAzure", source: text.into() };
+            assert_eq!(is_retryable(&error), expected, "{text}");
+        }
+    }
 }
