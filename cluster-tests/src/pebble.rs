@@ -8,7 +8,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use crate::background::Background;
-use crate::certificates;
+use crate::certificates::{self, Certificates};
 use crate::host::{free_port, wait_for};
 use crate::programs::{Run, run};
 
@@ -38,6 +38,9 @@ pub struct Pebble {
     folder: TempDir,
     port: u16,
     management: u16,
+    files: Certificates,
+    /// Serves the directory in place of Pebble.
+    front: Option<Background>,
 }
 
 impl Pebble {
@@ -65,9 +68,33 @@ impl Pebble {
         // Without this setting Pebble waits for up to 15 seconds before each validation.
         command.env("PEBBLE_VA_NOSLEEP", "1");
         let program = Background::start(&mut command, folder.path());
-        let pebble = Self { program, folder, port, management };
-        wait_for("pebble", || pebble.get("/roots/0").status.success().then_some(()));
+        let pebble = Self { program, folder, port, management, files, front: None };
+        wait_for("pebble", || pebble.get(management, "/roots/0").status.success().then_some(()));
         pebble
+    }
+
+    /// Adds renewal information (RFC 9773), which Debian's Pebble lacks: a file server takes over the directory.
+    pub fn with_renewal_info(mut self) -> Self {
+        let folder = self.folder.path().join("front");
+        fs::create_dir(&folder).expect("a writable folder");
+        let directory = self.get(self.port, "/dir").succeeded().stdout;
+        let mut directory: serde_json::Value = serde_json::from_str(&directory).expect("JSON");
+        self.port = free_port();
+        // A certificate's identifier becomes the URL's fragment, so one file answers for all certificates.
+        directory["renewalInfo"] = format!("https://localhost:{}/window#", self.port).into();
+        fs::write(folder.join("dir"), directory.to_string()).expect("a writable folder");
+        let mut command = Command::new("openssl");
+        command.args(["s_server", "-quiet", "-WWW", "-accept", &format!("127.0.0.1:{}", self.port)]);
+        command.arg("-cert").arg(&self.files.certificate).arg("-key").arg(&self.files.key);
+        self.front = Some(Background::start(command.current_dir(&folder), &folder));
+        wait_for("the directory", || self.get(self.port, "/dir").status.success().then_some(()));
+        self
+    }
+
+    /// Asks for the immediate renewal of all certificates, future ones included.
+    pub fn suggest_renewal(&self) {
+        let info = r#"{"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}"#;
+        fs::write(self.folder.path().join("front/window"), info).expect("a writable folder");
     }
 
     /// Returns the settings with which a server uses this authority.
@@ -81,7 +108,8 @@ impl Pebble {
     /// at each start.
     pub fn root(&self) -> PathBuf {
         let path = self.folder.path().join("root.pem");
-        fs::write(&path, self.get("/roots/0").succeeded().stdout).expect("a writable folder");
+        fs::write(&path, self.get(self.management, "/roots/0").succeeded().stdout)
+            .expect("a writable folder");
         path
     }
 
@@ -90,10 +118,10 @@ impl Pebble {
         self.program.log()
     }
 
-    fn get(&self, path: &str) -> Run {
+    fn get(&self, port: u16, path: &str) -> Run {
         let mut command = Command::new("curl");
         let authority: &Path = &self.folder.path().join("ca.pem");
         command.args(["--silent", "--show-error", "--fail", "--cacert"]).arg(authority);
-        run(command.arg(format!("https://localhost:{}{path}", self.management)))
+        run(command.arg(format!("https://localhost:{port}{path}")))
     }
 }

@@ -176,3 +176,23 @@ fn wildcard_certificate_is_ordered_by_dns_update() {
     }
     assert!(!server.log().contains("cannot delete the TXT record"), "{}", server.log());
 }
+
+#[test]
+fn authority_can_ask_for_early_renewal() {
+    require!(needs::pebble(), needs::program("openssl"));
+    let names = name_server();
+    let authority = authority(names.address());
+    let pebble = Pebble::start(&authority).with_renewal_info();
+    let port = authority.http_port;
+    let settings =
+        format!("[public]\nhttp = [\"127.0.0.1:{port}\"]\n[acme]\nenabled = true\n{}", pebble.settings());
+    let server =
+        TestServer::start_with(&[], &Options { settings, without_certificate: true, ..Options::default() });
+    wait_for_certificate(&server, HOST_NAME, &pebble.root());
+    pebble.suggest_renewal();
+    server.reload();
+    wait_for("the renewal", || (pebble.log().matches("Issued certificate").count() > 1).then_some(()));
+    // The new certificate is due at once too, which must not cause a flood of orders.
+    wait_for("the backoff", || server.log().contains("due for renewal already").then_some(()));
+    assert_eq!(pebble.log().matches("Issued certificate").count(), 2);
+}

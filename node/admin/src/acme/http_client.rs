@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
-use axum::http::header::RETRY_AFTER;
+use axum::http::header::{RETRY_AFTER, USER_AGENT};
 use axum::http::{HeaderMap, Request, Response};
 use bytes::{Bytes, BytesMut};
 use http_body_util::{BodyExt, Full};
@@ -48,6 +48,15 @@ impl AuthorityClient {
         let builder = reqwest::Client::builder().https_only(true).no_proxy().timeout(ACME_REQUEST_TIMEOUT);
         let client = builder.tls_certs_merge(extra).build().context("creating an HTTPS client")?;
         Ok(Self { client, pause })
+    }
+
+    /// Reads a JSON document that needs no account. Also returns the delay in `Retry-After`.
+    pub(super) async fn document(&self, url: &str) -> anyhow::Result<(serde_json::Value, Option<Duration>)> {
+        // RFC 8555 §6.1 requires a User-Agent.
+        let response = self.client.get(url).header(USER_AGENT, "sterna").send().await?.error_for_status()?;
+        let pause = retry_after(response.headers());
+        let Ok(body) = read(response).await?.into_body().collect().await;
+        Ok((serde_json::from_slice(&body.to_bytes())?, pause))
     }
 }
 

@@ -4,14 +4,16 @@
 //! node.
 //!
 //! Reading order: [`service`] (a node's tasks), `stored` (loads the certificates), `renewal` (orders them),
-//! `schedule` (renewal and retry times), `order` (gets one certificate), `http_client`, `challenges`
-//! (publishes challenge answers), `error`, `responses` (serves the answers on every node).
+//! `schedule` (renewal and retry times), `renewal_info` (the authority's advice on them), `order` (gets one
+//! certificate), `http_client`, `challenges` (publishes challenge answers), `error`, `responses`
+//! (serves the answers on every node).
 
 mod challenges;
 mod error;
 mod http_client;
 mod order;
 mod renewal;
+mod renewal_info;
 mod responses;
 mod schedule;
 pub mod service;

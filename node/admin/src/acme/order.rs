@@ -6,8 +6,8 @@ use anyhow::{Context, anyhow};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use instant_acme::{
-    Account, AuthorizationStatus, ExternalAccountKey, Identifier, NewAccount, NewOrder, Order, OrderStatus,
-    RetryPolicy,
+    Account, AuthorizationStatus, CertificateIdentifier, ExternalAccountKey, Identifier, NewAccount,
+    NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use sterna_node_config::AcmeSection;
 use sterna_storage_stores::auxiliary::certificates::{CertificateStore, IssuedCertificate};
@@ -33,19 +33,19 @@ pub(super) struct Orders<'a> {
 }
 
 impl Orders<'_> {
-    /// Gets a certificate for these names, with a new key.
-    pub(super) async fn obtain(&self, names: &[String]) -> Result<IssuedCertificate, OrderError> {
+    /// Gets a certificate for these names, with a new key. `replaced` is its predecessor.
+    pub(super) async fn obtain(
+        &self,
+        names: &[String],
+        replaced: Option<CertificateIdentifier<'static>>,
+    ) -> Result<IssuedCertificate, OrderError> {
         let account = self.account().await?;
         let identifier = |name: &String| match name.parse() {
             Ok(address) => Identifier::Ip(address),
             Err(_) => Identifier::Dns(name.clone()),
         };
         let identifiers: Vec<Identifier> = names.iter().map(identifier).collect();
-        let mut new = NewOrder::new(&identifiers);
-        if let Some(profile) = &self.settings.profile {
-            new = new.profile(profile);
-        }
-        let mut order = account.new_order(&new).await?;
+        let mut order = self.place(&account, &identifiers, replaced).await?;
         let mut published = PublishedChallenges::begin(self.store, self.settings).await?;
         let validated = self.validate(&mut order, &mut published).await;
         published.withdraw().await;
@@ -55,6 +55,30 @@ impl Orders<'_> {
         let validity = schedule::validity(&chain).map_err(OrderError::Connection)?;
         let key = Secret::new(key.into_bytes());
         Ok(IssuedCertificate { names: names.to_vec(), chain, key, expires: validity.until })
+    }
+
+    async fn place(
+        &self,
+        account: &Account,
+        identifiers: &[Identifier],
+        replaced: Option<CertificateIdentifier<'static>>,
+    ) -> Result<Order, OrderError> {
+        let new = || match &self.settings.profile {
+            Some(profile) => NewOrder::new(identifiers).profile(profile),
+            None => NewOrder::new(identifiers),
+        };
+        if let Some(replaced) = replaced {
+            match account.new_order(&new().replaces(replaced)).await {
+                Ok(order) => return Ok(order),
+                Err(error) if self.pause.get().is_some() => return Err(error.into()),
+                // The authority lacks the extension, the predecessor is another account's, or an interrupted
+                // order has replaced it already (RFC 9773 §5).
+                Err(error) => {
+                    tracing::debug!(%error, "cannot order a replacement, placing an ordinary order")
+                }
+            }
+        }
+        Ok(account.new_order(&new()).await?)
     }
 
     /// Returns the account at the authority. The first order creates the account.

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::http_client::RequestedPause;
 use super::order::Orders;
+use super::renewal_info::{self, RenewalInfo};
 use super::schedule;
 
 /// Interval at which the certificate files are read. A renewed certificate is in use after this time at the
@@ -34,12 +35,13 @@ pub(super) struct Renewal {
     /// Notified when an operator asks for a retry. The notification cuts short the backoff that follows a
     /// failed order.
     pub(super) retry: Arc<Notify>,
+    pub(super) info: RenewalInfo,
 }
 
 impl Renewal {
     /// Orders certificates until `stop` is cancelled. An order in progress is then dropped, and the next
     /// leaseholder starts that order again.
-    pub(super) async fn run(self, stop: CancellationToken) {
+    pub(super) async fn run(mut self, stop: CancellationToken) {
         let mut lease = self.store.lease();
         let work = async {
             // Failed orders are retried at once after a restart, because the cause of the failure may be
@@ -62,10 +64,16 @@ impl Renewal {
     /// Orders all certificates that are due, and returns the delay until the next check. If `is_asked` is
     /// set, failed orders are retried without waiting for their backoff. The flag is set at startup and when
     /// an operator asks for a retry.
-    async fn renew_due(&self, lease: &mut Lease, is_asked: bool) -> Result<Duration> {
+    async fn renew_due(&mut self, lease: &mut Lease, is_asked: bool) -> Result<Duration> {
+        // Ask before the lease is taken: it would expire during a slow request.
+        for names in &*self.wanted {
+            if let Some(certificate) = self.stored(names).await? {
+                Box::pin(self.info.refresh(&self.settings, &certificate, is_asked)).await;
+            }
+        }
         let mut pause = CERTIFICATES_INTERVAL;
         let mut is_held = false;
-        for names in &*self.wanted {
+        for names in &*Arc::clone(&self.wanted) {
             let mut delay = self.delay(names, is_asked).await?;
             if delay.is_zero() {
                 is_held = lease.acquire(Instant::now).await?;
@@ -99,9 +107,8 @@ impl Renewal {
     /// Returns the time until the certificate for these names should be ordered; zero if it is due now.
     async fn delay(&self, names: &[String], is_asked: bool) -> Result<Duration> {
         let id = CertificateId::of(names);
-        let (stored, _) = self.store.certificates().await?;
-        let chain = stored.iter().find(|one| one.id() == id).map(|one| one.chain.as_str());
-        let until_renewal = schedule::until_renewal(chain, Timestamp::now());
+        let until_renewal =
+            self.stored(names).await?.map_or(Duration::ZERO, |stored| self.until_renewal(&stored));
         let until_retry = match self.store.failed_order(id).await? {
             Some(failed) if is_asked => failed.limited_until.since(self.store.now().await?),
             Some(failed) => failed.retry_at.since(self.store.now().await?),
@@ -110,10 +117,21 @@ impl Renewal {
         Ok(until_renewal.max(until_retry))
     }
 
+    fn until_renewal(&self, certificate: &IssuedCertificate) -> Duration {
+        schedule::until_renewal(Some(&certificate.chain), self.info.window(certificate), Timestamp::now())
+    }
+
+    async fn stored(&self, names: &[String]) -> Result<Option<IssuedCertificate>> {
+        let id = CertificateId::of(names);
+        let (stored, _) = self.store.certificates().await?;
+        Ok(stored.into_iter().find(|one| one.id() == id))
+    }
+
     /// Orders a certificate, and stores either the certificate or the failure.
-    async fn order(&self, names: &[String]) -> Result<()> {
+    async fn order(&mut self, names: &[String]) -> Result<()> {
         let id = CertificateId::of(names);
         let before = self.store.failed_order(id).await?;
+        let replaced = self.stored(names).await?.and_then(|stored| renewal_info::identifier(&stored.chain));
         // Record the order as failed before placing it. This early write also tests the store: if the store
         // accepts no writes, no order is placed. Without this test, the node would keep ordering certificates
         // that it cannot store.
@@ -122,11 +140,13 @@ impl Renewal {
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");
         let pause = RequestedPause::default();
         let orders = Orders { settings: &self.settings, store: &self.store, pause: pause.clone() };
-        let error = match orders.obtain(names).await {
+        let obtained = orders.obtain(names, replaced).await;
+        let error = match obtained {
             Ok(certificate) => {
                 counter!("sterna_certificate_orders_total", "result" => "issued").increment(1);
                 self.save(&certificate).await;
-                if schedule::until_renewal(Some(&certificate.chain), Timestamp::now()).is_zero() {
+                self.info.refresh(&self.settings, &certificate, true).await;
+                if self.until_renewal(&certificate).is_zero() {
                     tracing::warn!(?names, "the new certificate is due for renewal already: check the clock");
                     self.store.set_failed_order(id, failed).await?;
                 }

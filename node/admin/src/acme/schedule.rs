@@ -1,5 +1,6 @@
 //! When certificates are renewed, and when failed orders are retried.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -14,10 +15,13 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 /// five attempts in the first hour. Let's Encrypt allows five failed validations of a name in an hour.
 const ACME_RETRY_MIN: Duration = Duration::from_secs(4 * 60);
 /// Maximum delay before a failed order is retried. It must be short, because a six-day certificate is renewed
-/// only two days before it expires.
+/// only three days before it expires.
 const ACME_RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 /// If the authority asks this server to retry later, the requested delay is capped at this value.
 const ACME_PAUSE_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Certificates with a shorter lifetime are renewed after half of it, as Let's Encrypt recommends.
+const SHORT_LIFETIME: Duration = Duration::from_secs(10 * 24 * 60 * 60);
 
 /// Validity of a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,12 +31,15 @@ pub(super) struct Validity {
 }
 
 impl Validity {
-    /// Returns when to renew the certificate: after two thirds of its lifetime, plus a jitter. The jitter is
-    /// at most a twentieth of the lifetime, and keeps installations from all renewing at the same time.
-    /// `seed` determines the jitter. All nodes use the same seed for a given certificate.
-    pub(super) fn renewal(self, seed: u8) -> Timestamp {
+    /// Returns when to renew the certificate: in the window that the authority has suggested, or else after two
+    /// thirds of its lifetime, or half of a short one. `seed` determines a jitter, which keeps installations
+    /// from all renewing at the same time. All nodes use the same seed for a given certificate.
+    pub(super) fn renewal(self, suggested: Option<Range<Timestamp>>, seed: u8) -> Timestamp {
         let life = self.until.since(self.from);
-        self.from.plus(life * 2 / 3 + life / 20 * u32::from(seed) / 256)
+        let usual = self.from.plus(if life < SHORT_LIFETIME { life / 2 } else { life * 2 / 3 });
+        let Range { start, end } = suggested.unwrap_or(usual..usual.plus(life / 20));
+        // A fifth of the lifetime remains for retries, whatever the authority suggests.
+        start.plus(end.since(start) * u32::from(seed) / 256).min(self.until.minus(life / 5))
     }
 }
 
@@ -47,10 +54,14 @@ pub(super) fn validity(chain: &str) -> anyhow::Result<Validity> {
 }
 
 /// Returns the time until a certificate is due for renewal; zero if it is due, missing or damaged.
-pub(super) fn until_renewal(chain: Option<&str>, now: Timestamp) -> Duration {
+pub(super) fn until_renewal(
+    chain: Option<&str>,
+    suggested: Option<Range<Timestamp>>,
+    now: Timestamp,
+) -> Duration {
     let validity = chain.and_then(|chain| Some((validity(chain).ok()?, chain)));
     validity.map_or(Duration::ZERO, |(validity, chain)| {
-        validity.renewal(digest(&SHA256, chain.as_bytes()).as_ref()[0]).since(now)
+        validity.renewal(suggested, digest(&SHA256, chain.as_bytes()).as_ref()[0]).since(now)
     })
 }
 
@@ -80,10 +91,10 @@ mod tests {
 
     #[test]
     fn certificate_is_renewed_after_two_thirds_of_lifetime() {
-        for days in [6, 90, 398] {
+        for days in [10, 90, 398] {
             let life = days * 24 * HOUR;
             let validity = Validity { from: START, until: START.plus(Duration::from_secs(life)) };
-            let after = |seed| validity.renewal(seed).since(START).as_secs();
+            let after = |seed| validity.renewal(None, seed).since(START).as_secs();
             assert_eq!(after(0), life * 2 / 3);
             assert!(after(255) > after(128) && after(255) < life * 3 / 4, "{days} days");
         }
@@ -114,5 +125,15 @@ mod tests {
         assert!(short.retry_at.since(START) == ACME_RETRY_MIN && short.limited_until < short.retry_at);
         let endless = after_failure(None, Some(Duration::from_secs(u64::MAX)), START);
         assert_eq!(endless.retry_at, START.plus(ACME_PAUSE_MAX));
+    }
+
+    #[test]
+    fn short_lifetime_and_suggested_window_move_renewal() {
+        let hour = |hours| START.plus(Duration::from_secs(hours * HOUR));
+        let validity = Validity { from: START, until: hour(160) };
+        assert_eq!(validity.renewal(None, 0), hour(80));
+        assert_eq!(validity.renewal(Some(hour(2)..hour(4)), 128), hour(3));
+        assert_eq!(validity.renewal(Some(hour(100)..hour(104)), 0), hour(100));
+        assert_eq!(validity.renewal(Some(hour(200)..hour(204)), 0), hour(128));
     }
 }

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::renewal::Renewal;
+use super::renewal_info::RenewalInfo;
 use super::responses::TlsResponder;
 use super::stored::StoredCertificates;
 
@@ -41,6 +42,7 @@ impl Acme {
             wanted: Arc::new(names),
             store: store.clone(),
             retry: Arc::new(Notify::new()),
+            info: RenewalInfo::default(),
         };
         if config.acme.challenge == ChallengeKind::TlsAlpn {
             tls.answer_challenges(Arc::new(TlsResponder(store.clone())));
