@@ -39,7 +39,10 @@ impl IdentityProvider {
         let coordinate = |octets| BASE64_URL_SAFE_NO_PAD.encode(octets);
         let key = json!({"kty": "EC", "crv": "P-256", "use": "sig", "kid": "one", "x": coordinate(x), "y": coordinate(y)});
         provider.write(".well-known/openid-configuration", &discovery);
-        provider.write("keys", &json!({"keys": [key]}));
+        // Keys that Sterna cannot use must not hide the one that it can.
+        let unknown = json!({"kty": "OKP", "crv": "Ed448", "use": "sig", "kid": "two", "x": "AAAA"});
+        let encrypting = json!({"kty": "RSA", "use": "enc", "kid": "one", "n": "AAAA", "e": "AQAB"});
+        provider.write("keys", &json!({"keys": [unknown, encrypting, key]}));
         provider
     }
 

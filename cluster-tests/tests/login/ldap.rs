@@ -1,6 +1,7 @@
 //! Tests logins with passwords that an LDAP directory checks. The LDAP server is OpenLDAP.
 
 use std::process::Command;
+use std::time::Instant;
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::line_client::LineClient;
@@ -35,6 +36,7 @@ fn start(table: &str) -> TestServer {
 fn ldap_directory_checks_passwords() {
     require!(needs::program("slapd"));
     let mut ldap = OpenLdap::start(&address("ann"), "ldap word");
+    let began = Instant::now();
     // The first LDAP server in the list does not exist.
     let servers = format!("servers = [\"ldaps://localhost:1\", \"{}\"]\n", ldap.tls_url());
     let authority = format!("authority = {:?}\n", ldap.authority());
@@ -42,6 +44,8 @@ fn ldap_directory_checks_passwords() {
     assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"));
     assert!(log_in(&server, "ann", "other word").contains("AUTHENTICATIONFAILED"));
     assert!(log_in(&server, "bob", PASSWORD).starts_with("t OK"));
+    let failures = server.log().matches("LDAP server cannot check a password").count() as u64;
+    assert!(failures <= 1 + began.elapsed().as_secs() / 60, "a failed server is asked once a minute");
     ldap.kill();
     assert!(log_in(&server, "ann", "third word").contains("UNAVAILABLE"), "expected a temporary error");
     assert!(log_in(&server, "ann", "ldap word").starts_with("t OK"), "the login must be cached");
