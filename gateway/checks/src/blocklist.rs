@@ -1,6 +1,5 @@
 //! DNS block and allow lists (RFC 5782). Each list is configured with the return codes that mean "listed".
-//! Any other return code is treated as an error, such as "too many queries", and switches the list off for a
-//! while.
+//! Other codes are ignored. An error code, such as "too many queries", switches the list off for a while.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
@@ -19,6 +18,8 @@ use crate::metrics;
 /// Interval between two tests of a DNS block list. Each test decides whether the list is used or switched off
 /// until the next test.
 const BLOCKLIST_TEST_INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// Delay before a test that got no answer is repeated.
+const BLOCKLIST_RETRY: Duration = Duration::from_secs(60);
 
 /// Settings of a DNS block list or allow list.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -117,6 +118,8 @@ struct Blocklist {
 #[derive(Clone, Copy)]
 struct ListState {
     is_working: bool,
+    /// Whether the last test has passed.
+    has_passed: bool,
     /// When the list is tested again.
     test_at: Instant,
 }
@@ -128,7 +131,9 @@ pub enum ListAnswer {
     Listed(Vec<IpAddr>),
     /// The address is not listed.
     NotListed,
-    /// The list answered with a return code that is not configured in `listed`.
+    /// The list answered with this return code, and with none that is configured in `listed`.
+    Other(IpAddr),
+    /// The list answered with an error code, or with an address that is no return code.
     Invalid(IpAddr),
     /// The lookup failed.
     Unknown,
@@ -138,7 +143,7 @@ impl Blocklists {
     pub(super) fn new(configs: &[BlocklistConfig]) -> Self {
         let list = |config: &BlocklistConfig| Blocklist {
             config: config.clone(),
-            state: Mutex::new(ListState { is_working: true, test_at: Instant::now() }),
+            state: Mutex::new(ListState { is_working: true, has_passed: false, test_at: Instant::now() }),
         };
         Self(configs.iter().map(list).collect())
     }
@@ -147,7 +152,7 @@ impl Blocklists {
     /// that is not enough, because days may pass without mail.
     pub(super) async fn test_switched_off(&self, resolver: &Resolver) {
         for list in &self.0 {
-            let ListState { is_working, test_at } = *list.state.lock();
+            let ListState { is_working, test_at, .. } = *list.state.lock();
             if !is_working && test_at <= Instant::now() {
                 list.test(resolver).await;
             }
@@ -175,14 +180,15 @@ impl Blocklists {
 
 impl Blocklist {
     async fn lists(&self, resolver: &Resolver, client: IpAddr) -> bool {
-        let ListState { is_working, test_at } = *self.state.lock();
-        let is_working = if test_at <= Instant::now() { self.test(resolver).await } else { is_working };
-        if !is_working {
+        if self.claim_test() {
+            self.test(resolver).await;
+        }
+        if !self.state.lock().is_working {
             return false;
         }
         match self.config.ask(resolver, client).await {
             ListAnswer::Listed(_) => true,
-            ListAnswer::NotListed | ListAnswer::Unknown => false,
+            ListAnswer::NotListed | ListAnswer::Other(_) | ListAnswer::Unknown => false,
             ListAnswer::Invalid(answer) => {
                 self.set_working(false, &format!("unexpected answer {answer}"));
                 false
@@ -190,15 +196,40 @@ impl Blocklist {
         }
     }
 
-    async fn test(&self, resolver: &Resolver) -> bool {
-        let failure = self.config.test(resolver).await.err();
-        self.set_working(failure.is_none(), failure.as_deref().unwrap_or_default());
-        failure.is_none()
+    /// Returns whether the caller must test the list. Only one message waits for a list that is switched off.
+    fn claim_test(&self) -> bool {
+        let mut state = self.state.lock();
+        let is_due = state.test_at <= Instant::now();
+        if is_due && !state.is_working {
+            state.test_at = Instant::now() + BLOCKLIST_RETRY;
+        }
+        is_due
+    }
+
+    async fn test(&self, resolver: &Resolver) {
+        let answers = self.config.test_answers(resolver).await;
+        let failure = check_test(&answers).err();
+        let is_unanswered = matches!(
+            answers,
+            (ListAnswer::Unknown, ListAnswer::Unknown | ListAnswer::NotListed)
+                | (ListAnswer::Listed(_) | ListAnswer::Other(_), ListAnswer::Unknown)
+        );
+        // One lost query does not switch off a list that has worked so far.
+        let has_passed = std::mem::take(&mut self.state.lock().has_passed);
+        if !(is_unanswered && has_passed) {
+            self.set_working(failure.is_none(), failure.as_deref().unwrap_or_default());
+        }
+        if is_unanswered {
+            self.state.lock().test_at = Instant::now() + BLOCKLIST_RETRY;
+        }
     }
 
     fn set_working(&self, is_working: bool, reason: &str) {
         let test_at = Instant::now() + BLOCKLIST_TEST_INTERVAL;
-        let before = std::mem::replace(&mut *self.state.lock(), ListState { is_working, test_at });
+        let before = std::mem::replace(
+            &mut *self.state.lock(),
+            ListState { is_working, has_passed: is_working, test_at },
+        );
         // The field keeps the name `zone`, by which operators search their logs.
         let zone = self.config.name();
         if before.is_working != is_working {
@@ -225,11 +256,12 @@ impl BlocklistConfig {
     /// Checks the list with the test addresses of RFC 5782 §5, because a list whose domain has expired may
     /// list every address. The error describes the wrong answers.
     pub async fn test(&self, resolver: &Resolver) -> Result<(), String> {
+        check_test(&self.test_answers(resolver).await)
+    }
+
+    async fn test_answers(&self, resolver: &Resolver) -> (ListAnswer, ListAnswer) {
         let address = |last| IpAddr::from([127, 0, 0, last]);
-        match tokio::join!(self.ask(resolver, address(2)), self.ask(resolver, address(1))) {
-            (ListAnswer::Listed(_), ListAnswer::NotListed) => Ok(()),
-            (listed, other) => Err(format!("127.0.0.2 is {listed:?}, 127.0.0.1 is {other:?}")),
-        }
+        tokio::join!(self.ask(resolver, address(2)), self.ask(resolver, address(1)))
     }
 
     /// Looks up `client` in this list.
@@ -240,11 +272,26 @@ impl BlocklistConfig {
             return ListAnswer::Unknown;
         };
         let is_listed = |answer: &IpAddr| self.listed.iter().any(|range| range.contains(*answer));
-        match answers.iter().copied().find(|answer| !is_listed(answer)) {
-            Some(invalid) => ListAnswer::Invalid(invalid),
-            None if answers.is_empty() => ListAnswer::NotListed,
-            None => ListAnswer::Listed(answers),
+        let is_error = |answer: &IpAddr| match answer {
+            IpAddr::V4(code) if code.is_loopback() => matches!(code.octets(), [_, 255, 255, _]),
+            _ => !is_listed(answer),
+        };
+        if let Some(error) = answers.iter().copied().find(is_error) {
+            return ListAnswer::Invalid(error);
         }
+        match answers.first() {
+            None => ListAnswer::NotListed,
+            Some(other) if !answers.iter().any(is_listed) => ListAnswer::Other(*other),
+            Some(_) => ListAnswer::Listed(answers),
+        }
+    }
+}
+
+/// Checks the answers for 127.0.0.2 and 127.0.0.1.
+fn check_test(answers: &(ListAnswer, ListAnswer)) -> Result<(), String> {
+    match answers {
+        (ListAnswer::Listed(_) | ListAnswer::Other(_), ListAnswer::NotListed) => Ok(()),
+        (listed, other) => Err(format!("127.0.0.2 is {listed:?}, 127.0.0.1 is {other:?}")),
     }
 }
 
@@ -320,5 +367,21 @@ mod tests {
             assert_eq!(busy.lock().is_working, is_working);
         }
         assert!("127.0.0.9-127.0.0.2".parse::<AddressRange>().is_err());
+    }
+
+    #[tokio::test]
+    async fn unanswered_test_is_repeated_after_a_minute() {
+        let mut names = TestNames::default();
+        names.add("2.0.0.127.list.test", "TIMEOUT", "");
+        let resolver = names.resolver().await;
+        let lists = Blocklists::new(&[config("list.test")]);
+        let list = &lists.0[0];
+        list.set_working(true, "");
+        for is_working in [true, false] {
+            list.test(&resolver).await;
+            let state = *list.state.lock();
+            assert_eq!(state.is_working, is_working);
+            assert!(state.test_at <= Instant::now() + BLOCKLIST_RETRY);
+        }
     }
 }

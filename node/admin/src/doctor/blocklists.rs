@@ -78,7 +78,9 @@ async fn check_listing(
             );
             finding(State::Problem, text).with_values(codes).with_cure(cure)
         }
-        ListAnswer::Invalid(code) => unusable(format!("{code} is not among the answers in `listed`")),
+        ListAnswer::Other(code) | ListAnswer::Invalid(code) => {
+            unusable(format!("{code} is not among the answers in `listed`"))
+        }
         ListAnswer::Unknown => unusable("the lookup failed".into()),
     }
 }
