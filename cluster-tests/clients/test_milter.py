@@ -1,4 +1,7 @@
-"""A milter built on libmilter. The subject of each message selects the milter's action. Argument: the port."""
+"""A milter built on libmilter. The subject of each message selects the milter's action.
+
+Arguments: the port, and the stages that the milter takes part in: `all` or `last`.
+"""
 
 import sys
 
@@ -36,6 +39,8 @@ class Filter(Milter.Base):
 
     def eom(self):
         self.addheader("X-Seen", f"{self.client}\n\tlogin={self.login} octets={self.octets}")
+        macros = ("{auth_type}", "_")
+        self.addheader("X-Macros", " ".join(str(self.getsymval(name)) for name in macros))
         if self.subject == "change":
             self.chgheader("Subject", 1, "changed")
             self.chgheader("X-Two", 2, "")
@@ -49,6 +54,15 @@ class Filter(Milter.Base):
         return answers.get(self.subject, Milter.CONTINUE)
 
 
-Milter.factory = Filter
+class LateFilter(Milter.Base):
+    """Skips all stages but the last, and reads their macros there."""
+
+    def eom(self):
+        macros = ("{client_name}", "{mail_addr}")
+        self.addheader("X-Late", " ".join(str(self.getsymval(name)) for name in macros))
+        return Milter.CONTINUE
+
+
+Milter.factory = {"all": Filter, "last": LateFilter}[sys.argv[2]]
 Milter.set_flags(Milter.ADDHDRS | Milter.CHGHDRS | Milter.CHGBODY | Milter.ADDRCPT | Milter.QUARANTINE | Milter.CHGFROM)
 Milter.runmilter("test", f"inet:{sys.argv[1]}@127.0.0.1", 60)

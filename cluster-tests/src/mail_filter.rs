@@ -18,6 +18,15 @@ pub const SPAM: &str = "XJS*C4JDBQADN1.NSBN3*2IDNEN*GTUBE-STANDARD-ANTI-UBE-TEST
 /// Text that [`MailFilter::clamd`] recognizes as malware.
 pub const MALWARE: &str = "STERNA-TEST-MALWARE";
 
+/// Takes rspamd's action from the subject. `facts` is spam if rspamd has all facts about the client.
+const RSPAMD_RULE: &str = r#"
+rspamd_config:register_symbol({ name = "SUBJECT", score = 9, callback = function(task)
+  local subject, hop = task:get_subject(), task:get_received_headers()[1]
+  if subject == "quarantine" or subject == "discard" then task:set_pre_result(subject, "test") end
+  return subject == "facts" and task:get_hostname() == "localhost" and hop.flags.ssl == true
+end })
+"#;
+
 /// A running filter. Dropping it stops it.
 #[derive(Debug)]
 pub struct MailFilter {
@@ -34,12 +43,16 @@ impl MailFilter {
             let domains = folder.join("domains");
             // Replace rspamd's own list of top-level domains, which takes half a minute to load.
             fs::write(&domains, "test\n").expect("a writable folder");
+            let rule = folder.join("rule.lua");
+            fs::write(&rule, RSPAMD_RULE).expect("a writable folder");
             let settings = format!(
-                "options {{ pidfile = {pid:?}; control_socket = \"{control} mode=0600\"; filters = \"\";\n\
+                "lua = {rule:?};\n\
+                 options {{ pidfile = {pid:?}; control_socket = \"{control} mode=0600\"; filters = \"\";\n\
                  url_tld = {domains:?}; disable_hyperscan = true;\n\
                  dns {{ nameserver = [\"127.0.0.1:9\"]; timeout = 1s; retransmits = 1; }} }}\n\
                  logging {{ type = \"console\"; level = \"warning\"; }}\n\
-                 actions {{ reject = 15; add_header = 6; }}\n\
+                 actions {{ reject = 15; add_header = 6;\n\
+                 quarantine {{ flags = [\"no_threshold\"]; }} discard {{ flags = [\"no_threshold\"]; }} }}\n\
                  worker \"normal\" {{ bind_socket = \"127.0.0.1:{port}\"; count = 1; }}\n",
                 pid = folder.join("pid"),
                 control = folder.join("control").display(),
@@ -69,6 +82,13 @@ impl MailFilter {
                 "--allow-tell",
             ]);
             command.arg(format!("--cf=bayes_path {}/bayes", learned.display()));
+            // The subject `facts` is spam if spamd knows the client's name.
+            command.args([
+                "--cf=header __FACTS Subject =~ /facts/",
+                "--cf=header __NAMED Received =~ /localhost/",
+                "--cf=meta FACTS __FACTS && __NAMED",
+                "--cf=score FACTS 99",
+            ]);
             command.args(["--listen", "127.0.0.1", "--port", &port.to_string()]);
             command
         })
@@ -87,7 +107,7 @@ impl MailFilter {
         (number("nspam"), number("nham"))
     }
 
-    /// Starts clamd with a single signature. clamd scans messages of up to 1 MiB.
+    /// Starts clamd with a single signature. clamd reads messages of up to 1 MiB, and scans up to 100 KiB.
     pub fn clamd() -> Self {
         Self::start(|folder, port| {
             let signature: String = MALWARE.bytes().map(|octet| format!("{octet:02x}")).collect();
@@ -96,7 +116,7 @@ impl MailFilter {
             fs::write(database.join("test.ndb"), format!("Sterna.Test:0:*:{signature}\n")).expect("written");
             let settings = format!(
                 "Foreground yes\nDatabaseDirectory {}\nTemporaryDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {port}\n\
-                 StreamMaxLength 1M\n",
+                 StreamMaxLength 1M\nMaxFileSize 100K\nAlertExceedsMax yes\n",
                 database.display(),
                 folder.display()
             );
@@ -108,11 +128,16 @@ impl MailFilter {
 
     /// Starts a milter that does what a message's subject says (`clients/test_milter.py`).
     pub fn milter() -> Self {
+        Self::milter_at("all")
+    }
+
+    /// Starts a milter that takes part in these stages: `all` or `last`.
+    pub fn milter_at(stages: &str) -> Self {
         let mut filter = Self::start(|_, port| {
             // The milter module is installed only for the system's Python.
             let mut command = Command::new("/usr/bin/python3");
             let script = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/test_milter.py");
-            command.args([script, &port.to_string()]);
+            command.args([script, &port.to_string(), stages]);
             command
         });
         // Stop the milter with SIGKILL, because after SIGTERM it would wait for its open connections.

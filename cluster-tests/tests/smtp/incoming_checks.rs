@@ -51,16 +51,19 @@ fn forged_mail_is_filed_into_junk() {
 
     let forged =
         format!("Authentication-Results: {}; dmarc=pass\r\n", sterna_cluster_tests::server::HOST_NAME);
+    let forged = forged + "X-Spam-Status: Yes\r\nX-Spam-Flag: YES\r\n";
     assert!(send(&server, "good.test", &forged).starts_with("250"));
     let good = message_in(&server, "INBOX");
     assert!(good.contains("spf=pass smtp.mailfrom=good.test"), "{good}");
     assert!(good.contains("dmarc=pass (p=reject) header.from=good.test"), "{good}");
     assert!(good.contains("X-Spam-Status: No"), "{good}");
+    assert_eq!((good.matches("X-Spam-").count(), good.matches("X-Original-Spam-").count()), (1, 2), "{good}");
     assert_eq!(good.matches("Authentication-Results:").count(), 1, "{good}");
 
     assert!(send(&server, "bank.test", "").starts_with("250"));
     let bad = message_in(&server, "Junk");
     assert!(bad.contains("X-Spam-Status: Yes") && bad.contains("dmarc-fail=5.0"), "{bad}");
+    assert!(bad.contains("X-Spam-Flag: YES"), "{bad}");
     assert!(server.log().contains("dmarc-fail"));
 }
 
@@ -234,4 +237,19 @@ fn key_of_block_list_is_never_shown() {
     }
     assert!(header.contains("dnsbl-list.test=4.0") && reply.contains("(dnsbl-list.test)"), "{header}{reply}");
     assert!(doctor.contains("127.0.0.2 in list.test") && server.log().contains("broken.test"), "{doctor}");
+}
+
+#[test]
+fn other_codes_leave_block_list_on() {
+    let names = NameServer::start();
+    for (client, code) in [(2, 2), (2, 10), (7, 10), (8, 10), (8, 3)] {
+        names.add_address(&format!("{client}.0.0.127.list.test"), Ipv4Addr::new(127, 0, 0, code));
+    }
+    let list = "[[policy.dnsbl]]\nzone = \"list.test\"\nlisted = [\"127.0.0.3\"]\nscore = 4\n";
+    let server = server(&names, list);
+    server.cli(&["domain", "set", DOMAIN, "--listed-clients", "refuse"]);
+    for (client, code) in [(7, "250"), (8, "550")] {
+        let reply = send_from(Ipv4Addr::new(127, 0, 0, client), &server, "far.test", "");
+        assert!(reply.starts_with(code), "{client}: {reply}");
+    }
 }

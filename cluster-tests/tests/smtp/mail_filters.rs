@@ -37,25 +37,51 @@ fn wait_for_header(server: &TestServer, mailbox: &str, number: usize, text: &str
     });
 }
 
-fn assert_spam_is_filed_as_junk(name: &str, filter: &MailFilter) {
+/// Sends a relayed message with TLS. The resolver confirms the name `localhost` for the client.
+fn send_named(server: &TestServer, subject: &str) {
+    let mut wire = mail::greet(server);
+    wire.ask("STARTTLS", "220");
+    let mut wire = wire.start_tls(server.authority());
+    wire.ask("EHLO client.example", "250");
+    wire.ask("MAIL FROM:<bob@far.test>", "250");
+    wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
+    wire.ask("DATA", "354");
+    wire.send_line("Received: from desk.far.test ([192.0.2.1]) by mx.far.test; 1 Jan 2026 00:00:00 +0000");
+    wire.ask(
+        &format!("From: bob@far.test\r\nSubject: {subject}\r\nMessage-ID: <1@far.test>\r\n\r\nHello.\r\n."),
+        "250",
+    );
+}
+
+/// Checks that GTUBE and the messages with these subjects are junk, with these scores.
+fn assert_spam_is_filed_as_junk(name: &str, filter: &MailFilter, subjects: &[(&str, u8)]) {
     let names = NameServer::start();
     let server = server(&names, &["ann"], &format!("[filters.{name}]\naddress = \"{}\"\n", filter.address()));
     assert!(send(&server, "Hello.").starts_with("250"));
     wait_for_header(&server, "INBOX", 1, "X-Spam-Status: No");
+    for (number, (subject, score)) in (1..).zip(subjects) {
+        send_named(&server, subject);
+        assert_eq!(mail::count(&server, "ann"), 1, "{subject} is in INBOX");
+        wait_for_header(&server, "Junk", number, &format!("{name}-spam={score}.0"));
+    }
     assert!(send(&server, SPAM).starts_with("250"));
-    wait_for_header(&server, "Junk", 1, &format!("{name}-spam=5.0"));
+    wait_for_header(&server, "Junk", subjects.len() + 1, &format!("{name}-spam=10.0"));
 }
 
 #[test]
 fn rspamd_finds_spam() {
     require!(needs::program("rspamd"));
-    assert_spam_is_filed_as_junk("rspamd", &MailFilter::rspamd());
+    assert_spam_is_filed_as_junk(
+        "rspamd",
+        &MailFilter::rspamd(),
+        &[("quarantine", 5), ("discard", 10), ("facts", 6)],
+    );
 }
 
 #[test]
 fn spamassassin_finds_spam() {
     require!(needs::program("spamd"));
-    assert_spam_is_filed_as_junk("spamd", &MailFilter::spamd());
+    assert_spam_is_filed_as_junk("spamd", &MailFilter::spamd(), &[("facts", 10)]);
 }
 
 #[test]
@@ -88,6 +114,8 @@ fn clamav_finds_malware() {
     // If a message is too large, clamd closes the connection in the middle of the transfer.
     assert!(send(&server, &"long\r\n".repeat(1 << 20)).starts_with("250"));
     wait_for_header(&server, "INBOX", 2, "clamd-not-scanned=0.0");
+    assert!(send(&server, &"long\r\n".repeat(1 << 16)).starts_with("250"));
+    wait_for_header(&server, "INBOX", 3, "clamd-suspicious=3.0");
     drop(filter);
     assert!(send(&server, "Hello.").starts_with("451"), "mail must be deferred while clamd is down");
 }
@@ -134,7 +162,7 @@ fn milter_refuses_and_changes_mail() {
 
     assert!(send_with_subject(&server, "plain", &["ann"]).starts_with("250"));
     let plain = read("ann", "INBOX", 1);
-    assert!(plain.contains("X-Seen: [127.0.0.1] 127.0.0.1 "), "{plain}");
+    assert!(plain.contains("X-Seen: localhost 127.0.0.1 "), "{plain}");
     assert!(plain.contains("\tlogin=None octets=6"), "{plain}");
 
     assert!(send_with_subject(&server, "change", &["ann"]).starts_with("250"));
@@ -151,7 +179,8 @@ fn milter_refuses_and_changes_mail() {
     assert!(send_with_subject(&server, "later", &["ann"]).starts_with("451 4.7.1"));
     assert!(send_with_subject(&server, "discard", &["ann"]).starts_with("250"));
     assert!(send_with_subject(&server, "quarantine", &["ann"]).starts_with("250"));
-    assert!(read("ann", "Junk", 1).contains("Subject: quarantine"));
+    let junk = read("ann", "Junk", 1);
+    assert!(junk.contains("X-Spam-Flag: YES") && !junk.contains("X-Spam-Status: No"), "{junk}");
 
     let mut wire = mail::log_in_to_submit(&server, "bob");
     wire.ask(&format!("MAIL FROM:<{}>", address("bob")), "250");
@@ -162,10 +191,28 @@ fn milter_refuses_and_changes_mail() {
     // The submitted message gets UID 3, which shows that the discarded message was not delivered.
     let submitted = read("ann", "INBOX", 3);
     assert!(submitted.contains(&format!("login={}", address("bob"))), "{submitted}");
+    assert!(submitted.contains("X-Macros: PLAIN "), "{submitted}");
 
     drop(filter);
     let mut wire = mail::greet(&server);
     wire.ask("MAIL FROM:<bob@far.test>", "451");
+}
+
+#[test]
+fn milters_get_client_name_and_skipped_macros() {
+    require!(needs::milter());
+    let filters = ["all", "last"].map(MailFilter::milter_at);
+    let tables =
+        filters.each_ref().map(|one| format!("[[filters.milter]]\naddress = \"{}\"\n", one.address()));
+    let names = NameServer::start();
+    let server = server(&names, &["ann"], &tables.concat());
+    send_named(&server, "plain");
+    let message = &mail::wait_for_messages(&server, "ann", 1)[0];
+    for part in
+        ["X-Seen: localhost ", "X-Macros: None localhost [127.0.0.1]", "X-Late: localhost bob@far.test"]
+    {
+        assert!(message.contains(part), "{part}\n{message}");
+    }
 }
 
 #[test]

@@ -264,7 +264,8 @@ fn content_signal(scan: &Scan, policy: &PolicyConfig) -> Option<Signal> {
     let junk_score = policy.junk_score_tenths();
     let (code, score_tenths) = match &scan.result {
         ScanResult::Clean => return None,
-        ScanResult::Spam => (format!("{filter}-spam"), junk_score),
+        // Sieve's `spamtest` reads a score in tenths as percent.
+        ScanResult::Spam(percent) => (format!("{filter}-spam"), junk_score.max(u32::from(*percent))),
         ScanResult::Defer => (format!("{filter}-defer"), 0),
         ScanResult::Suspicious(_) => (format!("{filter}-suspicious"), 30),
         ScanResult::Infected(_) => ("malware".to_owned(), junk_score * 2),
@@ -503,7 +504,7 @@ mod tests {
                 VirusScan::NotScanned,
             ),
             (
-                Facts { scans: scanned("rspamd", ScanResult::Spam), ..plain() },
+                Facts { scans: scanned("rspamd", ScanResult::Spam(40)), ..plain() },
                 &defaults,
                 Action::Junk,
                 "rspamd-spam",
@@ -531,7 +532,7 @@ mod tests {
                 VirusScan::NotScanned,
             ),
             (
-                forged(scanned("rspamd", ScanResult::Spam)),
+                forged(scanned("rspamd", ScanResult::Spam(40))),
                 &strict,
                 Action::Refuse,
                 "dmarc-fail",
@@ -622,7 +623,7 @@ mod tests {
         for (facts, rule, action, reason) in [
             (plain(), Junk, Action::Junk, "rule"),
             (plain(), Refuse, Action::Refuse, "rule"),
-            (scanned("rspamd", ScanResult::Spam), Accept, Action::Accept, "rule"),
+            (scanned("rspamd", ScanResult::Spam(40)), Accept, Action::Accept, "rule"),
             (infected(), Accept, Action::Refuse, "malware"),
             (infected(), Junk, Action::Refuse, "malware"),
             (unscanned(), Accept, Action::Defer, "clamd-not-scanned"),

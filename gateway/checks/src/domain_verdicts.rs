@@ -4,7 +4,7 @@
 use sterna_storage_types::DomainId;
 
 use super::decision::Judgement;
-use super::header_fields::spam_status;
+use super::spam_fields::spam_status;
 use super::verdict::{Action, DomainVerdict};
 
 /// Maximum number of recipient domains that get a separate verdict for one message. Further domains get the

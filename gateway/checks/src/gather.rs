@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use sterna_gateway_message::{authors, header};
+use sterna_gateway_net::NegotiatedTls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_types::spans::span;
@@ -37,6 +38,12 @@ pub struct MessageToCheck<'a> {
     pub id: &'a str,
     /// The client's address.
     pub client: IpAddr,
+    /// The client's confirmed name, if a filter uses it.
+    pub client_name: Option<&'a str>,
+    /// The negotiated TLS parameters, if the client uses TLS.
+    pub tls: Option<&'a NegotiatedTls>,
+    /// This server's name.
+    pub host: &'a str,
     /// The name that the client gave in HELO or EHLO.
     pub helo_name: &'a str,
     /// The envelope sender.
@@ -152,7 +159,20 @@ fn worst(outcomes: Vec<DmarcOutcome>) -> DmarcOutcome {
 
 fn scan_request(message: MessageToCheck<'_>) -> ScanRequest<'_> {
     let MessageToCheck { id, client, helo_name, sender, recipients, received_field, octets, .. } = message;
-    ScanRequest { id, client, helo_name, login: None, sender, recipients, received_field, message: octets }
+    let MessageToCheck { client_name, tls, host, .. } = message;
+    ScanRequest {
+        id,
+        client,
+        client_name,
+        tls,
+        host,
+        helo_name,
+        login: None,
+        sender,
+        recipients,
+        received_field,
+        message: octets,
+    }
 }
 
 async fn spf(resolver: &Resolver, message: MessageToCheck<'_>, deadline: Instant) -> SpfFact {
@@ -191,7 +211,7 @@ fn identifiers(spf: &SpfFact, dkim: &[DkimSignature]) -> Vec<Identifier> {
 }
 
 /// Returns the client's PTR name if that name resolves back to the client's address (RFC 8601 §3).
-async fn reverse_name(resolver: &Resolver, client: IpAddr) -> ReverseName {
+pub(super) async fn reverse_name(resolver: &Resolver, client: IpAddr) -> ReverseName {
     let client = client.to_canonical();
     let Ok(names) = resolver.host_names(client).await else { return ReverseName::TempError };
     if names.is_empty() {

@@ -5,11 +5,11 @@ use std::fmt::Write;
 use sterna_gateway_message::header;
 use sterna_storage_types::DomainName;
 
-use super::decision::{Judgement, Subject};
+use super::decision::Judgement;
 use super::dmarc::DmarcResult;
 use super::facts::{Facts, ReverseName};
 use super::signatures::ArcResult;
-use super::verdict::Action;
+use super::spam_fields::spam_status;
 
 /// Returns the Authentication-Results and X-Spam-Status fields, each with its final CRLF.
 pub(super) fn fields(host: &str, facts: &Facts, judgement: &Judgement) -> String {
@@ -60,24 +60,6 @@ fn authentication_results(host: &str, facts: &Facts) -> String {
     };
     add(format_args!("iprev={result} policy.iprev={}", value(&facts.client.to_string())));
     field + "\r\n"
-}
-
-/// Returns the X-Spam-Status field in SpamAssassin's format, which mail programs and filter rules understand.
-pub(super) fn spam_status(judgement: &Judgement) -> String {
-    let is_junk = if judgement.verdict.action == Action::Accept { "No" } else { "Yes" };
-    let tenths = |tenths: u32| format!("{}.{}", tenths / 10, tenths % 10);
-    let score = tenths(judgement.verdict.score_tenths);
-    let required = tenths(judgement.junk_score_tenths);
-    let signals: Vec<String> = judgement
-        .signals
-        .iter()
-        .map(|signal| {
-            let sign = if signal.subject == Subject::AllowList { "-" } else { "" };
-            format!("{}={sign}{}", signal.code, tenths(signal.score_tenths))
-        })
-        .collect();
-    let signals = if signals.is_empty() { "none".to_owned() } else { signals.join(",\r\n\t") };
-    format!("X-Spam-Status: {is_junk}, score={score} required={required}\r\n\ttests={signals}\r\n")
 }
 
 /// Formats text that the sender controls as a `value` (RFC 2045 §5.1): truncated, and quoted where necessary.

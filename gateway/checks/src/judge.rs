@@ -19,17 +19,20 @@ use super::decision::{
 };
 use super::domain_verdicts::combine;
 use super::facts::{Facts, ReverseName};
-use super::gather::{MessageToCheck, Sources, author_domains, gather};
+use super::gather::{MessageToCheck, Sources, author_domains, gather, reverse_name};
 use super::observation::{Observation, observe};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig};
 use super::rules::{MatchedRule, RuleView, Senders};
 use super::verdict::{Action, DomainVerdict, Verdict, VirusScan};
-use super::{greylist, header_fields};
+use super::{greylist, header_fields, spam_fields};
 use crate::filters::{Filters, FiltersConfig};
 use crate::gather::AUTHOR_DOMAINS;
 
 /// Interval at which a node checks whether a switched-off list is due for its next test.
 const BLOCKLIST_WATCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Timeout for the lookup of a client's name, for which filters and milters wait.
+const CLIENT_NAME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Judges mail from other servers.
 #[derive(Clone)]
@@ -73,20 +76,22 @@ impl Judged {
         let verdict = Verdict {
             action: Action::Junk,
             reason: "milter-quarantine".to_owned(),
-            score_tenths: 0,
+            score_tenths: PolicyConfig::default().junk_score_tenths(),
             is_sender_confirmed: false,
             virus_scan: VirusScan::NotScanned,
         };
         match judged {
             Some(judged) => {
                 let reason = verdict.reason;
-                let verdict = Verdict { action: Action::Junk, reason, ..judged.verdict };
-                Self { verdict, domain_verdicts: Vec::new(), ..judged }
+                let score_tenths = judged.verdict.score_tenths.max(verdict.score_tenths);
+                let verdict = Verdict { action: Action::Junk, reason, score_tenths, ..judged.verdict };
+                let header = spam_fields::quarantined(&judged.header, &verdict);
+                Self { verdict, header, domain_verdicts: Vec::new(), ..judged }
             }
             None => Self {
+                header: spam_fields::quarantined("", &verdict),
                 verdict,
                 domain_verdicts: Vec::new(),
-                header: String::new(),
                 client_name: None,
                 is_author_confirmed: false,
                 fails_dmarc_elsewhere: false,
@@ -136,6 +141,21 @@ impl Judge {
     /// mail already.
     pub fn trusts(&self, client: IpAddr) -> bool {
         self.policy.unchecked_networks.iter().any(|network| network.contains(client))
+    }
+
+    /// Returns whether the filters need the result of [`Self::client_name`].
+    pub fn needs_client_name(&self) -> bool {
+        self.policy.enabled && self.sources.filters.use_client_name()
+    }
+
+    /// Returns the client's PTR name, if that name resolves back to the client's address.
+    pub async fn client_name(&self, client: IpAddr) -> Option<String> {
+        match tokio::time::timeout(CLIENT_NAME_TIMEOUT, reverse_name(&self.sources.resolver, client)).await {
+            Ok(ReverseName::Confirmed(name)) if name.bytes().all(|octet| octet.is_ascii_graphic()) => {
+                Some(name)
+            }
+            _ => None,
+        }
     }
 
     /// Returns whether the client must send a judged message again later. The greylist is kept in `store`.
@@ -204,9 +224,11 @@ impl Judge {
         combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))
     }
 
-    /// Removes header fields that falsely claim to contain this server's check results.
+    /// Removes header fields that falsely claim to contain this server's check results, and renames the
+    /// verdicts of other spam filters.
     pub fn remove_forged_results(&self, message: &mut Vec<u8>) {
         header_fields::remove_forged(message, &self.names);
+        spam_fields::rename_foreign(message);
     }
 }
 

@@ -21,6 +21,7 @@ pub mod observation;
 pub mod policy;
 pub mod rules;
 pub mod signatures;
+pub mod spam_fields;
 pub mod spf;
 mod tag_list;
 pub mod verdict;

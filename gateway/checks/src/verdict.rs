@@ -27,7 +27,7 @@ pub struct DomainVerdict {
     pub domain: DomainId,
     /// The verdict for recipients in that domain.
     pub verdict: Verdict,
-    /// The X-Spam-Status field for the copies in this domain, with the final CRLF.
+    /// The X-Spam-Status and X-Spam-Flag fields for the copies in this domain, with the final CRLF.
     pub spam_status: String,
 }
 

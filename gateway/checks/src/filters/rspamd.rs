@@ -12,9 +12,19 @@ use super::config::FilterAddress;
 use super::exchange::{RequestEnd, exchange, invalid};
 use super::request::{ScanRequest, ScanResult};
 
+/// rspamd's default thresholds for the actions `add header` and `reject`.
+const SPAM_SCORE: f64 = 6.0;
+const REJECT_SCORE: f64 = 15.0;
+
 #[derive(Deserialize)]
 struct Answer {
     action: String,
+    score: Option<f64>,
+    /// The threshold of the strictest action that has one.
+    required_score: Option<f64>,
+    /// The thresholds by action. Older versions do not send them.
+    #[serde(default)]
+    thresholds: serde_json::Value,
 }
 
 pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> io::Result<ScanResult> {
@@ -23,6 +33,14 @@ pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> i
     let sender = sender.as_ref().map(ToString::to_string).unwrap_or_default();
     // Writing to a String cannot fail. None of the values contains a line end.
     let _ = write!(header, "Queue-Id: {id}\r\nIP: {client}\r\nHelo: {helo_name}\r\nFrom: <{sender}>\r\n");
+    // rspamd builds the last Received field from these values. Their absence counts against the message.
+    let _ = write!(header, "MTA-Name: {}\r\n", request.host);
+    if let Some(name) = request.client_name {
+        let _ = write!(header, "Hostname: {name}\r\n");
+    }
+    if let Some(tls) = request.tls {
+        let _ = write!(header, "TLS-Version: {}\r\nTLS-Cipher: {}\r\n", tls.version, tls.cipher);
+    }
     // If the request names a user, rspamd skips the checks that apply only to mail from other servers.
     if let Some(login) = login {
         let _ = write!(header, "User: {login}\r\n");
@@ -42,12 +60,19 @@ fn parse(reply: &[u8]) -> Option<ScanResult> {
         return None;
     }
     let answer: Answer = serde_json::from_slice(&reply[end + 4..]).ok()?;
-    match answer.action.as_str() {
-        "no action" | "greylist" => Some(ScanResult::Clean),
-        "add header" | "rewrite subject" | "reject" => Some(ScanResult::Spam),
-        "soft reject" => Some(ScanResult::Defer),
-        _ => None,
-    }
+    let score = answer.score.unwrap_or_default();
+    let required_score = answer.required_score.filter(|score| *score > 0.0).unwrap_or(REJECT_SCORE);
+    let spam_score = answer.thresholds["add header"].as_f64().unwrap_or(SPAM_SCORE.min(required_score));
+    let spam = ScanResult::spam(score, required_score.max(REJECT_SCORE));
+    Some(match answer.action.replace('_', " ").as_str() {
+        "no action" | "greylist" => ScanResult::Clean,
+        "add header" | "rewrite subject" | "quarantine" => spam,
+        "reject" | "discard" => ScanResult::Spam(100),
+        "soft reject" => ScanResult::Defer,
+        // Operators can define actions of their own.
+        _ if score >= spam_score => spam,
+        _ => ScanResult::Clean,
+    })
 }
 
 #[cfg(test)]
@@ -62,14 +87,29 @@ mod tests {
         for (action, expected) in [
             ("no action", Some(ScanResult::Clean)),
             ("greylist", Some(ScanResult::Clean)),
-            ("add header", Some(ScanResult::Spam)),
-            ("reject", Some(ScanResult::Spam)),
+            ("add header", Some(ScanResult::Spam(10))),
+            ("quarantine", Some(ScanResult::Spam(10))),
+            ("reject", Some(ScanResult::Spam(100))),
+            ("discard", Some(ScanResult::Spam(100))),
             ("soft reject", Some(ScanResult::Defer)),
-            ("dance", None),
+            ("dance", Some(ScanResult::Clean)),
         ] {
             assert_eq!(parse(reply("200 OK", action).as_bytes()), expected, "{action}");
         }
         assert_eq!(parse(reply("500 Error", "no action").as_bytes()), None);
         assert_eq!(parse(b"HTTP/1.1 200 OK\r\n\r\nnonsense"), None);
+    }
+
+    #[test]
+    fn unknown_action_is_judged_by_its_score() {
+        for (scores, expected) in [
+            (r#""score":9,"required_score":null"#, ScanResult::Spam(60)),
+            (r#""score":40,"required_score":15"#, ScanResult::Spam(100)),
+            (r#""score":9,"thresholds":{"add header":10}"#, ScanResult::Clean),
+            (r#""score":null"#, ScanResult::Clean),
+        ] {
+            let reply = format!("HTTP/1.1 200 OK\r\n\r\n{{{scores},\"action\":\"phishing\"}}");
+            assert_eq!(parse(reply.as_bytes()), Some(expected), "{scores}");
+        }
     }
 }

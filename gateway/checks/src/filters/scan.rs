@@ -59,6 +59,11 @@ impl Filters {
         Self(configured.filter_map(|(protocol, config)| Some(filter(protocol, config.as_ref()?))).collect())
     }
 
+    /// Returns whether a filter is configured that judges the client's name.
+    pub fn use_client_name(&self) -> bool {
+        self.0.iter().any(|filter| filter.protocol != Protocol::Clamd)
+    }
+
     /// Scans a message. Never fails: a filter that fails or times out yields `NotScanned`.
     pub async fn scan(&self, request: ScanRequest<'_>) -> Vec<Scan> {
         join_all(self.0.iter().map(async |filter| Scan {

@@ -8,6 +8,9 @@ use super::config::FilterAddress;
 use super::exchange::{RequestEnd, exchange, invalid};
 use super::request::{ScanRequest, ScanResult};
 
+/// Spam is certain at this multiple of the required score: 15 by default, as with rspamd.
+const CERTAIN_FACTOR: f64 = 3.0;
+
 pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> io::Result<ScanResult> {
     let ScanRequest { sender, received_field, message, .. } = request;
     let sender = sender.as_ref().map(ToString::to_string).unwrap_or_default();
@@ -29,7 +32,11 @@ fn parse(reply: &[u8]) -> Option<ScanResult> {
     }
     let result = lines.find_map(|line| line.strip_prefix("Spam:"))?.trim_start();
     match result.split([' ', ';']).next()? {
-        "True" | "Yes" => Some(ScanResult::Spam),
+        "True" | "Yes" => {
+            let mut numbers = result.split([';', '/']).filter_map(|part| part.trim().parse::<f64>().ok());
+            let score = numbers.next().unwrap_or_default();
+            Some(ScanResult::spam(score, CERTAIN_FACTOR * numbers.next().unwrap_or(f64::INFINITY)))
+        }
         "False" | "No" => Some(ScanResult::Clean),
         _ => None,
     }
@@ -42,7 +49,8 @@ mod tests {
     #[test]
     fn spamd_replies_are_understood() {
         for (reply, expected) in [
-            ("SPAMD/1.1 0 EX_OK\r\nSpam: True ; 15.0 / 5.0\r\n\r\n", Some(ScanResult::Spam)),
+            ("SPAMD/1.1 0 EX_OK\r\nSpam: True ; 15.0 / 5.0\r\n\r\n", Some(ScanResult::Spam(100))),
+            ("SPAMD/1.1 0 EX_OK\r\nSpam: True ; 9.0 / 5.0\r\n\r\n", Some(ScanResult::Spam(60))),
             (
                 "SPAMD/1.1 0 EX_OK\r\nContent-length: 2\r\nSpam: False ; 0.1 / 5.0\r\n\r\n",
                 Some(ScanResult::Clean),

@@ -10,8 +10,7 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_gateway_checks::{Action, DomainVerdict, Verdict};
-use sterna_gateway_message::header;
+use sterna_gateway_checks::{Action, DomainVerdict, Verdict, spam_fields};
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
@@ -354,16 +353,10 @@ impl Envelope {
     }
 
     /// Returns the added header for copies in this domain. If the domain has its own verdict, the
-    /// X-Spam-Status field of that verdict replaces the one in `added_header`.
+    /// X-Spam fields of that verdict replace those in `added_header`.
     pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
-        let added = self.added_header.as_str();
-        let common = header::fields(added.as_bytes()).find(|field| field.is("X-Spam-Status"));
-        let range = common.map(|field| field.offset..field.offset + field.raw.len());
-        match range.and_then(|range| Some((added.get(..range.start)?, added.get(range.end..)?))) {
-            Some((before, after)) => Cow::Owned([before, &own.spam_status, after].concat()),
-            None => Cow::Borrowed(added),
-        }
+        spam_fields::replaced(&self.added_header, &own.spam_status)
     }
 
     /// Returns where the account's script files the message, or `None` if no script has made a decision.

@@ -63,13 +63,15 @@ pub async fn serve(service: ServerContext, mx: Arc<Mx>, connection: Connection) 
     let role = service.config.role;
     // Milters are not used for LMTP, because the sending program has already checked the mail.
     let milters = if role == Role::Mx { mx.milters.session() } else { Milters::default().session() };
-    driver::serve(service, connection, MxPolicy { mx, role, milters }).await;
+    driver::serve(service, connection, MxPolicy { mx, role, milters, client_name: None }).await;
 }
 
 struct MxPolicy {
     mx: Arc<Mx>,
     role: Role,
     milters: MilterSession,
+    /// The client's confirmed name. It is looked up at MAIL, and only for milters and filters.
+    client_name: Option<String>,
 }
 
 impl Policy for MxPolicy {
@@ -85,12 +87,19 @@ impl Policy for MxPolicy {
         if self.mx.judge.trusts(peer.address.ip()) {
             return Ok(());
         }
+        let needs_name =
+            !self.milters.is_empty() || self.role == Role::Mx && self.mx.judge.needs_client_name();
+        if needs_name && self.client_name.is_none() {
+            self.client_name = Box::pin(self.mx.judge.client_name(peer.address.ip())).await;
+        }
         let client = MilterClient {
             host: self.mx.recipients.host().as_str(),
             address: peer.address,
             helo_name: &transaction.client_helo.name,
             tls: peer.tls.as_ref(),
+            name: self.client_name.as_deref(),
             login: None,
+            mechanism: None,
         };
         let checked = self.milters.sender(client, &transaction.sender, &transaction.parameters).await;
         checked.inspect_err(|refusal| self.record_refusal(peer, transaction, None, refusal))
@@ -297,7 +306,9 @@ impl MxPolicy {
         if self.role != Role::Mx || !judge.applies_to(client) {
             return Ok(());
         }
-        let received_field = message.received_field(self.mx.recipients.host().as_str(), peer);
+        let host = self.mx.recipients.host().as_str();
+        let client_name = self.client_name.as_deref();
+        let received_field = message.received_field(host, peer, client_name);
         let octets = Bytes::from(std::mem::take(&mut message.octets));
         let recipients = message.transaction.recipient_mailboxes();
         let id = message.id.to_string();
@@ -307,6 +318,9 @@ impl MxPolicy {
             domains: &domains,
             addressees: addressees(&message.transaction),
             client,
+            client_name,
+            tls: peer.tls.as_ref(),
+            host,
             recipients: &recipients,
             received_field: &received_field,
             helo_name: &message.transaction.client_helo.name,

@@ -93,7 +93,7 @@ impl OutgoingFilter {
         account: &Account,
         message: &mut PendingMessage,
     ) -> Result<Option<String>, Reply> {
-        let received_field = message.received_field(&self.host, peer);
+        let received_field = message.received_field(&self.host, peer, None);
         let id = message.id.to_string();
         let octets = Bytes::from(std::mem::take(&mut message.octets));
         let transaction = &message.transaction;
@@ -102,6 +102,9 @@ impl OutgoingFilter {
         let scans = self.filters.scan(ScanRequest {
             id: &id,
             client: peer.address.ip(),
+            client_name: None,
+            tls: peer.tls.as_ref(),
+            host: &self.host,
             helo_name: &transaction.client_helo.name,
             login: Some(&login),
             sender: &transaction.sender,
@@ -114,7 +117,7 @@ impl OutgoingFilter {
         message.octets = Vec::from(octets);
         let found = scans.iter().find_map(|scan| match &scan.result {
             ScanResult::Infected(name) => Some(format!("malware {}", printable(name))),
-            ScanResult::Spam => Some(format!("{} calls it spam", scan.filter)),
+            ScanResult::Spam(_) => Some(format!("{} calls it spam", scan.filter)),
             _ => None,
         });
         let must_wait = scans.iter().any(|scan| {

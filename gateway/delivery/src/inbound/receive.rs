@@ -300,12 +300,13 @@ impl PendingMessage {
     /// the signatures.
     fn added_header(&self, host: &str, peer: &Peer) -> String {
         let results = self.judged.as_ref().map_or("", |judged| &judged.header);
-        [results, &self.received_field(host, peer), &self.signatures].concat()
+        let client_name = self.judged.as_ref().and_then(|judged| judged.client_name.as_deref());
+        [results, &self.received_field(host, peer, client_name), &self.signatures].concat()
     }
 
     /// Returns this server's Received field (RFC 5321 §4.4). For submitted mail it omits the client's
     /// address, which is private.
-    pub(super) fn received_field(&self, host: &str, peer: &Peer) -> String {
+    pub(super) fn received_field(&self, host: &str, peer: &Peer, client_name: Option<&str>) -> String {
         let tls = tls_text(peer);
         let recipient = match self.transaction.recipients.as_slice() {
             [only] => only.admission.wanted.address.address(),
@@ -313,7 +314,7 @@ impl PendingMessage {
         };
         let client = received::ReceivedFrom {
             helo_name: &self.transaction.client_helo.name,
-            name: self.judged.as_ref().and_then(|judged| judged.client_name.as_deref()),
+            name: client_name,
             address: peer.address.ip(),
         };
         received::received(&received::Received {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
-use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge};
+use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge, Proof};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
 use sterna_gateway_message::{authors, cleanup, header, line_length, offload, seven_bit};
@@ -73,7 +73,7 @@ pub struct Submission {
 pub async fn serve(service: ServerContext, submission: Arc<Submission>, connection: Connection) {
     let host = service.config.host_name.clone();
     let milters = submission.milters.session();
-    let policy = SubmissionPolicy { shared: submission, host, account: None, milters };
+    let policy = SubmissionPolicy { shared: submission, host, account: None, mechanism: None, milters };
     driver::serve(service, connection, policy).await;
 }
 
@@ -114,8 +114,13 @@ impl Submission {
         outgoing: OutgoingMessage,
     ) -> Result<QueueId, SendError> {
         let milters = self.milters.session();
-        let mut policy =
-            SubmissionPolicy { shared: self.clone(), host: host.to_owned(), account: Some(account), milters };
+        let mut policy = SubmissionPolicy {
+            shared: self.clone(),
+            host: host.to_owned(),
+            account: Some(account),
+            mechanism: Some("HTTP"),
+            milters,
+        };
         let mut transaction = Transaction {
             client_helo: Helo { name: "http".into(), is_ehlo: true },
             sender: outgoing.sender,
@@ -147,6 +152,8 @@ struct SubmissionPolicy {
     shared: Arc<Submission>,
     host: String,
     account: Option<Arc<Account>>,
+    /// The kind of login, for milters.
+    mechanism: Option<&'static str>,
     milters: MilterSession,
 }
 
@@ -170,6 +177,11 @@ impl Policy for SubmissionPolicy {
             Ok(Accepted::Account(account, _)) => {
                 tracing::info!(peer = %peer.address, account = %account.address, "logged in");
                 self.account = Some(account);
+                self.mechanism = Some(match credentials.proof {
+                    Proof::Password(_) => "PLAIN",
+                    Proof::Token(_) => "OAUTHBEARER",
+                    Proof::Scram(_) => "SCRAM-SHA-256",
+                });
                 Ok(None)
             }
             Err(error) => {
@@ -202,7 +214,9 @@ impl Policy for SubmissionPolicy {
                 address: peer.address,
                 helo_name: &transaction.client_helo.name,
                 tls: peer.tls.as_ref(),
+                name: None,
                 login: Some(&account.address.to_string()),
+                mechanism: self.mechanism,
             };
             checked = self.milters.sender(client, &transaction.sender, &transaction.parameters).await;
         }

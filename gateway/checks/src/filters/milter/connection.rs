@@ -65,13 +65,15 @@ impl Connection {
         facts: &[(&str, &str)],
         data: &[&[u8]],
     ) -> io::Result<Response> {
-        if self.options & stage.unwanted() != 0 {
-            return Ok(Response::Continue);
-        }
+        let is_wanted = self.options & stage.unwanted() == 0;
         let mut output = BytesMut::new();
-        packet::write_stage(&mut output, stage, facts, data);
+        // A milter may skip a stage and read its macros at a later one.
+        packet::write_macros(&mut output, stage, facts);
+        if is_wanted {
+            packet::write_stage(&mut output, stage, data);
+        }
         self.write(&output).await?;
-        if self.options & stage.unanswered() != 0 {
+        if !is_wanted || self.options & stage.unanswered() != 0 {
             return Ok(Response::Continue);
         }
         self.response().await

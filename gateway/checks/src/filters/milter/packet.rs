@@ -157,8 +157,8 @@ pub(super) fn write_offer(out: &mut BytesMut) {
     write(out, b'O', &numbers.each_ref().map(|number| number.as_slice()));
 }
 
-/// Appends the packet of a stage, preceded by a packet with its macros (`facts`).
-pub(super) fn write_stage(out: &mut BytesMut, stage: Stage, facts: &[(&str, &str)], data: &[&[u8]]) {
+/// Appends a packet with the macros (`facts`) of a stage, if it has any.
+pub(super) fn write_macros(out: &mut BytesMut, stage: Stage, facts: &[(&str, &str)]) {
     if !facts.is_empty() {
         let command = [stage.command()];
         let mut parts: Vec<&[u8]> = vec![&command];
@@ -167,6 +167,10 @@ pub(super) fn write_stage(out: &mut BytesMut, stage: Stage, facts: &[(&str, &str
         }
         write(out, b'D', &parts);
     }
+}
+
+/// Appends the packet of a stage.
+pub(super) fn write_stage(out: &mut BytesMut, stage: Stage, data: &[&[u8]]) {
     write(out, stage.command(), data);
 }
 

@@ -46,12 +46,16 @@ pub struct MilterClient<'c> {
     pub host: &'c str,
     /// The client's address.
     pub address: SocketAddr,
+    /// The client's PTR name, if that name resolves back to the client's address.
+    pub name: Option<&'c str>,
     /// The client's HELO name.
     pub helo_name: &'c str,
     /// The negotiated TLS parameters, if the client uses TLS.
     pub tls: Option<&'c NegotiatedTls>,
     /// The account that has logged in.
     pub login: Option<&'c str>,
+    /// The mechanism of the login. OpenDKIM signs only the mail of clients that have one.
+    pub mechanism: Option<&'c str>,
 }
 
 /// The state of all milters for one SMTP connection.
@@ -119,6 +123,11 @@ impl Milters {
 }
 
 impl MilterSession {
+    /// Returns whether there are no milters.
+    pub fn is_empty(&self) -> bool {
+        self.links.is_empty()
+    }
+
     /// Sends MAIL to the milters, which begins a message. `Err` holds the SMTP reply that refuses the
     /// client's MAIL command.
     pub async fn sender(
@@ -147,7 +156,8 @@ impl MilterSession {
         if parameters.smtp_utf8 {
             arguments.push_str("SMTPUTF8\0");
         }
-        let mut facts = vec![("{mail_addr}", address.as_str())];
+        let mut facts = vec![("{mail_addr}", address.as_str()), ("{mail_host}", domain_of(&address))];
+        facts.extend(client.mechanism.map(|mechanism| ("{auth_type}", mechanism)));
         facts.extend(client.login.map(|login| ("{auth_authen}", login)));
         for (milter, link) in self.milters.0.iter().zip(&mut self.links) {
             milter.begin(link, client).await?;
@@ -161,7 +171,7 @@ impl MilterSession {
         let address = path.to_string();
         let arguments = format!("<{address}>\0");
         for (milter, link) in self.milters.0.iter().zip(&mut self.links) {
-            let facts = [("{rcpt_addr}", address.as_str())];
+            let facts = [("{rcpt_addr}", address.as_str()), ("{rcpt_host}", domain_of(&address))];
             milter.tell(link, Stage::Recipient, &facts, arguments.as_bytes()).await?;
         }
         Ok(())
@@ -230,8 +240,20 @@ impl Milter {
         let text = address.to_string();
         let family = if address.is_ipv6() { b"6" } else { b"4" };
         let port = client.address.port().to_be_bytes();
-        let name = format!("[{text}]\0");
-        let facts = [("j", client.host), ("{daemon_name}", "sterna"), ("{client_addr}", text.as_str())];
+        // An address in brackets tells the milter that the client has no name.
+        let name = client.name.map_or_else(|| format!("[{text}]\0"), |name| format!("{name}\0"));
+        let client_name = client.name.unwrap_or("unknown");
+        let name_and_address = format!("{client_name} [{text}]");
+        let port_text = client.address.port().to_string();
+        let facts = [
+            ("j", client.host),
+            ("v", "Sterna"),
+            ("_", name_and_address.as_str()),
+            ("{daemon_name}", "sterna"),
+            ("{client_addr}", text.as_str()),
+            ("{client_name}", client_name),
+            ("{client_port}", port_text.as_str()),
+        ];
         let data: [&[u8]; 5] = [name.as_bytes(), family, &port, text.as_bytes(), b"\0"];
         let mut response = connection.tell(Stage::Connect, &facts, &data).await?;
         if response == Response::Continue {
@@ -386,6 +408,10 @@ async fn reserve(memory: &mut Reservation, octets: usize) -> io::Result<()> {
     grown.map_err(|_| io::Error::other("cannot reserve memory for the milter's changes"))
 }
 
+fn domain_of(address: &str) -> &str {
+    address.rsplit_once('@').map_or("", |(_, domain)| domain)
+}
+
 fn unexpected(response: &Response) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("unexpected response {response:?}"))
 }
@@ -419,8 +445,15 @@ mod tests {
 
     async fn send_message(session: &mut MilterSession) -> Result<FilteredMessage, Reply> {
         let address = "192.0.2.1:25".parse().expect("valid");
-        let client =
-            MilterClient { host: "mx.us.test", address, helo_name: "far.test", tls: None, login: None };
+        let client = MilterClient {
+            host: "mx.us.test",
+            address,
+            helo_name: "far.test",
+            name: None,
+            tls: None,
+            login: None,
+            mechanism: None,
+        };
         session.sender(client, &None, &MailParameters::default()).await?;
         session.recipient(&ForwardPath::Postmaster).await?;
         let mut memory = Budget::new(64 << 20).reserve(1024, TIMEOUT).await.expect("free");
