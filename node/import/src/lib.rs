@@ -1,7 +1,8 @@
 //! Sources from which `sterna import` takes mail. The import never changes a source.
 //!
 //! Reading order: `source` (the interface that each source implements), `text` (the form in which messages
-//! are compared and stored), `links` (which symbolic links may be followed), then `maildir`, `mbox`, `imap`
+//! are compared and stored), `links` (which symbolic links may be followed), `signature` (binary formats),
+//! then `maildir`, `mbox`, `imap`
 //! and `hmailserver`.
 
 pub mod hmailserver;
@@ -9,6 +10,7 @@ pub mod imap;
 mod links;
 pub mod maildir;
 pub mod mbox;
+pub mod signature;
 pub mod source;
 pub mod text;
 

@@ -8,6 +8,8 @@ use anyhow::{Context as _, bail};
 use sterna_node_mailbox::mailbox_name::{NameEncoding, decode, encode};
 use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
 
+use crate::signature::{self, Signature};
+
 /// Directories with old copies of mail: a folder that Dovecot is deleting, and snapshots of file systems.
 const OLD_COPIES: [&str; 4] = ["..DOVECOT-TRASHED", ".snapshot", ".snapshots", ".zfs"];
 
@@ -20,6 +22,11 @@ pub(super) struct MaildirFolder {
 
 /// Returns all folders, sorted by name.
 pub(super) fn find(root: &Path) -> anyhow::Result<Vec<MaildirFolder>> {
+    if root.is_file() {
+        let other = || "use `sterna import mbox` for mbox and .eml files".to_owned();
+        let advice = Signature::of(&signature::start(root)?).map_or_else(other, Signature::advice);
+        bail!("{} is not a Maildir: {advice}", root.display());
+    }
     let mut found = Vec::new();
     if is_maildir(root) {
         found.push(MaildirFolder { levels: vec!["INBOX".into()], path: root.into() });
@@ -33,7 +40,8 @@ pub(super) fn find(root: &Path) -> anyhow::Result<Vec<MaildirFolder>> {
             );
         }
         bail!(
-            "{} is not a Maildir: neither it nor any of its folders contains a folder named cur",
+            "{} is not a Maildir: neither it nor any of its folders contains a folder named cur. Use \
+             `sterna import mbox` for mbox and .eml files",
             root.display()
         );
     }

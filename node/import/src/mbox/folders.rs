@@ -1,130 +1,173 @@
-//! Finds mbox files below a folder. Thunderbird keeps the subfolders of the file `a` in the directory
-//! `a.sbd`. Any other directory adds one level to the names of the mail folders inside it.
+//! Finds the files with mail below a folder, and names their mail folders. Each directory adds one level to the
+//! name. Thunderbird keeps the subfolders of the file `a` in `a.sbd`. Apple Mail exports the folder `a` as
+//! `a.mbox/mbox`, and readpst as `a/mbox`.
 
-use std::fs::{self, File};
-use std::io::Read as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
 
-use super::separator;
+use super::content::{self, Content};
+use super::single;
 use crate::links;
+use crate::signature::start;
 
-/// Names of files that contain the INBOX, if they are at the top level.
-const INBOX: [&str; 4] = ["inbox", "mbox", "mailbox", "new"];
+/// What mail programs call the INBOX.
+const INBOX: [&str; 7] = [
+    "inbox",
+    "posteingang",
+    "boîte de réception",
+    "bandeja de entrada",
+    "caixa de entrada",
+    "posta in arrivo",
+    "postvak in",
+];
 
-/// Octets at the start of a file from which its kind is told.
-const START_OCTETS: u64 = 1024;
+/// Further names of files that contain the INBOX, if they are at the top level.
+const SPOOLS: [&str; 3] = ["mbox", "mailbox", "new"];
 
-/// First octets of archives and of Outlook's data files.
-const PACKED: [&[u8]; 7] =
-    [b"\x1f\x8b", b"BZh", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"PK\x03\x04", b"7z\xbc\xaf", b"!BDN"];
-
-/// An mbox file, and the name of the mail folder that it contains.
+/// A file with mail, and the name of its mail folder.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct MboxFile {
+pub(super) struct MailFile {
     pub(super) levels: Vec<String>,
     pub(super) path: PathBuf,
-    /// Why the file is not read, although it seems to contain mail.
-    pub(super) unreadable: Option<&'static str>,
+    pub(super) content: Content,
 }
 
-/// Returns `path` itself if it is a file, otherwise all mbox files below it.
-pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MboxFile>> {
-    if !path.is_dir() {
-        if !is_mbox(&start(path)?) {
-            bail!("{} is not an mbox file: its first line does not begin with \"From \"", path.display());
+impl MailFile {
+    pub(super) fn unreadable(&self) -> Option<&str> {
+        match &self.content {
+            Content::Unreadable(reason) => Some(reason),
+            _ => None,
         }
-        return Ok(vec![MboxFile { levels: vec![level(path, true)], path: path.into(), unreadable: None }]);
     }
+}
+
+/// Returns `path` itself if it is a file, otherwise all files with mail below it.
+pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MailFile>> {
+    let real_root = path.canonicalize().with_context(|| format!("opening {}", path.display()))?;
     let mut found = Vec::new();
-    add(path, &[], &mut found)?;
-    let real_root = path.canonicalize().with_context(|| format!("reading {}", path.display()))?;
-    for file in found.iter().filter(|file| file.unreadable.is_none()) {
-        links::resolve(&real_root, &file.path).with_context(|| format!("reading {}", file.path.display()))?;
+    if path.is_dir() {
+        let levels = Vec::from_iter(is_apple(&real_root).then(|| level(&real_root, true)));
+        add(path, &levels, &mut found)?;
+    } else {
+        let Some(content) = content::of(path, &start(path)?) else {
+            bail!("{} is not an mbox file: its first line does not begin with \"From \"", path.display());
+        };
+        let name = match real_root.parent() {
+            _ if content == Content::Single => "INBOX".to_owned(),
+            Some(folder) if is_apple(folder) && path.ends_with("mbox") => level(folder, true),
+            _ => level(path, true),
+        };
+        found.push(MailFile { levels: vec![name], path: path.into(), content });
     }
-    if found.iter().all(|file| file.unreadable.is_some()) {
-        bail!("no file in {} is an mbox file: their first lines do not begin with \"From \"", path.display());
+    for file in found.iter_mut().filter(|file| file.unreadable().is_none()) {
+        links::resolve(&real_root, &file.path).with_context(|| format!("reading {}", file.path.display()))?;
+        if file.levels.is_empty() {
+            file.levels.push(level(&real_root, true));
+        }
     }
     found.sort();
+    if found.iter().all(|file| file.unreadable().is_some()) {
+        match found.first() {
+            Some(file) => {
+                bail!("{} is not read: {}", file.path.display(), file.unreadable().unwrap_or_default())
+            }
+            None => bail!("no file in {} is an mbox file or an .eml file", path.display()),
+        }
+    }
     Ok(found)
 }
 
-fn add(folder: &Path, levels: &[String], found: &mut Vec<MboxFile>) -> anyhow::Result<()> {
+fn add(folder: &Path, above: &[String], found: &mut Vec<MailFile>) -> anyhow::Result<()> {
+    if folder.join("cur").is_dir() && folder.join("new").is_dir() {
+        let content = Content::Unreadable("it is a Maildir: use `sterna import maildir`".to_owned());
+        found.push(MailFile { levels: above.to_vec(), path: folder.into(), content });
+        return Ok(());
+    }
     for entry in fs::read_dir(folder).with_context(|| format!("reading {}", folder.display()))? {
         let path = entry?.path();
-        let levels: Vec<String> = levels.iter().cloned().chain([level(&path, levels.is_empty())]).collect();
-        // Thunderbird keeps copies of messages here for the search of the operating system.
-        if path.extension().is_some_and(|ending| ending == "mozmsgs") {
-            continue;
-        }
+        let levels: Vec<String> = above.iter().cloned().chain([level(&path, above.is_empty())]).collect();
         let is_hidden = levels.iter().any(|level| level.starts_with('.'));
-        if is_hidden && (path.is_symlink() || levels.len() > MAILBOX_NAME_LEVELS) {
+        if has_copies(&path) || is_hidden && (path.is_symlink() || levels.len() > MAILBOX_NAME_LEVELS) {
             continue;
         }
         if levels.len() > MAILBOX_NAME_LEVELS {
             bail!("{} is nested more than {MAILBOX_NAME_LEVELS} levels deep", path.display());
         }
         if is_hidden {
-            // Programs keep their own files here, so only mbox files are reported, and errors are ignored.
+            // Programs keep their own files here, so only mail is reported, and errors are ignored.
+            let is_mail =
+                |start: Vec<u8>| !matches!(content::of(&path, &start), None | Some(Content::Unreadable(_)));
             if path.is_dir() {
                 let _ = add(&path, &levels, found);
-            } else if path.is_file() && start(&path).is_ok_and(|start| is_mbox(&start)) {
-                let unreadable = Some("hidden files are not read: import this one by its path");
-                found.push(MboxFile { levels, path, unreadable });
+            } else if path.is_file() && start(&path).is_ok_and(is_mail) {
+                let content =
+                    Content::Unreadable("hidden files are not read: import this one by its path".into());
+                found.push(MailFile { levels, path, content });
             }
         } else if path.is_dir() {
             add(&path, &levels, found)?;
-        } else {
-            let start = start(&path)?;
-            let unreadable = other_mail(&path, &start);
-            if is_mbox(&start) || unreadable.is_some() {
-                found.push(MboxFile { levels, path, unreadable });
-            }
+        } else if let Some(content) = content::of(&path, &start(&path)?) {
+            let kept = levels.len() - surplus_levels(&path, &content, above.len());
+            found.push(MailFile { levels: levels[..kept].to_vec(), path, content });
         }
     }
     Ok(())
 }
 
-/// Returns why a file cannot be read if it is no mbox file but seems to contain mail.
-fn other_mail(path: &Path, start: &[u8]) -> Option<&'static str> {
-    let text = start.strip_prefix(b"\xef\xbb\xbf").unwrap_or(start).trim_ascii_start();
-    let has_line = |line: &[u8]| memchr::memmem::find(start, line).is_some();
-    let has_ending = |ending: &str| path.extension().is_some_and(|found| found.eq_ignore_ascii_case(ending));
-    let has_fields =
-        [&b"\nReceived: "[..], b"\nFrom: ", b"\nSubject: ", b"\nDate: "].into_iter().any(has_line);
-    if is_mbox(start) || start.is_empty() {
-        None
-    } else if PACKED.iter().any(|magic| start.starts_with(magic)) {
-        Some("it is an archive or a data file of Outlook: unpack it first")
-    } else if ["eml", "emlx", "msg"].into_iter().any(has_ending) || separator::is_field(text) && has_fields {
-        Some("it is a single message, not an mbox file")
-    } else if is_mbox(text) || has_fields || ["mbox", "mbx"].into_iter().any(has_ending) {
-        Some("its first line does not begin with \"From \"")
-    } else {
-        None
+/// Returns how many parts at the end of a file's path do not name its mail folder. `depth` is the number of
+/// levels above the file.
+fn surplus_levels(path: &Path, content: &Content, depth: usize) -> usize {
+    match content {
+        // Apple Mail's own store has `a.mbox/UUID/Data/1/Messages/1234.emlx`.
+        Content::Single if single::is_emlx(path) => {
+            path.ancestors().take(depth + 1).position(is_apple).unwrap_or(1)
+        }
+        Content::Single => 1,
+        Content::Mbox(_) if depth > 0 && path.ends_with("mbox") => {
+            usize::from(path.parent().and_then(Path::extension).is_none_or(|ending| ending != "sbd"))
+        }
+        _ => 0,
     }
+}
+
+/// Returns whether the path has only copies or metadata: Thunderbird's messages for the search of the operating
+/// system, Apple Mail's attachments and index, or the file attributes of macOS.
+fn has_copies(path: &Path) -> bool {
+    let is_of_apple = path.ends_with("table_of_contents")
+        || path.ends_with("Attachments") && path.with_file_name("Messages").is_dir();
+    path.extension().is_some_and(|ending| ending == "mozmsgs")
+        || is_of_apple && path.ancestors().any(is_apple)
+        || path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"._"))
+}
+
+/// Returns whether the directory is one mail folder of Apple Mail.
+fn is_apple(folder: &Path) -> bool {
+    let has_mail = || {
+        let mut entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        entries.any(|path| path.ends_with("mbox") || path.ends_with("Messages") || path.join("Data").is_dir())
+    };
+    folder.extension().is_some_and(|ending| ending == "mbox" || ending == "imapmbox") && has_mail()
+}
+
+pub(super) fn is_inbox(name: &str) -> bool {
+    INBOX.contains(&name.to_lowercase().as_str())
 }
 
 fn level(path: &Path, is_top: bool) -> String {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let name = [".mbox", ".sbd", ".mbx"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name);
-    match is_top && INBOX.iter().any(|inbox| name.eq_ignore_ascii_case(inbox)) {
+    let whole = path.file_name().unwrap_or_default().to_string_lossy();
+    let name = [".mbox", ".imapmbox", ".sbd", ".mbx"]
+        .iter()
+        .find_map(|end| whole.strip_suffix(end))
+        .unwrap_or(&whole);
+    let is_spool = SPOOLS.iter().any(|spool| name.eq_ignore_ascii_case(spool))
+        && (whole.ends_with(".sbd") || !path.is_dir());
+    match is_top && (is_inbox(name) || is_spool) {
         true => "INBOX".to_owned(),
         false => name.to_owned(),
     }
-}
-
-fn start(path: &Path) -> anyhow::Result<Vec<u8>> {
-    let mut start = Vec::new();
-    let file = File::open(path).with_context(|| format!("opening {}", path.display()))?;
-    file.take(START_OCTETS).read_to_end(&mut start).with_context(|| format!("reading {}", path.display()))?;
-    Ok(start)
-}
-
-fn is_mbox(start: &[u8]) -> bool {
-    start.starts_with(b"From ")
 }
 
 #[cfg(test)]
@@ -147,7 +190,7 @@ mod tests {
             fs::write(path, text).expect("written");
         }
         let (read, unread): (Vec<_>, Vec<_>) =
-            find(root.path()).expect("finds").into_iter().partition(|file| file.unreadable.is_none());
+            find(root.path()).expect("finds").into_iter().partition(|file| file.unreadable().is_none());
         assert!(unread.iter().map(|file| &file.levels).eq(&[[".hidden"]]), "{unread:?}");
         let found: Vec<_> = read.into_iter().map(|file| file.levels).collect();
         assert_eq!(found, [vec!["INBOX"], vec!["Work", "2023"], vec!["lists", "rust"]]);

@@ -1,15 +1,20 @@
-//! mbox files: one file for each folder, with all its messages one after the other.
+//! Mail in files: mbox files with the messages of a folder, files with one message, and archives of both.
 //!
 //! Reading order: `separator` (the lines between messages), `status` (flags in header fields), `quoting`
-//! (lines that look like separators), `reader` (splits a file into messages), `folders` (finds the files),
-//! `source`.
+//! (lines that look like separators), `reader` (splits a file into messages), `single`, `takeout`, `content`
+//! (tells these apart), `folders` (finds the files), `archive`, `entry`, `source`.
 
+mod archive;
+mod content;
+mod entry;
 mod folders;
 mod quoting;
 mod reader;
 mod separator;
+mod single;
 mod source;
 mod status;
+mod takeout;
 
 pub use quoting::Quoting;
 pub use source::Mbox;

@@ -1,113 +1,149 @@
-//! mbox files as a source of mail.
+//! Files as a source of mail.
 
-use std::collections::HashMap;
-use std::fs::File;
-use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::Path;
+use std::rc::Rc;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use async_trait::async_trait;
-use sterna_gateway_message::header;
-use sterna_storage_types::Timestamp;
 
-use super::folders::{self, MboxFile};
+use super::archive::{self, Unpacked};
+use super::content::Content;
+use super::entry::{Entry, Scanner};
+use super::folders::{self, MailFile};
 use super::quoting::Quoting;
-use super::reader::{RawMessage, Reader};
-use super::status;
+use super::takeout::{self, Language};
 use crate::source::{Identity, ListedMessage, MailSource, SourceFolder, SourceMessage, Unreadable};
-use crate::text;
 
-/// One or more mbox files.
+/// One or more files with mail.
 pub struct Mbox {
-    files: Vec<MboxFile>,
-    quoting: Quoting,
-    limit_octets: u64,
-    opened: PathBuf,
+    scanner: Scanner,
+    /// The folders, by their name and the reason why they cannot be read.
+    folders: BTreeMap<(Vec<String>, Option<String>), Folder>,
+    /// The messages of the open folder. A message's position is its index here.
+    opened: Vec<Rc<Entry>>,
+    warnings: Vec<String>,
+    _unpacked: Option<Unpacked>,
+}
+
+#[derive(Default)]
+struct Folder {
+    special_use: Option<String>,
+    files: Vec<Rc<MailFile>>,
+    /// The messages from Takeout that have the folder's label.
+    labelled: Vec<Rc<Entry>>,
 }
 
 impl Mbox {
-    /// Opens a file, or all files below a folder. Messages above the limit are listed, but not read.
-    pub fn open(path: &Path, quoting: Quoting, limit_octets: u64) -> anyhow::Result<Self> {
-        Ok(Self { files: folders::find(path)?, quoting, limit_octets, opened: PathBuf::new() })
+    /// Opens a file, or all files below a folder or in an archive. Messages above the limit are listed, but not
+    /// read. Without `by_label`, a file of Google Takeout is one folder.
+    pub fn open(path: &Path, quoting: Quoting, limit_octets: u64, by_label: bool) -> anyhow::Result<Self> {
+        let unpacked = archive::unpack(path)?;
+        let files = match &unpacked {
+            Some(unpacked) => {
+                folders::find(&unpacked.path).with_context(|| format!("in the archive {}", path.display()))?
+            }
+            None => folders::find(path)?,
+        };
+        let scanner = Scanner { quoting, limit_octets };
+        let mut source = Self {
+            scanner,
+            folders: BTreeMap::new(),
+            opened: Vec::new(),
+            warnings: Vec::new(),
+            _unpacked: unpacked,
+        };
+        let mut labelled = Vec::new();
+        for file in files.into_iter().map(Rc::new) {
+            if matches!(file.content, Content::Takeout(_)) {
+                labelled.extend(scanner.list(&file)?);
+            } else {
+                let key = (file.levels.clone(), file.unreadable().map(str::to_owned));
+                source.folders.entry(key).or_default().files.push(file);
+            }
+        }
+        source.add_labelled(labelled, by_label);
+        Ok(source)
     }
 
-    fn reader(&self, offset: u64) -> anyhow::Result<Reader<File>> {
-        let context = || format!("opening {}", self.opened.display());
-        let file = File::open(&self.opened).with_context(context)?;
-        Reader::new(file, offset, self.quoting, self.limit_octets).with_context(context)
+    fn add_labelled(&mut self, mut entries: Vec<Entry>, by_label: bool) {
+        // An export of chosen labels has a file for each, and so can have a message several times.
+        let mut first_files = HashMap::new();
+        entries.retain(|entry| {
+            let first =
+                first_files.entry((entry.id, entry.labels.clone())).or_insert_with(|| entry.file.clone());
+            Rc::ptr_eq(first, &entry.file)
+        });
+        drop(first_files);
+        entries.sort_by_key(|entry| entry.date);
+        let distinct: BTreeSet<&str> = entries.iter().map(|entry| entry.labels.as_str()).collect();
+        let language = Language::of(distinct.into_iter());
+        let mut categories = BTreeSet::new();
+        let mut is_understood = entries.is_empty();
+        for mut entry in entries {
+            let filing = language.file(&std::mem::take(&mut entry.labels));
+            categories.extend(filing.categories);
+            is_understood |= filing.has_state;
+            entry.status.flags = filing.flags;
+            let entry = Rc::new(entry);
+            let names = if by_label { filing.folders } else { BTreeSet::from([entry.file.levels.join("/")]) };
+            for name in names {
+                let folder =
+                    self.folders.entry((name.split('/').map(str::to_owned).collect(), None)).or_default();
+                folder.special_use = takeout::special_use(&name);
+                folder.labelled.push(entry.clone());
+            }
+        }
+        if !categories.is_empty() {
+            self.warnings.push(format!(
+                "Gmail's categories get no folders: {}",
+                Vec::from_iter(categories).join(", ")
+            ));
+        }
+        if !is_understood {
+            self.warnings.push(
+                "no message has Gmail's label Inbox, Archived, Opened or Unread in a known language, so all count as \
+                 read and unknown labels become folders: set the Google account to English, and export again"
+                    .to_owned(),
+            );
+        }
     }
 
     fn read_one(&self, message: &ListedMessage) -> anyhow::Result<SourceMessage> {
-        const CHANGED: &str = "the file changed during the import: run the import again";
-        let raw = self.reader(message.position)?.next()?.context(CHANGED)?;
-        let date = raw.date;
-        let (text, status) = finish(raw);
-        if message.identity != Identity::Content(text::hash(&[&text])) {
-            bail!(CHANGED);
-        }
-        let date = date.or_else(|| text::received_date(&text));
-        let internal_date = match date {
-            Some(date) => date,
-            None => {
-                let since = std::fs::metadata(&self.opened)?.modified()?.duration_since(UNIX_EPOCH);
-                Timestamp::from_secs(since.unwrap_or_default().as_secs() as i64)
-            }
-        };
-        Ok(SourceMessage { flags: status.flags, internal_date, text })
+        self.scanner.read(self.opened.get(message.position as usize).context("no such message")?)
     }
-}
-
-fn finish(raw: RawMessage) -> (Vec<u8>, status::Status) {
-    let mut text = raw.text;
-    let status = status::take(&mut text);
-    (text::storable(text), status)
-}
-
-/// Whether the message contains only internal data, as written by Pine or by the IMAP server of the
-/// University of Washington at the start of a file.
-fn is_internal(text: &[u8]) -> bool {
-    let mut fields = header::fields(&text[..header::length(text)]);
-    fields.any(|field| {
-        field.is("Subject") && field.text().starts_with(b"DON'T DELETE THIS MESSAGE -- FOLDER INTERNAL DATA")
-    })
 }
 
 #[async_trait(?Send)]
 impl MailSource for Mbox {
     async fn folders(&mut self) -> anyhow::Result<Vec<SourceFolder>> {
-        let folder = |file: &MboxFile| SourceFolder {
-            levels: file.levels.clone(),
-            unreadable: file.unreadable.map(str::to_owned),
+        let folders = self.folders.iter().map(|((levels, unreadable), folder)| SourceFolder {
+            levels: levels.clone(),
+            special_use: folder.special_use.clone(),
+            unreadable: unreadable.clone(),
             ..SourceFolder::default()
-        };
-        Ok(self.files.iter().map(folder).collect())
+        });
+        Ok(folders.collect())
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.warnings.clone()
     }
 
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>> {
-        self.opened = self.files.get(folder).context("no such folder")?.path.clone();
-        let mut reader = self.reader(0)?;
-        let mut listed = Vec::new();
-        let mut large = HashMap::new();
-        while let Some(raw) = reader.next().with_context(|| format!("reading {}", self.opened.display()))? {
-            let position = raw.offset;
-            let size_octets = raw.size_octets;
-            let is_large = size_octets > self.limit_octets;
-            let (text, status) = finish(raw);
-            if status.is_removed || position == 0 && is_internal(&text) {
-                continue;
-            }
-            let identity = if is_large {
-                // The message is too large to be read, so it is identified by its size and its position among
-                // the messages of that size.
-                let count: &mut u64 = large.entry(size_octets).or_default();
-                *count += 1;
-                text::hash(&[b"large", &size_octets.to_le_bytes(), &count.to_le_bytes()])
-            } else {
-                text::hash(&[&text])
-            };
-            listed.push(ListedMessage { identity: Identity::Content(identity), position, size_octets });
+        let folder = self.folders.values().nth(folder).context("no such folder")?;
+        self.opened.clone_from(&folder.labelled);
+        for file in &folder.files {
+            self.opened.extend(self.scanner.list(file)?.into_iter().map(Rc::new));
         }
-        Ok(listed)
+        // The names of single files say nothing about their order.
+        self.opened.sort_by_key(|entry| entry.date.filter(|_| entry.file.content == Content::Single));
+        let listed = (0..).zip(&self.opened).map(|(position, entry)| ListedMessage {
+            identity: Identity::Content(entry.id),
+            position,
+            size_octets: entry.size_octets,
+        });
+        Ok(listed.collect())
     }
 
     async fn read(
@@ -122,13 +158,18 @@ impl MailSource for Mbox {
     }
 
     fn name(&self, message: &ListedMessage) -> String {
-        format!("{}, octet {}", self.opened.display(), message.position)
+        match self.opened.get(message.position as usize) {
+            Some(entry) if entry.file.content == Content::Single => entry.file.path.display().to_string(),
+            Some(entry) => format!("{}, octet {}", entry.file.path.display(), entry.offset),
+            None => format!("message {}", message.position),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text;
 
     #[tokio::test]
     async fn mbox_messages_keep_flags_and_dates() {
@@ -140,7 +181,7 @@ mod tests {
         let undated = "Date: Thu, 1 Jan 1970 00:01:00 +0000\n\nx\n";
         let file = format!("{from}{internal}{from}Status: RO\na: b\n\nx\n\n{from}{removed}From \n{undated}");
         std::fs::write(&path, file).expect("written");
-        let mut source = Mbox::open(&path, Quoting::Rd, 1000).expect("opens");
+        let mut source = Mbox::open(&path, Quoting::Rd, 1000, true).expect("opens");
         assert_eq!(source.folders().await.expect("lists")[0].levels, ["old"]);
         let listed = source.open(0).await.expect("opens");
         let read = source.read(&listed).await.expect("reads");

@@ -20,7 +20,7 @@ const OF_FILE: [&str; 11] = [
 
 /// The flags of a message, and whether Thunderbird has marked the message as removed. A removed message stays
 /// in the file until the file is compacted.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) flags: Vec<String>,
     pub(super) is_removed: bool,

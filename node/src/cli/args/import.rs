@@ -19,17 +19,19 @@ pub enum ImportCommand {
         /// Folder with the Maildir: it contains `cur` and `new`
         path: PathBuf,
     },
-    /// Copy an mbox file, or all mbox files below a folder
+    /// Copy mbox and .eml files, also those of Google Takeout, Apple Mail and Thunderbird
+    #[command(visible_alias = "eml")]
     Mbox {
         /// The account and what to copy.
         #[command(flatten)]
         what: ImportArgs,
-        /// File or folder
+        /// File, folder, or archive (ZIP, tar, gzip, Zstandard)
         path: PathBuf,
         /// How the file escapes message lines that begin with "From "
         #[arg(long, value_enum, default_value = "rd")]
         quoting: Quoting,
-        /// Mailbox that receives the messages. Default: for each file, a mailbox with the file's name
+        /// Mailbox that receives the messages. Default: for each file, a mailbox with the file's name; for
+        /// Takeout, one for each label
         #[arg(long, value_name = "NAME")]
         into: Option<MailboxName>,
     },

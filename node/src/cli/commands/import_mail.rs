@@ -19,7 +19,7 @@ impl ApiCommands {
             }
             ImportCommand::Mbox { what, path, quoting, into } => {
                 let limit_octets = message_limit(&self.client, &what.account).await?;
-                let mut source = Mbox::open(&path, quoting, limit_octets)?;
+                let mut source = Mbox::open(&path, quoting, limit_octets, into.is_none())?;
                 run(&self.client, &self.output, &mut source, &ImportOptions { into, ..options(what) }).await
             }
             ImportCommand::Imap { what, server } => {

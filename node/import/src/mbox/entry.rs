@@ -1,0 +1,112 @@
+//! Lists the messages of a file, and reads each of them again when its turn comes.
+
+use std::fs::{self, File};
+use std::rc::Rc;
+use std::time::UNIX_EPOCH;
+
+use anyhow::{Context as _, ensure};
+use sterna_gateway_message::header;
+use sterna_storage_types::{ImportId, Timestamp};
+
+use super::content::Content;
+use super::folders::MailFile;
+use super::quoting::Quoting;
+use super::reader::{RawMessage, Reader};
+use super::status::{self, Status};
+use super::{single, takeout};
+use crate::source::SourceMessage;
+use crate::text;
+
+/// A message without its text.
+#[derive(Debug, Clone)]
+pub(super) struct Entry {
+    pub(super) file: Rc<MailFile>,
+    pub(super) offset: u64,
+    pub(super) size_octets: u64,
+    /// Hash of the text.
+    pub(super) id: ImportId,
+    pub(super) date: Option<Timestamp>,
+    pub(super) status: Status,
+    /// The labels of a message from Takeout.
+    pub(super) labels: String,
+}
+
+/// How files are read.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Scanner {
+    pub(super) quoting: Quoting,
+    /// Larger messages are listed, but not read.
+    pub(super) limit_octets: u64,
+}
+
+impl Scanner {
+    pub(super) fn list(self, file: &Rc<MailFile>) -> anyhow::Result<Vec<Entry>> {
+        let (Content::Mbox(first) | Content::Takeout(first)) = file.content else {
+            // `read` reports a damaged file, so that it does not end the import.
+            let empty = || RawMessage { offset: 0, date: None, size_octets: 0, text: Vec::new() };
+            let (raw, flags) =
+                single::read(&file.path, self.limit_octets).unwrap_or_else(|_| (empty(), Vec::new()));
+            let (mut entry, _) = self.finish(file, raw);
+            entry.status.flags.extend(flags);
+            return Ok(vec![entry]);
+        };
+        let context = || format!("reading {}", file.path.display());
+        let mut reader = self.reader(file, first).with_context(context)?;
+        let mut entries = Vec::new();
+        while let Some(raw) = reader.next().with_context(context)? {
+            let (entry, text) = self.finish(file, raw);
+            if !(entry.status.is_removed || entry.offset == first && is_internal(&text)) {
+                entries.push(entry);
+            }
+        }
+        Ok(entries)
+    }
+
+    pub(super) fn read(self, entry: &Entry) -> anyhow::Result<SourceMessage> {
+        const CHANGED: &str = "the file changed during the import: run the import again";
+        let file = &entry.file;
+        let raw = match file.content {
+            Content::Single => single::read(&file.path, self.limit_octets)?.0,
+            _ => self.reader(file, entry.offset)?.next()?.context(CHANGED)?,
+        };
+        let (found, text) = self.finish(file, raw);
+        ensure!(found.id == entry.id, CHANGED);
+        let internal_date = match entry.date {
+            Some(date) => date,
+            None => {
+                let since = fs::metadata(&file.path)?.modified()?.duration_since(UNIX_EPOCH);
+                Timestamp::from_secs(since.unwrap_or_default().as_secs() as i64)
+            }
+        };
+        Ok(SourceMessage { flags: entry.status.flags.clone(), internal_date, text })
+    }
+
+    fn reader(self, file: &MailFile, offset: u64) -> std::io::Result<Reader<File>> {
+        Reader::new(File::open(&file.path)?, offset, self.quoting, self.limit_octets)
+    }
+
+    /// Returns the entry of a message, and the text that is stored.
+    fn finish(self, file: &Rc<MailFile>, raw: RawMessage) -> (Entry, Vec<u8>) {
+        let RawMessage { offset, date, size_octets, mut text } = raw;
+        let (status, labels) = match file.content {
+            Content::Takeout(_) => (Status::default(), takeout::take(&mut text)),
+            _ => (status::take(&mut text), String::new()),
+        };
+        let text = text::storable(text);
+        let id = match size_octets > self.limit_octets {
+            true => text::hash(&[b"large", &size_octets.to_le_bytes(), &offset.to_le_bytes()]),
+            false => text::hash(&[&text]),
+        };
+        let date = date.or_else(|| text::received_date(&text));
+        (Entry { file: file.clone(), offset, size_octets, id, date, status, labels }, text)
+    }
+}
+
+/// Whether the message contains only internal data, as written by Pine or by the IMAP server of the
+/// University of Washington at the start of a file.
+fn is_internal(text: &[u8]) -> bool {
+    let mut fields = header::fields(&text[..header::length(text)]);
+    fields.any(|field| {
+        field.is("Subject") && field.text().starts_with(b"DON'T DELETE THIS MESSAGE -- FOLDER INTERNAL DATA")
+    })
+}
