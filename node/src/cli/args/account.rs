@@ -1,13 +1,12 @@
 //! Arguments of `sterna account`.
 
-use std::path::PathBuf;
-
 use clap::{Args, Subcommand};
 use sterna_gateway_login::Protocol;
 use sterna_node_api::TypedAddress;
 use sterna_storage_stores::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
+use super::list_file::ListFileArgs;
 use crate::cli::byte_size::Quota;
 use crate::cli::moment::Moment;
 
@@ -32,7 +31,7 @@ pub enum AccountCommand {
         password: PasswordSource,
     },
     /// Create accounts from a file: a table (columns address, name, password, quota, forward, active), a Dovecot
-    /// passwd-file, an LDIF export, or one JSON object per line. Existing accounts are skipped, so an
+    /// passwd-file, an LDIF export, JSON, or a list of addresses. Existing accounts are skipped, so an
     /// interrupted import can be run again
     Import(AccountImportArgs),
     /// List the accounts of one domain, or of all
@@ -337,15 +336,10 @@ pub struct AccountChanges {
 /// `sterna account import`
 #[derive(Debug, Args)]
 pub struct AccountImportArgs {
-    /// File to import; `-` reads standard input
-    pub file: PathBuf,
-    /// Domain to add to account names that have no domain
-    #[arg(long)]
-    pub domain: Option<DomainName>,
+    /// The file, and how it is read.
+    #[command(flatten)]
+    pub list: ListFileArgs,
     /// Column of the table that contains the addresses, if several could
     #[arg(long, value_name = "NAME")]
     pub address_column: Option<String>,
-    /// Show the columns that are read, the first accounts and all invalid lines, and change nothing
-    #[arg(long)]
-    pub dry_run: bool,
 }

@@ -1,10 +1,10 @@
 //! Arguments of `sterna alias`.
 
-use std::path::PathBuf;
-
 use clap::Subcommand;
 use sterna_node_api::TypedAddress;
 use sterna_storage_types::{Address, DomainName};
+
+use super::list_file::ListFileArgs;
 
 /// `sterna alias`
 #[derive(Debug, Subcommand)]
@@ -17,12 +17,9 @@ pub enum AliasCommand {
         #[arg(required = true, value_delimiter = ',')]
         targets: Vec<TypedAddress>,
     },
-    /// Create aliases from a file. The file is a table with the columns alias and targets, a Postfix map, or
-    /// one JSON object per line. Existing aliases are skipped
-    Import {
-        /// File to import; `-` reads standard input
-        file: PathBuf,
-    },
+    /// Create aliases from a file. The file is a table with the columns alias and targets, a Postfix map,
+    /// /etc/aliases, or JSON. Existing aliases are skipped
+    Import(ListFileArgs),
     /// List the aliases of one domain, or of all
     List {
         /// Domain name

@@ -15,6 +15,7 @@ mod doctor;
 mod domain;
 mod group;
 mod import;
+mod list_file;
 mod migrate;
 mod moving;
 mod queue;
@@ -42,6 +43,7 @@ pub use domain::{
 };
 pub use group::{GroupChanges, GroupCommand, MemberArgs};
 pub use import::{HmailserverArgs, ImapServerArgs, ImportArgs, ImportCommand};
+pub use list_file::ListFileArgs;
 pub use migrate::MigrateArgs;
 pub use moving::MoveCommand;
 pub use queue::{QueueCommand, QueueFilter, QueueSelection, QueueState};

@@ -1,5 +1,6 @@
 //! `sterna account import`: creates accounts from a file, in batches.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -9,7 +10,7 @@ use serde_json::Value;
 use sterna_gateway_login::password::{HashCost, PasswordPool};
 use sterna_node_admin::http::ADMIN_REQUEST_OCTETS;
 use sterna_node_api::client::requests;
-use sterna_node_api::{ImportView, ImportedAccountView, PropagationView, WithPropagation};
+use sterna_node_api::{AliasView, ImportView, ImportedAccountView, PropagationView, WithPropagation};
 use sterna_storage_stores::directory::ACCOUNTS_BATCH;
 
 use super::import_remarks::Remarks;
@@ -37,6 +38,9 @@ struct ImportTotals {
     existed: u64,
     rejected: RejectedLines,
     remarks: Remarks,
+    /// The aliases in each line. They are created last, so that none takes the address of an account.
+    aliases: BTreeMap<u64, Vec<AliasView>>,
+    aliases_made: u64,
     in_force: Option<PropagationView>,
 }
 
@@ -62,9 +66,12 @@ impl ApiCommands {
         given: &AccountImportArgs,
         least_characters: usize,
     ) -> anyhow::Result<()> {
-        let file = accounts::read(open(&given.file)?, given.domain.clone(), given.address_column.as_deref())?;
+        let AccountImportArgs { list, address_column } = given;
+        let file =
+            accounts::read(open(&list.file)?, list.domain.clone(), address_column.as_deref(), list.encoding)?;
+        file.warnings.iter().try_for_each(|warning| self.output.warn(warning))?;
         let remarks = Remarks::new(least_characters);
-        if given.dry_run {
+        if list.dry_run {
             return self.preview_import(file, remarks).await;
         }
         must_finish(self.import_lines(file, remarks).await)
@@ -74,8 +81,15 @@ impl ApiCommands {
         // Hashes the passwords that the file contains in plain text.
         let passwords = PasswordPool::new(HashCost::default(), 1)?;
         let mut part = ImportBatch::default();
-        let mut sum =
-            ImportTotals { made: 0, existed: 0, rejected: RejectedLines::default(), remarks, in_force: None };
+        let mut sum = ImportTotals {
+            made: 0,
+            existed: 0,
+            rejected: RejectedLines::default(),
+            remarks,
+            aliases: BTreeMap::new(),
+            aliases_made: 0,
+            in_force: None,
+        };
         let read = file.columns.read();
         let ignored = file.columns.ignored();
         if let Some((name, _)) = read.iter().find(|(_, role)| file.columns.has_choice && *role == "address") {
@@ -89,7 +103,11 @@ impl ApiCommands {
             match account {
                 Ok(account) => {
                     sum.remarks.add(number, &account);
-                    let FileAccount { mut view, password, .. } = account;
+                    let FileAccount { mut view, password, aliases, .. } = account;
+                    for address in aliases {
+                        let targets = vec![view.address.clone()];
+                        sum.aliases.entry(number).or_default().push(AliasView { address, targets });
+                    }
                     if let Some(password) = password {
                         view.password_hash = Some(passwords.hash(password.expose()).await?.expose().clone());
                     }
@@ -102,6 +120,12 @@ impl ApiCommands {
             }
         }
         self.make(part, &mut sum).await?;
+        for (number, aliases) in &sum.aliases {
+            for alias in aliases {
+                sum.aliases_made +=
+                    u64::from(self.import_further_address(*number, alias, &mut sum.rejected).await?);
+            }
+        }
         self.print_totals(&sum)
     }
 
@@ -128,6 +152,7 @@ impl ApiCommands {
         let WithPropagation { what: ImportView { made, existed, refused }, in_force } = answer.parse()?;
         for one in refused {
             let number = part.lines.get(one.place).copied().unwrap_or_default();
+            sum.aliases.remove(&number);
             sum.rejected.add(&self.output, number, &one.error.message)?;
         }
         if existed > 0 {
@@ -143,12 +168,16 @@ impl ApiCommands {
     }
 
     fn print_totals(&self, sum: &ImportTotals) -> anyhow::Result<()> {
-        let ImportTotals { made, existed, rejected, remarks, in_force } = sum;
+        let ImportTotals { made, existed, rejected, remarks, aliases, aliases_made, in_force } = sum;
         if made + existed >= IMPORT_PROGRESS_STEP {
             self.output.progress_ends()?;
         }
         let mut value = rejected.totals(*made, *existed);
         remarks.report(&self.output, &mut value)?;
+        if !aliases.is_empty() {
+            value["aliases_made"] = (*aliases_made).into();
+            self.output.say(format!("Aliases created: {aliases_made}."))?;
+        }
         if let (Some(in_force), Value::Object(fields)) = (in_force, &mut value) {
             fields.insert("in_force".to_owned(), serde_json::to_value(in_force)?);
         }

@@ -25,6 +25,7 @@ const COLUMNS: &[Column] = &[
     ("QUOTA", |item| cell(item, "quota_octets")),
     ("STATE", |item| if item["enabled"] == true { "active" } else { "suspended" }.to_owned()),
     ("FORWARD", |item| cell(item, "forward")),
+    ("ALIASES", |item| cell(item, "aliases")),
     ("EXISTS", |item| cell(item, "exists")),
 ];
 
@@ -124,6 +125,7 @@ impl ApiCommands {
             "quota_octets": view.quota_octets,
             "enabled": view.enabled,
             "forward": view.forward,
+            "aliases": account.aliases,
             "exists": self.find_account(&view.address).await?.is_some(),
         }))
     }

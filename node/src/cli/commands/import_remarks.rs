@@ -28,6 +28,9 @@ pub(super) struct Remarks {
     short: Lines,
     /// Lines whose plaintext password an earlier line has too. It may be a placeholder of an unknown kind.
     repeated: Lines,
+    /// Lines whose address an earlier line has too.
+    duplicates: Lines,
+    addresses: HashSet<String>,
     /// Digests of the plaintext passwords so far.
     seen: HashSet<blake3::Hash>,
 }
@@ -48,11 +51,13 @@ impl Remarks {
         let is_short = self.has_short_password(account);
         let digest = account.password.as_ref().map(|password| blake3::hash(password.expose().as_bytes()));
         let is_repeated = digest.is_some_and(|digest| !self.seen.insert(digest));
+        let is_duplicate = !self.addresses.insert(account.view.address.lookup_key());
         for (lines, applies) in [
             (&mut self.suspended, !account.view.enabled),
             (&mut self.placeholders, account.has_placeholder),
             (&mut self.short, is_short),
             (&mut self.repeated, is_repeated),
+            (&mut self.duplicates, is_duplicate),
         ] {
             lines.count += u64::from(applies);
             if applies && lines.first.len() < NAMED_LINES {
@@ -72,6 +77,7 @@ impl Remarks {
             ("placeholders", "No password, because the file has a mask or placeholder", &self.placeholders),
             ("short_passwords", &short, &self.short),
             ("repeated_passwords", "Passwords that an earlier line has too", &self.repeated),
+            ("repeated_addresses", "Skipped, because an earlier line has the address", &self.duplicates),
         ] {
             if lines.count > 0 {
                 totals[field] = lines.count.into();

@@ -15,6 +15,7 @@ pub(in crate::cli) mod doctor;
 pub(in crate::cli) mod domain;
 pub(in crate::cli) mod group;
 pub(in crate::cli) mod import;
+mod import_aliases;
 pub(in crate::cli) mod import_hmailserver;
 mod import_mail;
 mod import_preview;

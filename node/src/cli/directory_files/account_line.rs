@@ -5,6 +5,7 @@ use sterna_storage_types::{DomainName, Secret};
 
 use super::password::{Password, PasswordField};
 use super::quota;
+use super::utf8::NOT_UTF8;
 use super::words::value;
 
 /// A line, or an entry of several lines, in an import file.
@@ -21,6 +22,8 @@ pub(in crate::cli) struct FileAccount {
     pub(in crate::cli) password: Option<Secret<String>>,
     /// Whether the file has a mask or another placeholder instead of a password.
     pub(in crate::cli) has_placeholder: bool,
+    /// Further addresses that lead to the account.
+    pub(in crate::cli) aliases: Vec<TypedAddress>,
 }
 
 /// What a file says about an account.
@@ -30,19 +33,41 @@ pub(super) struct Fields<'a> {
     pub(super) password: PasswordField,
     pub(super) quota_octets: Option<u64>,
     pub(super) forward: Vec<TypedAddress>,
+    pub(super) aliases: Vec<TypedAddress>,
     pub(super) enabled: bool,
 }
 
 impl Fields<'_> {
+    /// Returns an enabled account that has only an address.
+    pub(super) fn at(address: TypedAddress) -> Self {
+        Self {
+            address,
+            name: "",
+            password: PasswordField::default(),
+            quota_octets: None,
+            forward: Vec::new(),
+            aliases: Vec::new(),
+            enabled: true,
+        }
+    }
+
     pub(super) fn into_account(self) -> Result<FileAccount, String> {
         let Self {
             address,
             name,
             password: PasswordField { password, is_locked },
             quota_octets,
-            forward,
+            mut forward,
+            mut aliases,
             enabled,
         } = self;
+        if name.contains(char::REPLACEMENT_CHARACTER) {
+            return Err(format!("the name {NOT_UTF8}"));
+        }
+        forward.retain(|target| *target != address);
+        aliases.retain(|alias| *alias != address);
+        aliases.sort();
+        aliases.dedup();
         quota_octets.map(quota::check).transpose()?;
         let has_placeholder = matches!(password, Password::Placeholder);
         let (password_hash, password) = match password {
@@ -53,8 +78,17 @@ impl Fields<'_> {
         let name = value(name).to_owned();
         let enabled = enabled && !is_locked;
         let view = ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled };
-        Ok(FileAccount { view, password, has_placeholder })
+        Ok(FileAccount { view, password, has_placeholder, aliases })
     }
+}
+
+/// Splits `Ann <ann@example.org>` into the name, which may be empty, and the address. Drops `mailto:` and `smtp:`.
+pub(super) fn split_name(text: &str) -> (&str, &str) {
+    let named = text.strip_suffix('>').and_then(|text| text.split_once('<'));
+    let (name, address) =
+        named.filter(|(name, address)| address.contains('@') && !name.contains('@')).unwrap_or(("", text));
+    let bare = ["mailto:", "smtp:", "SMTP:"].iter().find_map(|kind| address.strip_prefix(kind));
+    (name.trim().trim_matches('"'), bare.filter(|bare| bare.contains('@')).unwrap_or(address))
 }
 
 /// Parses an address. If `text` is a login name without a domain, appends `domain` first.
@@ -64,6 +98,12 @@ pub(super) fn complete(text: &str, domain: Option<&DomainName>) -> Result<TypedA
     }
     if text.starts_with('#') {
         return Err("the address begins with #: remove the line if it is a comment".to_owned());
+    }
+    if text.contains("#EXT#") {
+        return Err(format!("{text} is a guest of Microsoft 365, and has no mailbox"));
+    }
+    if text.contains(['\u{200b}', '\u{200e}', '\u{200f}', '\u{feff}', '\u{a0}', '\u{ad}', '\u{fffd}']) {
+        return Err(format!("{text:?} contains an invisible or damaged character"));
     }
     let whole = match domain {
         Some(domain) if !text.contains('@') => format!("{text}@{domain}"),
@@ -77,6 +117,6 @@ pub(super) fn complete(text: &str, domain: Option<&DomainName>) -> Result<TypedA
 
 /// Parses addresses that are separated by commas, semicolons or spaces.
 pub(super) fn addresses(text: &str) -> Result<Vec<TypedAddress>, String> {
-    let parts = value(text).split([',', ';', ' ', '\t']).filter(|part| !part.is_empty());
-    parts.map(str::parse).collect()
+    let parts = value(text).split([',', ';', ' ', '\t', '\r', '\n']).filter(|part| !part.is_empty());
+    parts.map(|part| split_name(part).1.parse()).collect()
 }

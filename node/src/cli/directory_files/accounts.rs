@@ -1,17 +1,20 @@
-//! Files with accounts: a JSON object on each line, a JSON array, a table, LDIF, or a passwd-file of Dovecot.
+//! Files with accounts: JSON, a table, LDIF, a passwd-file of Dovecot, or a list of addresses.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, Read};
 
-use anyhow::{Context as _, bail};
-use serde_json::Value;
+use anyhow::bail;
+use encoding_rs::Encoding;
 use sterna_storage_types::DomainName;
 
-use super::account_line::AccountLine;
-use super::account_table::{Columns, TableAccounts};
-use super::ldif::{IMPORT_LINE_OCTETS, LdifAccounts, is_ldif};
+use super::account_line::{AccountLine, FileAccount};
+use super::account_table::{Columns, TableAccounts, heading};
+use super::ldif::{LdifAccounts, is_ldif};
 use super::lines::Lines;
-use super::utf8::{IMPORT_ARRAY_OCTETS, Utf8Reader};
-use super::{json, passwd};
+use super::table::{Table, has_header};
+use super::utf8::{NOT_UTF8, read_all};
+use super::{address_list, json, json_table, passwd, text_file};
+
+type LineParser = fn(&str, Option<&DomainName>) -> Result<FileAccount, String>;
 
 type AccountLines<'a> = Box<dyn Iterator<Item = anyhow::Result<AccountLine>> + 'a>;
 
@@ -22,6 +25,7 @@ pub(in crate::cli) struct AccountFile<'a> {
     /// Empty unless the file is a table.
     pub(in crate::cli) columns: Columns,
     pub(in crate::cli) lines: AccountLines<'a>,
+    pub(in crate::cli) warnings: Vec<String>,
 }
 
 /// Reads a file in any of the supported formats. `domain` is added to names that have no domain.
@@ -30,55 +34,71 @@ pub(in crate::cli) fn read<'a>(
     input: impl Read + 'a,
     domain: Option<DomainName>,
     address_column: Option<&str>,
+    encoding: Option<&'static Encoding>,
 ) -> anyhow::Result<AccountFile<'a>> {
-    let mut input = BufReader::with_capacity(IMPORT_LINE_OCTETS, Utf8Reader::new(input)?);
-    let start = String::from_utf8_lossy(input.fill_buf()?).into_owned();
+    let (input, start) = text_file::open(input, encoding)?;
+    let mut warnings = Vec::new();
+    let of_table = |format, table: Table<'a>, domain, warnings| {
+        let table = TableAccounts::new(table, domain, address_column)?;
+        anyhow::Ok(AccountFile { format, columns: table.columns.clone(), lines: Box::new(table), warnings })
+    };
     let mut texts = start.lines().map(str::trim).filter(|line| !line.is_empty());
     let first = texts.clone().next().unwrap_or_default();
     let uncommented = texts.find(|line| !line.starts_with('#'));
-    let (format, lines): (_, AccountLines<'a>) = if first.starts_with('{') {
+    // A title, such as `version:v1.0` in Entra's template, can look like a line of another format.
+    let is_table = has_header(&start, |name| heading(name, address_column));
+    let (format, lines): (_, AccountLines<'a>) = if json_table::is_own_line(first) {
         let line = |(number, line): (u64, Vec<u8>)| AccountLine { number, account: json::of_line(&line) };
         ("JSON", Box::new(Lines::new(input).map(move |read| read.map(line))))
-    } else if first.starts_with('[') {
-        ("JSON", json_array(input)?)
+    } else if first.starts_with(['[', '{']) {
+        let objects = json_table::objects(&read_all(input, NOT_UTF8)?, &mut warnings)?;
+        if !objects.is_empty() && !objects.iter().any(json_table::is_own) {
+            return of_table("JSON", json_table::table(objects)?, domain, warnings);
+        }
+        let line = |(number, value)| Ok(AccountLine { number, account: json::of_value(value) });
+        ("JSON", Box::new((1..).zip(objects).map(line)))
     } else if is_ldif(first) || uncommented.is_some_and(is_ldif) {
         ("LDIF", Box::new(LdifAccounts::new(input, domain)))
-    } else if uncommented.is_none_or(passwd::is_passwd) {
-        ("passwd-file", passwd_lines(input, domain))
+    } else if !is_table && uncommented.is_some_and(address_list::is_list) {
+        ("list", parse_lines(input, domain, address_list::of_line))
+    } else if !is_table && uncommented.is_none_or(passwd::is_passwd) {
+        ("passwd-file", parse_lines(input, domain, passwd::of_line))
     } else {
-        let table = TableAccounts::open(input, domain, address_column)?;
-        return Ok(AccountFile { format: "table", columns: table.columns.clone(), lines: Box::new(table) });
+        let example = "address,name,password,quota,forward,active";
+        let table = Table::open(input, |name| heading(name, address_column), example)?;
+        return of_table("table", table, domain, warnings);
     };
     if address_column.is_some() {
         bail!("--address-column is for tables, but the file's format is {format}");
     }
-    Ok(AccountFile { format, columns: Columns::default(), lines })
+    Ok(AccountFile { format, columns: Columns::default(), lines, warnings })
 }
 
-fn json_array<'a>(input: impl Read) -> anyhow::Result<AccountLines<'a>> {
-    let accounts: Vec<Value> =
-        serde_json::from_reader(input.take(IMPORT_ARRAY_OCTETS)).context("the file is not a JSON array")?;
-    let line = |(number, value)| Ok(AccountLine { number, account: json::of_value(value) });
-    Ok(Box::new((1..).zip(accounts).map(line)))
-}
-
-fn passwd_lines<'a>(input: impl BufRead + 'a, domain: Option<DomainName>) -> AccountLines<'a> {
+fn parse_lines<'a>(
+    input: impl BufRead + 'a,
+    domain: Option<DomainName>,
+    parse: LineParser,
+) -> AccountLines<'a> {
     let account = move |(number, line): (u64, Vec<u8>)| {
         let text = String::from_utf8_lossy(&line);
         let text = Some(text.trim()).filter(|text| !text.starts_with('#'))?;
-        Some(AccountLine { number, account: passwd::of_line(text, domain.as_ref()) })
+        Some(AccountLine { number, account: parse(text, domain.as_ref()) })
     };
     Box::new(Lines::new(input).filter_map(move |read| read.map(&account).transpose()))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::account_line::FileAccount;
+    use super::super::ldif::IMPORT_LINE_OCTETS;
     use super::*;
 
     fn lines(text: &str) -> Vec<AccountLine> {
         let domain = Some("example.org".parse().expect("a name"));
-        read(text.as_bytes(), domain, None).expect("reads").lines.map(|line| line.expect("a line")).collect()
+        read(text.as_bytes(), domain, None, None)
+            .expect("reads")
+            .lines
+            .map(|line| line.expect("a line"))
+            .collect()
     }
 
     /// Describes the accounts of a file.
@@ -169,14 +189,14 @@ mod tests {
             found[1].starts_with("3: not JSON") && found[2].starts_with("4: \"1.234\" is not a size"),
             "{found:?}"
         );
-        let file = read(&b"address,city\na@b.c,x\n"[..], None, None).expect("reads");
+        let file = read(&b"address,city\na@b.c,x\n"[..], None, None, None).expect("reads");
         assert_eq!(file.columns.ignored(), ["city"]);
     }
 
     #[test]
     fn import_rejects_overlong_lines() {
         let long = [b"{}\n".as_slice(), &vec![b' '; IMPORT_LINE_OCTETS + 1]].concat();
-        let mut lines = read(&long[..], None, None).expect("reads").lines;
+        let mut lines = read(&long[..], None, None, None).expect("reads").lines;
         assert!(lines.next().expect("a line").is_ok());
         assert!(lines.next().expect("a line").err().expect("too long").to_string().contains("line 2"));
     }

@@ -7,7 +7,7 @@ use super::table::Row;
 use super::words::{fold, value};
 
 /// Entra's login name has the form of an address, but often is none. It is read only if no other column fits.
-pub(super) const PRINCIPAL_NAME: &str = "userprincipalname";
+pub(super) const PRINCIPAL_NAMES: [&str; 3] = ["userprincipalname", "upn", "benutzerprinzipalname"];
 
 /// What most values of a column are, from worst to best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +32,7 @@ pub(super) fn choose(
             values(column).filter(|text| !text.is_empty() && !text.contains(' ')).collect();
         let filled = values(column).filter(|text| !text.is_empty()).count();
         match words.iter().filter(|word| word.contains('@')).count() * 2 > filled {
-            true if fold(&header[column]) == PRINCIPAL_NAME => Content::PrincipalNames,
+            true if PRINCIPAL_NAMES.contains(&fold(&header[column]).as_str()) => Content::PrincipalNames,
             true => Content::Addresses,
             false if words.len() * 2 > filled => Content::LoginNames,
             false => Content::Other,
@@ -43,7 +43,9 @@ pub(super) fn choose(
         candidates.iter().copied().filter(|column| Some(content(*column)) == best).collect();
     let fullest =
         fitting.iter().copied().min_by_key(|column| values(*column).filter(|text| text.is_empty()).count());
-    let Some(chosen) = fullest else { bail!("no column contains addresses") };
+    let Some(chosen) = fullest else {
+        bail!("no column contains addresses: the columns are {}", header.join(", "))
+    };
     for other in fitting.into_iter().filter(|_| best != Some(Content::Other)) {
         let differs = |row: &&&Row| {
             let text = value(row.get(other));

@@ -1,22 +1,18 @@
-//! Files with aliases: a JSON object on each line, a table, or a Postfix map such as `/etc/postfix/virtual`.
+//! Files with aliases: JSON, a table, a Postfix map such as `/etc/postfix/virtual`, or `/etc/aliases`.
 
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use sterna_node_api::{AliasView, TypedAddress};
+use encoding_rs::Encoding;
+use sterna_node_api::AliasView;
+use sterna_storage_types::DomainName;
 
-use super::account_line::addresses;
-use super::address_column;
-use super::state::{StateField, is_enabled};
-use super::table::{Heading, Table};
-use super::utf8::read_text;
-use super::words::{fold, value};
-
-/// Names of the column with the aliases.
-const ADDRESS_COLUMNS: [&str; 4] = ["address", "alias", "source", "email"];
-
-/// Names of columns with targets.
-const TARGET_COLUMNS: [&str; 6] = ["targets", "target", "goto", "destination", "forwarding", "destinations"];
+use super::account_line::{complete, split_name};
+use super::alias_map::{self, Entry};
+use super::alias_table::{self, Rows, heading};
+use super::table::{Table, has_header};
+use super::utf8::{NOT_UTF8, read_all};
+use super::{json_table, text_file};
 
 /// An alias in an import file, with the number of its first line.
 pub(in crate::cli) struct AliasLine {
@@ -25,22 +21,57 @@ pub(in crate::cli) struct AliasLine {
     pub(in crate::cli) alias: Result<AliasView, String>,
 }
 
-/// An unchecked entry: line number, alias and targets.
-type Entry = (u64, String, String);
+/// The aliases in an import file.
+pub(in crate::cli) struct AliasFile {
+    pub(in crate::cli) lines: Vec<AliasLine>,
+    pub(in crate::cli) warnings: Vec<String>,
+}
 
-/// Reads a file in any of the supported formats. Several lines with the same alias are merged.
-pub(in crate::cli) fn read(input: impl Read) -> anyhow::Result<Vec<AliasLine>> {
-    let text = read_text(input)?;
-    let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    // An empty file is valid. It may be the output of a database query that found no aliases, and such output
-    // does not even have a header.
-    if text.trim().is_empty() || first.trim_start().starts_with('{') {
-        return Ok(json(&text));
+/// Reads a file in any of the supported formats. Several lines with the same alias are merged. `domain` is added
+/// to names that have no domain.
+pub(in crate::cli) fn read(
+    input: impl Read,
+    domain: Option<&DomainName>,
+    encoding: Option<&'static Encoding>,
+) -> anyhow::Result<AliasFile> {
+    let text = read_all(text_file::open(input, encoding)?.0, NOT_UTF8)?;
+    let first = text
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty() && !line.starts_with('#'))
+        .unwrap_or_default();
+    let mut warnings = Vec::new();
+    if json_table::is_own_line(first) {
+        return Ok(AliasFile { lines: json(&text), warnings });
     }
-    // A table begins with a header, which contains no address. A Postfix map begins with an address or a
-    // comment.
-    let is_table = !first.contains('@') && !first.starts_with('#');
-    if is_table { table(&text) } else { Ok(merge(postfix_map(&text))) }
+    let Rows { entries, invalid, inactive } = if first.starts_with(['[', '{']) {
+        match json_table::objects(&text, &mut warnings)? {
+            objects if objects.is_empty() => Rows::default(),
+            objects => alias_table::read(json_table::table(objects)?)?,
+        }
+    } else if has_header(&text, heading) || !is_map(first) {
+        alias_table::read(Table::open(text.as_bytes(), heading, "address,targets,active")?)?
+    } else {
+        Rows { entries: alias_map::read(&text, domain), ..Rows::default() }
+    };
+    if inactive > 0 {
+        warnings.push(format!("Inactive in the file, and so skipped: {inactive}."));
+    }
+    let mut lines = merge(entries, domain);
+    lines.extend(invalid.into_iter().map(|(number, error)| AliasLine { number, alias: Err(error) }));
+    lines.sort_by_key(|line| line.number);
+    Ok(AliasFile { lines, warnings })
+}
+
+/// Returns whether a map can begin with this line. A query that found no aliases prints not even a header.
+fn is_map(first: &str) -> bool {
+    let key = first.split([' ', '\t']).next().unwrap_or_default();
+    let is_pair =
+        !first.contains([',', ';', '|', '"']) && !first.contains(char::is_uppercase) && key != first;
+    first.is_empty()
+        || first.contains(['@', ':'])
+        || key.contains('.') && !key.contains([',', ';'])
+        || is_pair
 }
 
 fn json(text: &str) -> Vec<AliasLine> {
@@ -52,81 +83,43 @@ fn json(text: &str) -> Vec<AliasLine> {
     lines.map(line).collect()
 }
 
-/// Reads the active aliases of a table.
-fn table(text: &str) -> anyhow::Result<Vec<AliasLine>> {
-    let heading = |name: &str| match fold(name).as_str() {
-        name if ADDRESS_COLUMNS.contains(&name) => Heading::Address,
-        name if TARGET_COLUMNS.contains(&name) => Heading::Known,
-        _ => Heading::Unknown,
-    };
-    let table = Table::open(text.as_bytes(), heading, "address,targets,active")?;
-    let header = table.header.clone();
-    let columns =
-        |wanted: Heading| (0..header.len()).filter(|at| heading(&header[*at]) == wanted).collect::<Vec<_>>();
-    let address =
-        address_column::choose(&header, &columns(Heading::Address), &table.sample(), "rename or remove one")?;
-    let targets = columns(Heading::Known);
-    let states: Vec<_> =
-        (0..header.len()).filter_map(|at| Some((at, StateField::named(&header[at])?))).collect();
-    let mut entries = Vec::new();
-    let mut invalid = Vec::new();
-    for row in table {
-        let row = row?;
-        let states = states.iter().map(|(at, field)| (*field, header[*at].as_str(), row.get(*at)));
-        match row
-            .check_length(&header)
-            .and_then(|()| is_enabled(states.filter(|(_, _, text)| !text.is_empty())))
-        {
-            Ok(true) => {
-                let targets: Vec<&str> = targets.iter().map(|at| value(row.get(*at))).collect();
-                entries.push((row.line, row.get(address).to_owned(), targets.join(" ")));
-            }
-            Ok(false) => {}
-            Err(error) => invalid.push(AliasLine { number: row.line, alias: Err(error) }),
+/// Splits a list of targets. A command, and an address with a name, may contain spaces.
+fn split_targets(text: &str) -> Vec<&str> {
+    let mut targets = Vec::new();
+    let mut in_command = false;
+    for part in text.split([',', ';', '\n']).map(str::trim) {
+        let bare = split_name(part).1.trim_matches('"');
+        if in_command {
+            in_command = !part.ends_with('"');
+        } else if bare.starts_with(['|', ':']) {
+            in_command = part.matches('"').count() % 2 == 1;
+            targets.push(bare);
+        } else if part.contains("\"@") {
+            targets.extend(part.split_whitespace());
+        } else {
+            // In `/etc/aliases`, a backslash stops further expansion.
+            targets.extend(bare.split_whitespace().map(|word| word.trim_start_matches('\\')));
         }
     }
-    let mut lines = merge(entries);
-    lines.extend(invalid);
-    lines.sort_by_key(|line| line.number);
-    Ok(lines)
-}
-
-/// Reads lines of the form `alias targets`. A line that begins with white space continues the previous line.
-fn postfix_map(text: &str) -> Vec<Entry> {
-    let mut entries: Vec<Entry> = Vec::new();
-    for (number, line) in (1..).zip(text.lines()) {
-        let is_continued = line.starts_with([' ', '\t']);
-        let line = line.trim();
-        match entries.last_mut() {
-            _ if line.is_empty() || line.starts_with('#') => {}
-            Some((_, _, targets)) if is_continued => *targets += &format!(" {line}"),
-            _ => {
-                let (alias, targets) = line.split_once([' ', '\t', ',', ';']).unwrap_or((line, ""));
-                entries.push((number, alias.to_owned(), targets.to_owned()));
-            }
-        }
-    }
-    entries
+    targets
 }
 
 /// Checks the entries, and merges those that have the same alias.
-fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
+fn merge(entries: Vec<Entry>, domain: Option<&DomainName>) -> Vec<AliasLine> {
     let (mut lines, mut places): (Vec<AliasLine>, BTreeMap<String, usize>) = (Vec::new(), BTreeMap::new());
-    for (number, alias, targets) in entries {
-        let (programs, targets): (Vec<&str>, Vec<&str>) = targets
-            .split([',', ';', ' ', '\t'])
-            .filter(|one| !one.is_empty())
-            .partition(|one| is_program(&alias, one));
+    for Entry { number, alias, targets } in entries {
+        let (programs, targets): (Vec<&str>, Vec<&str>) =
+            split_targets(&targets).into_iter().partition(|one| is_program(&alias, one));
         for program in &programs {
             let error = format!(
-                "{alias}: {program} is left out: it leads to an absence note or filter of the old server"
+                "{alias}: {program} is left out: it leads to a program, file, absence note or filter of the old server"
             );
             lines.push(AliasLine { number, alias: Err(error) });
         }
         if targets.is_empty() && !programs.is_empty() {
             continue;
         }
-        let alias = check(&alias, &targets.join(" "));
+        let alias = check(&alias, &targets, domain);
         let Ok(alias) = alias else {
             lines.push(AliasLine { number, alias });
             continue;
@@ -146,15 +139,25 @@ fn merge(entries: Vec<Entry>) -> Vec<AliasLine> {
 fn is_program(alias: &str, target: &str) -> bool {
     let target = target.to_lowercase();
     target.starts_with(&format!("{}@", alias.to_lowercase().replace('@', "#"))) && alias.contains('@')
+        || target.starts_with(['|', '/', ':'])
         || ["null@localhost", "spam@localhost", "ham@localhost"].contains(&target.as_str())
 }
 
-fn check(alias: &str, targets: &str) -> Result<AliasView, String> {
-    if let Some(domain) = alias.strip_prefix('@') {
-        return Err(format!("a catch-all: use `sterna domain set {domain} --catch-all {targets}`"));
+fn check(alias: &str, targets: &[&str], domain: Option<&DomainName>) -> Result<AliasView, String> {
+    let whole_domain = alias.trim_start_matches('*').strip_prefix('@');
+    let own = domain.map(ToString::to_string).filter(|own| alias == "*" || alias == own);
+    if let Some(name) = whole_domain.or(own.as_deref()) {
+        let targets = targets.join(" ");
+        return Err(match targets.strip_prefix('@') {
+            Some(other) => format!("a domain alias: use `sterna domain add-name {name} {other}`"),
+            None => format!("a catch-all: use `sterna domain set {name} --catch-all {targets}`"),
+        });
     }
-    let address: TypedAddress = alias.parse()?;
-    let targets = addresses(targets)?;
+    if alias.starts_with('/') {
+        return Err(format!("{alias} is a regular expression: write an alias for each address"));
+    }
+    let address = complete(alias, domain)?;
+    let targets = targets.iter().map(|target| complete(target, domain)).collect::<Result<Vec<_>, _>>()?;
     if targets.is_empty() {
         return Err(format!("{alias} has no targets"));
     }
@@ -173,7 +176,7 @@ mod tests {
             }
             Err(error) => format!("{}: {error}", line.number),
         };
-        read(text.as_bytes()).expect("reads").into_iter().map(fact).collect()
+        read(text.as_bytes(), None, None).expect("reads").lines.into_iter().map(fact).collect()
     }
 
     #[test]

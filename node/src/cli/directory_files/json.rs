@@ -39,5 +39,5 @@ pub(super) fn of_value(value: Value) -> Result<FileAccount, String> {
     let enabled =
         is_enabled(states.iter().map(|(field, name, text)| (*field, name.as_str(), text.as_str())))?;
     let password = password::parse(&hash, Expected::Hash)?;
-    Fields { address, name: &name, password, quota_octets, forward, enabled }.into_account()
+    Fields { name: &name, password, quota_octets, forward, enabled, ..Fields::at(address) }.into_account()
 }

@@ -8,19 +8,44 @@ use anyhow::Context as _;
 use base64::Engine as _;
 use sterna_storage_types::DomainName;
 
-use super::account_line::{AccountLine, Fields, complete};
+use super::account_line::{AccountLine, Fields, addresses, complete};
 use super::password::{self, Expected};
 use super::state::{StateField, is_enabled};
+use super::{further_addresses, quota};
 
 /// Maximum line length in an import file, in octets: enough for an address, a name and a hash, with a margin.
 pub(super) const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 
 /// Attributes that are read, in lower case, besides those about the state of the account.
-const ATTRIBUTES: [&str; 6] = ["mail", "userprincipalname", "uid", "displayname", "cn", "userpassword"];
+const ATTRIBUTES: [&str; 10] = [
+    "mail",
+    "userprincipalname",
+    "uid",
+    "displayname",
+    "cn",
+    "userpassword",
+    "objectclass",
+    "mailquota",
+    "zimbramailquota",
+    "mailforwardingaddress",
+];
+
+/// Classes of entries that have an address but no mailbox.
+const NO_ACCOUNTS: [&str; 7] = [
+    "group",
+    "groupofnames",
+    "groupofuniquenames",
+    "contact",
+    "mailalias",
+    "maillist",
+    "zimbradistributionlist",
+];
 
 /// Returns whether a file that begins with this line is LDIF.
 pub(super) fn is_ldif(first: &str) -> bool {
-    ["dn:", "version:", "# extended ldif"].iter().any(|start| first.to_ascii_lowercase().starts_with(start))
+    ["dn:", "version: 1", "version:1", "# extended ldif"]
+        .iter()
+        .any(|start| first.to_ascii_lowercase().starts_with(start))
 }
 
 /// The accounts in an LDIF file.
@@ -32,8 +57,8 @@ pub(super) struct LdifAccounts<R> {
     domain: Option<DomainName>,
 }
 
-/// The first value of each attribute that is read.
-type Entry = BTreeMap<String, Vec<u8>>;
+/// The values of each attribute that is read.
+type Entry = BTreeMap<String, Vec<Vec<u8>>>;
 
 impl<R: BufRead> LdifAccounts<R> {
     pub(super) fn new(input: R, domain: Option<DomainName>) -> Self {
@@ -54,15 +79,15 @@ impl<R: BufRead> LdifAccounts<R> {
                     None => {}
                 },
                 Some([b' ', rest @ ..]) => {
-                    let value = attribute.as_ref().and_then(|name| entry.get_mut(name));
+                    let value = attribute.as_ref().and_then(|name| entry.get_mut(name)?.last_mut());
                     value.into_iter().for_each(|value| value.extend_from_slice(rest));
                 }
                 Some([b'#', ..]) => attribute = None,
                 Some(line) => {
                     begin.get_or_insert(self.number);
-                    attribute = attribute_of(line).filter(|name| !entry.contains_key(name));
+                    attribute = attribute_of(line);
                     if let Some(name) = &attribute {
-                        entry.insert(name.clone(), line[name.len()..].to_vec());
+                        entry.entry(name.clone()).or_default().push(line[name.len()..].to_vec());
                     }
                 }
             }
@@ -109,13 +134,21 @@ impl<R: BufRead> Iterator for LdifAccounts<R> {
 /// Returns the attribute of a line `name: value` in lower case, if it is read.
 fn attribute_of(line: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(line.split(|octet| *octet == b':').next()?).ok()?.to_ascii_lowercase();
-    (ATTRIBUTES.contains(&name.as_str()) || StateField::named(&name).is_some()).then_some(name)
+    let is_listed = ATTRIBUTES.iter().chain(&further_addresses::NAMES).any(|known| *known == name);
+    (is_listed || StateField::named(&name).is_some()).then_some(name)
 }
 
-/// Returns the value of an attribute. In the file, the attribute's name is followed either by `:` and text,
-/// or by `::` and base64.
+fn values(entry: &Entry, name: &str) -> Vec<String> {
+    entry.get(name).into_iter().flatten().filter_map(|value| decode(value)).collect()
+}
+
+/// Returns the first value of an attribute.
 fn value(entry: &Entry, name: &str) -> Option<String> {
-    let value = entry.get(name)?;
+    decode(entry.get(name)?.first()?)
+}
+
+/// Decodes what follows the name of an attribute: `:` and text, or `::` and base64.
+fn decode(value: &[u8]) -> Option<String> {
     let octets = match value.strip_prefix(b"::") {
         Some(encoded) => base64::engine::general_purpose::STANDARD.decode(encoded.trim_ascii()).ok()?,
         None => value.strip_prefix(b":")?.trim_ascii().to_vec(),
@@ -134,8 +167,18 @@ fn account<'a>(number: u64, entry: &'a Entry, domain: Option<&DomainName>) -> Op
     let account = complete(&address, domain).and_then(|address| {
         let password = password::parse(&value(entry, "userpassword").unwrap_or_default(), Expected::Either)?;
         let enabled = is_enabled(states.iter().map(|(field, name, text)| (*field, *name, text.as_str())))?;
-        Fields { address, name: &name, password, quota_octets: None, forward: Vec::new(), enabled }
-            .into_account()
+        let classes = values(entry, "objectclass");
+        if let Some(class) = classes.iter().find(|class| NO_ACCOUNTS.contains(&class.to_lowercase().as_str()))
+        {
+            return Err(format!("{address} is no account, but of the class {class}"));
+        }
+        let size = value(entry, "mailquota").or_else(|| value(entry, "zimbramailquota"));
+        let quota_octets = quota::parse(&size.unwrap_or_default())?;
+        let forward = addresses(&values(entry, "mailforwardingaddress").join(";"))?;
+        let further = further_addresses::NAMES.iter().chain(&["mail"]).flat_map(|name| values(entry, name));
+        let further: Vec<_> = further.filter(|text| text.contains('@')).collect();
+        let aliases = further_addresses::parse(&further.join(";"))?;
+        Fields { address, name: &name, password, quota_octets, forward, aliases, enabled }.into_account()
     });
     Some(AccountLine { number, account })
 }

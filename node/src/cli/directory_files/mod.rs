@@ -1,24 +1,32 @@
 //! Reads import files with accounts and aliases. Accepts common variations: byte order marks, UTF-16,
 //! semicolons as separators, and title lines above the header row.
 //!
-//! Reading order: `utf8` (the encoding), `words` (names of columns, NULL), `table` (CSV), `address_column`;
-//! the fields `quota`, `password`, `expiry` and `state`; `account_line`; the formats `account_table`,
-//! `lines`, `json`, `passwd` and `ldif`; `accounts` (tells them apart), `aliases`, `recipients`.
+//! Reading order: `utf8` (the encoding), `text_file`, `words` (names of columns, NULL), `table` (CSV),
+//! `json_table`, `address_column`; the fields `quota`, `password`, `expiry`, `state` and `further_addresses`;
+//! `role`, `account_line`; the formats `account_table`, `lines`, `json`, `passwd`, `address_list` and `ldif`;
+//! `accounts` (tells them apart); `alias_map`, `alias_table`, `aliases`; `recipients`.
 
 pub(super) mod account_line;
 mod account_table;
 pub(super) mod accounts;
 mod address_column;
+mod address_list;
+mod alias_map;
+mod alias_table;
 pub(super) mod aliases;
 mod expiry;
+mod further_addresses;
 mod json;
+mod json_table;
 mod ldif;
 mod lines;
 mod passwd;
 mod password;
 pub(super) mod quota;
 pub(super) mod recipients;
+mod role;
 mod state;
 mod table;
+mod text_file;
 pub(super) mod utf8;
 mod words;

@@ -14,12 +14,15 @@ const REFUSALS: [&str; 3] = ["nologin", "deny", "fail"];
 /// Returns whether the line begins with a login name and a colon. A title such as `Date: 2027` does not.
 pub(super) fn is_passwd(line: &str) -> bool {
     line.split_once(':')
-        .is_some_and(|(name, rest)| !name.contains([',', ';', '\t', ' ']) && !rest.starts_with(' '))
+        .is_some_and(|(name, rest)| !name.contains([',', ';', '\t', ' ']) && !rest.starts_with([' ', '\t']))
 }
 
 pub(super) fn of_line(line: &str, domain: Option<&DomainName>) -> Result<FileAccount, String> {
     let fields: Vec<&str> = line.splitn(8, ':').collect();
     let field = |at: usize| fields.get(at).copied().unwrap_or_default();
+    if fields.len() == 1 && !line.contains('@') {
+        return Err("expected a login name and a colon".to_owned());
+    }
     if line.contains('\r') {
         return Err("the line contains CR: save the file with one kind of line end".to_owned());
     }
@@ -27,14 +30,8 @@ pub(super) fn of_line(line: &str, domain: Option<&DomainName>) -> Result<FileAcc
     if field(0).contains([' ', '\t', ',', ';', '|']) {
         return Err("expected a login name and a colon".to_owned());
     }
-    let mut account = Fields {
-        address: complete(field(0), domain)?,
-        name: "",
-        password: password::parse(field(1), Expected::Lockable)?,
-        quota_octets: None,
-        forward: Vec::new(),
-        enabled: true,
-    };
+    let mut account = Fields::at(complete(field(0), domain)?);
+    account.password = password::parse(field(1), Expected::Lockable)?;
     if let Some(expiry) = shadow_expiry(line) {
         account.enabled = is_enabled([(StateField::Expiry, "the expiry", expiry)])?;
         return account.into_account();

@@ -1,15 +1,23 @@
 //! Parses quotas in import files: numbers of octets as spreadsheets write them, and texts such as `5 GB`.
 
 use super::words::value;
-use crate::cli::byte_size::Octets;
 
 /// Smallest quota that a file may set, in octets. A smaller number is nearly always meant in another unit,
 /// and would make the account reject all mail.
 pub(in crate::cli) const SMALLEST_QUOTA_OCTETS: u64 = 1_000_000;
 
 /// Names of columns with a quota, without their unit.
-const NAMES: [&str; 7] =
-    ["quota", "mailquota", "mailboxquota", "storagequota", "quotalimit", "storagelimit", "maxsize"];
+const NAMES: [&str; 9] = [
+    "quota",
+    "mailquota",
+    "mailboxquota",
+    "storagequota",
+    "quotalimit",
+    "storagelimit",
+    "maxsize",
+    "prohibitsendreceivequota",
+    "kontingent",
+];
 
 /// Units in the names of columns, with their octets. As in values, `MB` is a power of ten.
 const UNITS: [(&[&str], u64); 9] = [
@@ -26,10 +34,10 @@ const UNITS: [(&[&str], u64); 9] = [
 
 /// If a column with this folded name contains quotas, returns the octets of its unit.
 pub(super) fn column_unit(name: &str) -> Option<u64> {
-    NAMES.iter().filter_map(|known| name.strip_prefix(known)).find_map(|unit| {
-        let unit = unit.strip_prefix("in").unwrap_or(unit);
-        UNITS.iter().find(|(names, _)| names.contains(&unit)).map(|(_, octets)| *octets)
-    })
+    NAMES
+        .iter()
+        .filter_map(|known| name.strip_prefix(known))
+        .find_map(|unit| named_unit(unit.strip_prefix("in").unwrap_or(unit)))
 }
 
 /// Fails if a quota is too small to be meant.
@@ -46,43 +54,55 @@ pub(super) fn check(octets: u64) -> Result<(), String> {
 /// Parses a size in a column whose unit has `unit` octets. A unit in the text takes precedence.
 pub(super) fn parse_in(text: &str, unit: u64) -> Result<Option<u64>, String> {
     let text = value(text);
-    if unit == 1 || text.ends_with(char::is_alphabetic) {
-        return parse(text);
+    // Exchange writes `49.5 GB (53,150,220,288 bytes)`.
+    let exact = text
+        .strip_suffix(')')
+        .and_then(|text| text.split_once('('))
+        .filter(|(_, exact)| exact.ends_with("bytes"));
+    let size = exact.map_or(text, |(_, exact)| exact).to_lowercase();
+    if ["", "-", "-1", "unlimited", "no limit", "not set", "none", "unbegrenzt", "\u{221e}"]
+        .contains(&size.as_str())
+    {
+        return Ok(None);
     }
-    // Three digits after the separator may be thousands.
-    let fraction = text.split_once(['.', ',']).filter(|(_, fraction)| (1..=2).contains(&fraction.len()));
-    let octets = match fraction {
-        Some((whole, fraction)) => {
-            let hundredths: u64 = format!("{whole}{fraction:0<2}").parse().map_err(|_| invalid(text))?;
-            hundredths.checked_mul(unit).map(|octets| octets / 100)
-        }
-        None => parse(text)?.unwrap_or(0).checked_mul(unit),
+    let (number, name) = size.split_at(size.trim_end_matches(char::is_alphabetic).len());
+    let unit = match name {
+        "" => Some(unit),
+        // Only Dovecot and its like write a single letter.
+        "k" | "m" | "g" | "t" => named_unit(&format!("{name}ib")),
+        _ => named_unit(name),
     };
-    Ok(Some(octets.ok_or_else(|| invalid(text))?).filter(|octets| *octets > 0))
+    let (number, unit) = parse_number(number.trim_end()).zip(unit).ok_or_else(|| invalid(text))?;
+    let octets = (number * unit as f64).round();
+    if octets >= u64::MAX as f64 || unit == 1 && number.fract() != 0.0 {
+        return Err(invalid(text));
+    }
+    Ok(Some(octets as u64).filter(|octets| *octets > 0))
 }
 
 /// Parses a size. An empty text, 0 and -1 mean no limit, as in other mail servers.
 pub(super) fn parse(text: &str) -> Result<Option<u64>, String> {
-    let text = value(text);
-    if text.is_empty() || text == "-1" || text.eq_ignore_ascii_case("unlimited") {
-        return Ok(None);
+    parse_in(text, 1)
+}
+
+fn named_unit(name: &str) -> Option<u64> {
+    UNITS.iter().find(|(names, _)| names.contains(&name)).map(|(_, octets)| *octets)
+}
+
+/// Parses a number as spreadsheets write it in any country: `1,500,000`, `1.500.000,00`, `1,5`, `5e+09`. Returns
+/// `None` for `1,500` and `1.500`, whose separator may be a decimal point or not.
+fn parse_number(text: &str) -> Option<f64> {
+    const SEPARATORS: [char; 7] = ['.', ',', ' ', '\u{a0}', '\u{202f}', '\'', '\u{2019}'];
+    let point = text.rfind(['.', ',']).filter(|at| !text[..*at].contains(&text[*at..=*at]));
+    let (whole, fraction) = point.map_or((text, None), |at| (&text[..at], Some(&text[at + 1..])));
+    let groups: Vec<&str> = whole.split(SEPARATORS).collect();
+    let is_ambiguous = fraction.is_some_and(|digits| digits.len() == 3) && whole.len() <= 3 && whole != "0";
+    let is_grouped = groups.iter().skip(1).all(|group| group.len() == 3);
+    if is_ambiguous || !is_grouped || !text.starts_with(|first: char| first.is_ascii_digit()) {
+        return None;
     }
-    // `5E+09` and `1000000.0` are numbers that went through a spreadsheet.
-    if let Some(number) = text.parse::<f64>().ok().filter(|_| text.contains(['e', 'E'])) {
-        let is_exact = number.fract() == 0.0 && (0.0..9e15).contains(&number);
-        return if is_exact {
-            Ok(Some(number as u64).filter(|octets| *octets > 0))
-        } else {
-            Err(invalid(text))
-        };
-    }
-    let whole = text.split_once('.').filter(|(_, zeros)| zeros.bytes().all(|digit| digit == b'0'));
-    // `500.000` is rejected as ambiguous: the dot may be a decimal point or a thousands separator.
-    if whole.is_some_and(|(whole, zeros)| zeros.len() == 3 && whole.len() <= 3 && whole != "0") {
-        return Err(invalid(text));
-    }
-    let Octets(octets) = whole.map_or(text, |(whole, _)| whole).parse()?;
-    Ok((octets > 0).then_some(octets))
+    let whole = groups.concat();
+    fraction.map_or_else(|| whole.parse(), |digits| format!("{whole}.{digits}").parse()).ok()
 }
 
 fn invalid(text: &str) -> String {
@@ -121,11 +141,15 @@ mod tests {
             ("1000000.0", Some(1_000_000)),
             ("1000000.000", Some(1_000_000)),
             ("5 GB", Some(5_000_000_000)),
+            ("1,5 GB", Some(1_500_000_000)),
+            ("5.000.000,00", Some(5_000_000)),
+            ("5 000 000", Some(5_000_000)),
+            ("5G", Some(5 << 30)),
             ("5E+09", Some(5_000_000_000)),
         ] {
             assert_eq!(parse(text), Ok(octets), "{text}");
         }
-        for ambiguous in ["1.234", "500.000", "1.000", "1,5 GB", "5.000.000", "much"] {
+        for ambiguous in ["1.234", "500.000", "1.000", "1,500 GB", "5.00.000", "-5", "1e30", "much"] {
             assert!(parse(ambiguous).is_err(), "{ambiguous}");
         }
         assert_eq!(parse_dovecot("5G", 1), Ok(Some(5 << 30)));

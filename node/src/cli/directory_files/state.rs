@@ -36,7 +36,8 @@ const NAMES: [(StateField, &str); 7] = [
     (
         StateField::Disabled,
         "disabled disable deactivated inactive locked lock suspended suspend suspension blocked block banned \
-         deleted softdeleted deletion archived closed denied deny no terminated frozen gesperrt deaktiviert inaktiv",
+         deleted softdeleted softdeletion deletion archived closed denied deny no terminated frozen \
+         anmeldeinformationenblockieren gesperrt deaktiviert inaktiv",
     ),
     (StateField::Status, "status"),
     (StateField::State, "state"),
@@ -45,9 +46,8 @@ const NAMES: [(StateField, &str); 7] = [
     (StateField::SambaFlags, "sambaacctflags"),
 ];
 
-const YES: &str =
-    "1 -1 1.0 true t yes y on x \u{1} b'1' ja j wahr oui vrai s\u{ed} si verdadero \u{2713} \u{2714}";
-const NO: &str = "0 0.0 false f no n off \0 \\0 b'0' nein falsch non faux falso";
+const YES: &str = "1 -1 1.0 true t yes y on x \u{1} b'1' ja j wahr oui vrai s\u{ed} si verdadero \u{2713} \u{2714} &#10004;";
+const NO: &str = "0 0.0 false f no n off \0 \\0 b'0' nein falsch non faux falso &#10008;";
 const ACTIVE: &str = "active activated enabled ok normal allowed unlocked aktiv aktiviert actif activo";
 const INACTIVE: &str = "inactive notactive disabled deactivated locked lockedout lockout suspended blocked banned \
     deleted archived closed expired terminated pending maintenance noaccess nologin deprovisioned \

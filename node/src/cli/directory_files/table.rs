@@ -1,11 +1,15 @@
-//! Reads tables that were saved by a spreadsheet program. Commas, semicolons or tabs separate the values, and
-//! there may be title lines above the header.
+//! Reads tables that were saved by a spreadsheet program. Commas, semicolons, tabs or bars separate the
+//! values, and there may be title lines above the header.
 
 use std::collections::VecDeque;
 use std::io::{BufRead, Read};
 
 use anyhow::{Context as _, anyhow};
-use csv::{ReaderBuilder, StringRecord, Trim};
+use csv::{ByteRecord, ReaderBuilder, StringRecord, Terminator};
+
+use super::utf8::NOT_UTF8;
+
+const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// Maximum number of lines above the header.
 const TITLE_LINES: usize = 20;
@@ -23,14 +27,11 @@ pub(super) enum Heading {
 }
 
 /// A table with a header.
-pub(super) struct Table<R: Read> {
+pub(super) struct Table<'a> {
     /// The names of the columns.
     pub(super) header: Vec<String>,
     ahead: VecDeque<anyhow::Result<Row>>,
-    records: csv::StringRecordsIntoIter<R>,
-    /// Correction to add to line numbers. It is 1 if lines end in CRLF, because the parser counts the LF of a
-    /// line only when it has begun the next line.
-    uncounted_lines: u64,
+    rows: Box<dyn Iterator<Item = anyhow::Result<Row>> + 'a>,
 }
 
 /// A row that has a value.
@@ -40,13 +41,34 @@ pub(super) struct Row {
 }
 
 impl Row {
+    pub(super) fn new(line: u64, mut record: StringRecord) -> Self {
+        record.trim();
+        Self { line, record }
+    }
+
+    /// Returns whether the row has no value, or is a rule or count that `mysql` and `psql` print.
+    fn is_decoration(&self) -> bool {
+        let is_count = |text: &str| text.starts_with('(') && (text.ends_with(" rows)") || text == "(1 row)");
+        self.record.iter().all(|text| text.trim_matches(['-', '+']).is_empty() || is_count(text))
+    }
+
     /// Returns the value in a column. It is empty if the row or the table lacks the column.
     pub(super) fn get(&self, column: impl Into<Option<usize>>) -> &str {
         column.into().and_then(|column| self.record.get(column)).unwrap_or_default()
     }
 
-    /// Fails if the row has values beyond the header. Its values may then be in the wrong columns.
+    /// Fails if the row has values beyond the header, or contains other rows.
     pub(super) fn check_length(&self, header: &[String]) -> Result<(), String> {
+        let is_row = |line: &str| {
+            let values = |delimiter: &u8| line.split(char::from(*delimiter)).count();
+            let is_list = header.len() == 2 && line.trim_end().ends_with([',', ';']);
+            line.contains('@')
+                && !is_list
+                && DELIMITERS.iter().any(|delimiter| values(delimiter) >= header.len())
+        };
+        if self.record.iter().any(|text| text.lines().skip(1).any(is_row)) {
+            return Err("a quote is not closed, so the next lines are part of this one".into());
+        }
         match self.record.iter().skip(header.len()).all(str::is_empty) {
             true => Ok(()),
             false => {
@@ -56,59 +78,49 @@ impl Row {
     }
 }
 
-impl<R: BufRead> Table<R> {
+impl<'a> Table<'a> {
     /// Finds the header in what `input` has buffered. `example` is a header for the error message.
     pub(super) fn open(
-        mut input: R,
+        mut input: impl BufRead + 'a,
         heading: impl Fn(&str) -> Heading,
         example: &str,
     ) -> anyhow::Result<Self> {
         let start = input.fill_buf()?;
-        let (delimiter, titles) = find_header(start, heading).with_context(|| {
-            format!("no header found: add a line with the column names, for example {example}")
-        })?;
-        let first = start.split_inclusive(|octet| *octet == b'\n').next().unwrap_or_default();
-        let uncounted_lines = u64::from(first.ends_with(b"\r\n"));
-        let mut records = reader(input, delimiter).into_records();
-        let header = records.nth(titles).context("no header found")?.context("reading the header")?;
-        let header = header.iter().map(str::to_owned).collect();
-        let mut table = Self { header, ahead: VecDeque::new(), records, uncounted_lines };
-        table.ahead = std::iter::from_fn(|| table.read()).take(SAMPLE_ROWS).collect();
-        Ok(table)
+        let (delimiter, titles) =
+            find_header(start, &heading).with_context(|| match first_names(start, &heading) {
+                Some(names) => {
+                    format!("no column of addresses found among {names}: name the columns as in {example}")
+                }
+                None => format!("no header found: add a line with the column names, for example {example}"),
+            })?;
+        let mut reader = reader(input.chain(&b"\n"[..]), delimiter);
+        let mut rows = std::iter::from_fn(move || read_row(&mut reader).transpose());
+        let names = rows.nth(titles).context("no header found")??.record;
+        let header = names.iter().map(str::to_owned).collect();
+        // Files that were joined repeat the header.
+        let is_surplus = move |row: &Row| row.is_decoration() || row.record == names;
+        Ok(Self::of_rows(header, rows.filter(move |row| !row.as_ref().is_ok_and(&is_surplus))))
     }
-}
 
-impl<R: Read> Table<R> {
+    pub(super) fn of_rows(
+        header: Vec<String>,
+        mut rows: impl Iterator<Item = anyhow::Result<Row>> + 'a,
+    ) -> Self {
+        let ahead = rows.by_ref().take(SAMPLE_ROWS).collect();
+        Self { header, ahead, rows: Box::new(rows) }
+    }
+
     /// Returns the first rows without consuming them.
     pub(super) fn sample(&self) -> Vec<&Row> {
         self.ahead.iter().flatten().collect()
     }
-
-    fn read(&mut self) -> Option<anyhow::Result<Row>> {
-        let line =
-            |position: Option<&csv::Position>| position.map_or(0, csv::Position::line) + self.uncounted_lines;
-        loop {
-            match self.records.next()? {
-                // Skips a row without any value. Spreadsheets write such rows below the data.
-                Ok(record) if record.iter().all(str::is_empty) => {}
-                // Files that were joined repeat the header.
-                Ok(record) if record.iter().eq(&self.header) => {}
-                Ok(record) => return Some(Ok(Row { line: line(record.position()), record })),
-                Err(error) if matches!(error.kind(), csv::ErrorKind::Utf8 { .. }) => {
-                    let line = line(error.position());
-                    return Some(Err(anyhow!("line {line} is not UTF-8: save the file as \"CSV UTF-8\"")));
-                }
-                Err(error) => return Some(Err(error.into())),
-            }
-        }
-    }
 }
 
-impl<R: Read> Iterator for Table<R> {
+impl Iterator for Table<'_> {
     type Item = anyhow::Result<Row>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.ahead.pop_front().or_else(|| self.read())
+        self.ahead.pop_front().or_else(|| self.rows.next())
     }
 }
 
@@ -116,9 +128,51 @@ fn reader<R: Read>(input: R, delimiter: u8) -> csv::Reader<R> {
     ReaderBuilder::new()
         .has_headers(false)
         .flexible(true)
-        .trim(Trim::All)
+        // Trimming removes the CR before it.
+        .terminator(Terminator::Any(b'\n'))
         .delimiter(delimiter)
         .from_reader(input)
+}
+
+/// Reads a row from input that ends in LF.
+fn read_row(reader: &mut csv::Reader<impl Read>) -> anyhow::Result<Option<Row>> {
+    let mut record = ByteRecord::new();
+    let earliest = reader.position().line();
+    if !reader.read_byte_record(&mut record)? {
+        return Ok(None);
+    }
+    // Counts back from the end, because the parser skips empty lines before a record.
+    let lines = record.as_slice().split(|octet| *octet == b'\n').count() as u64;
+    let line = reader.position().line().saturating_sub(lines).max(earliest);
+    let record = StringRecord::from_byte_record(record).map_err(|_| anyhow!("line {line} {NOT_UTF8}"))?;
+    // The parser keeps the quotes of a value that follows a space.
+    let values = record.iter().map(|text| {
+        text.strip_prefix(" \"").and_then(|text| text.trim_end().strip_suffix('"')).unwrap_or(text)
+    });
+    Ok(Some(Row::new(line, values.collect())))
+}
+
+/// Returns the values of the line that seems to be the header. A line of data is not shown, because it may contain
+/// a password.
+fn first_names(start: &[u8], heading: impl Fn(&str) -> Heading) -> Option<String> {
+    let text = String::from_utf8_lossy(start);
+    let above = text.lines().take(TITLE_LINES).take_while(|line| !line.contains('@'));
+    let records = above.map(|line| {
+        let names = line.split(DELIMITERS.map(char::from)).map(|name| name.trim().trim_matches('"'));
+        names.filter(|name| !name.is_empty()).collect::<Vec<_>>()
+    });
+    let names = records.min_by_key(|names| std::cmp::Reverse(names.len()))?;
+    let is_header = text.contains('@') || names.iter().any(|name| heading(name) != Heading::Unknown);
+    (is_header && !names.is_empty()).then(|| names.join(", "))
+}
+
+/// Returns whether one of the first lines is clearly a header: no comment, and with several known names.
+pub(super) fn has_header(start: &str, heading: impl Fn(&str) -> Heading) -> bool {
+    let mut lines = start.lines().take(TITLE_LINES).filter(|line| !line.trim_start().starts_with('#'));
+    lines.any(|line| {
+        let known = line.split(DELIMITERS.map(char::from)).filter(|name| heading(name) != Heading::Unknown);
+        !line.contains(['@', ':']) && known.count() > 1
+    })
 }
 
 /// Returns the separator, and the number of records above the header. The header is the first record that
@@ -126,11 +180,14 @@ fn reader<R: Read>(input: R, delimiter: u8) -> csv::Reader<R> {
 /// record that names several columns takes precedence.
 fn find_header(start: &[u8], heading: impl Fn(&str) -> Heading) -> Option<(u8, usize)> {
     let mut candidates = Vec::new();
-    for delimiter in [b',', b';', b'\t'] {
+    for delimiter in DELIMITERS {
         for (titles, record) in reader(start, delimiter).into_byte_records().take(TITLE_LINES).enumerate() {
             let Ok(record) = record else { break };
-            let names: Vec<_> =
-                record.iter().filter(|name| !name.is_empty()).map(String::from_utf8_lossy).collect();
+            let names: Vec<_> = record
+                .iter()
+                .filter(|name| !name.trim_ascii().is_empty())
+                .map(String::from_utf8_lossy)
+                .collect();
             let headings: Vec<_> = names.iter().map(|name| heading(name)).collect();
             let known = headings.iter().filter(|heading| **heading != Heading::Unknown).count();
             let is_data = names.iter().any(|name| name.contains('@'));
@@ -151,7 +208,7 @@ mod tests {
     use super::super::words::fold;
     use super::*;
 
-    fn open(text: &str) -> anyhow::Result<Table<&[u8]>> {
+    fn open(text: &str) -> anyhow::Result<Table<'_>> {
         let heading = |name: &str| match fold(name).as_str() {
             "address" | "email" => Heading::Address,
             "name" => Heading::Known,

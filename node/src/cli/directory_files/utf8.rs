@@ -2,14 +2,18 @@
 
 use std::io::{self, Read};
 
-use anyhow::{Context as _, bail};
+use anyhow::{anyhow, bail};
 use encoding_rs::{CoderResult, Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 /// Maximum size of a file that an import reads as a whole, in octets. Such a file contains aliases, or a JSON
 /// array of accounts.
 pub(super) const IMPORT_ARRAY_OCTETS: u64 = 256 << 20;
 
-const BUFFER_OCTETS: usize = 16 * 1024;
+pub(super) const BUFFER_OCTETS: usize = 16 * 1024;
+
+/// The error for a line of accounts or aliases in another encoding. Guessing it could change names and passwords.
+pub(super) const NOT_UTF8: &str =
+    "is not UTF-8: save the file as \"CSV UTF-8\", or name its encoding, as in --encoding windows-1252";
 
 /// Converts UTF-16 to UTF-8 and drops a byte order mark. If lines end in CR alone, as old programs
 /// for the Mac write them, it becomes LF. Other octets stay as they are.
@@ -28,7 +32,12 @@ pub(in crate::cli) struct Utf8Reader<R> {
 }
 
 impl<R: Read> Utf8Reader<R> {
-    pub(in crate::cli) fn new(mut input: R) -> io::Result<Self> {
+    pub(in crate::cli) fn new(input: R) -> io::Result<Self> {
+        Self::with_encoding(input, None)
+    }
+
+    /// Converts from `given`, unless the file's start shows another encoding.
+    pub(super) fn with_encoding(mut input: R, given: Option<&'static Encoding>) -> io::Result<Self> {
         let mut start = Vec::new();
         // Reads ahead far enough that the first read returns a whole line. Callers detect the file format
         // from that line.
@@ -38,7 +47,7 @@ impl<R: Read> Utf8Reader<R> {
             // Detects UTF-16 without a byte order mark by the zero octets of ASCII characters.
             None if matches!(start[..], [1..=255, 0, 1..=255, 0, ..]) => (UTF_16LE, 0),
             None if matches!(start[..], [0, 1..=255, 0, 1..=255, ..]) => (UTF_16BE, 0),
-            None => (UTF_8, 0),
+            None => (given.unwrap_or(UTF_8), 0),
         };
         let rest = start.split_off(mark);
         let decoder = (encoding != UTF_8).then(|| encoding.new_decoder_without_bom_handling());
@@ -86,13 +95,20 @@ impl<R: Read> Read for Utf8Reader<R> {
 
 /// Reads a whole file of limited length.
 pub(in crate::cli) fn read_text(input: impl Read) -> anyhow::Result<String> {
-    let mut text = String::new();
-    let read = Utf8Reader::new(input)?.take(IMPORT_ARRAY_OCTETS + 1).read_to_string(&mut text);
-    read.context("the file is not UTF-8")?;
-    if text.len() as u64 > IMPORT_ARRAY_OCTETS {
+    read_all(Utf8Reader::new(input)?, "is not UTF-8")
+}
+
+/// Reads UTF-8 of limited length. `invalid` follows the number of a line in another encoding.
+pub(super) fn read_all(input: impl Read, invalid: &str) -> anyhow::Result<String> {
+    let mut octets = Vec::new();
+    input.take(IMPORT_ARRAY_OCTETS + 1).read_to_end(&mut octets)?;
+    if octets.len() as u64 > IMPORT_ARRAY_OCTETS {
         bail!("the file has more than {} octets", IMPORT_ARRAY_OCTETS);
     }
-    Ok(text)
+    String::from_utf8(octets).map_err(|error| {
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        anyhow!("line {} {invalid}", valid.split(|octet| *octet == b'\n').count())
+    })
 }
 
 #[cfg(test)]
