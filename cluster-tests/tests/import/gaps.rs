@@ -100,7 +100,7 @@ fn import(
 }
 
 /// Returns `mailbox: subject` for each message of the account.
-fn all_mail(server: &TestServer, account: &str) -> Vec<String> {
+pub(super) fn all_mail(server: &TestServer, account: &str) -> Vec<String> {
     let mut wire = mail::log_in(server, account);
     let mut found = Vec::new();
     for line in mail::command(&mut wire, "LIST \"\" *")
@@ -185,8 +185,8 @@ fn unusual_files_are_copied_or_reported() {
             format!("{from}Subject: first\n\nx\n\n{from}Subject: DON'T DELETE THIS MESSAGE\n\nx\n"),
         ),
         ("mbox/good.msf", "// index".to_owned()),
-        ("mbox/marked", format!("\u{feff}{from}Subject: marked\n\nx\n")),
-        ("mbox/one.eml", "Subject: single\n\nx\n".to_owned()),
+        ("mbox/marked", format!("damaged\n{from}Subject: marked\n\nx\n")),
+        ("mbox/one.msg", "Subject: single\n\nx\n".to_owned()),
     ] {
         let path = root.path().join(name);
         fs::create_dir_all(path.parent().expect("a folder")).expect("made");
@@ -202,5 +202,5 @@ fn unusual_files_are_copied_or_reported() {
     for (told, totals) in told.into_iter().zip(["not copied: 1.", "not copied: 2."]) {
         assert!(told.failed().stdout.contains(totals), "{totals}");
     }
-    import("mbox", &["--exclude", "marked", "--exclude", "one.eml"]).succeeded();
+    import("mbox", &["--exclude", "marked", "--exclude", "one.msg"]).succeeded();
 }

@@ -2,7 +2,9 @@
 
 mod account_files;
 mod accounts;
+mod exports;
 mod gaps;
 mod hmailserver;
 mod mail;
+mod mail_files;
 mod sql;
