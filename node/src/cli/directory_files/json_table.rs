@@ -87,3 +87,27 @@ fn text(value: &Value) -> String {
         _ => value.to_string(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn objects_with_too_many_fields_are_refused() {
+        let objects = |count: usize| (0..count).map(|name| json!({ name.to_string(): 1 })).collect();
+        assert!(table(objects(IMPORT_JSON_FIELDS)).is_ok());
+        assert!(table(objects(IMPORT_JSON_FIELDS + 1)).is_err());
+    }
+
+    #[test]
+    fn missing_last_page_is_reported() {
+        let first = r#"{"users": [{"primaryEmail": "a@b.c"}], "nextPageToken": "2"}"#;
+        for (text, wanted) in [(first.to_owned(), 1), (format!("{first}{{\"users\": []}}"), 0)] {
+            let mut warnings = Vec::new();
+            assert_eq!(objects(&text, &mut warnings).expect("JSON").len(), 1);
+            assert_eq!(warnings.len(), wanted);
+        }
+    }
+}
