@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
-use super::deflate::Deflate;
+use super::deflate::{Deflate, final_block};
 use super::{AddressMonitor, ConnectionPermit, Eviction, ServerTls};
 
 /// Timeout for a TLS handshake with a client. It is long enough for a slow phone, which needs several
@@ -124,7 +124,11 @@ impl Connection {
         let reading = async {
             match deflate {
                 None => poll_fn(|context| stream.poll_read_lazily(context, input)).await,
-                Some(deflate) => read_compressed(stream, deflate, input).await,
+                Some(active) => {
+                    let octets = read_compressed(stream, active, input).await?;
+                    deflate.take_if(|deflate| deflate.is_ending);
+                    Ok(octets)
+                }
             }
         };
         let evicted = async {
@@ -153,7 +157,9 @@ impl Connection {
 
     /// Writes all of `output` and flushes. Fails with `TimedOut` if the peer reads nothing for `timeout`.
     pub async fn write(&mut self, output: &[u8], timeout: Duration) -> io::Result<()> {
-        let Some(deflate) = &mut self.deflate else { return self.stream.write_all_of(output, timeout).await };
+        let Some(deflate) = self.deflate.as_mut().filter(|deflate| !deflate.is_ending) else {
+            return self.stream.write_all_of(output, timeout).await;
+        };
         let writing = async {
             let mut rest = output;
             let mut is_complete = output.is_empty();
@@ -171,9 +177,17 @@ impl Connection {
         self.deflate = Some(Box::new(Deflate::new(std::mem::take(input))));
     }
 
+    /// Sends a line as the last compressed output, and ends compression in both directions (RFC 8437 §4.1).
+    /// All of the client's compressed text must have been read.
+    pub async fn end_compression(&mut self, line: &[u8], timeout: Duration) -> io::Result<()> {
+        let Some(deflate) = &mut self.deflate else { return self.write(line, timeout).await };
+        deflate.is_ending = true;
+        self.stream.write_all_of(&final_block(line)?, timeout).await
+    }
+
     /// Whether the connection is compressed.
     pub fn is_compressed(&self) -> bool {
-        self.deflate.is_some()
+        self.deflate.as_ref().is_some_and(|deflate| !deflate.is_ending)
     }
 
     /// Upgrades to TLS as the server (STARTTLS). Discards `input`: plaintext received before the handshake
@@ -201,7 +215,11 @@ async fn read_compressed(
     input: &mut BytesMut,
 ) -> io::Result<usize> {
     loop {
-        let octets = deflate.inflate(input)?;
+        if deflate.is_ending && deflate.skip_end()? {
+            input.extend_from_slice(&deflate.received);
+            return Ok(deflate.received.len());
+        }
+        let octets = if deflate.is_ending { 0 } else { deflate.inflate(input)? };
         if octets > 0 {
             return Ok(octets);
         }

@@ -11,6 +11,9 @@ use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress};
 /// Number of octets that are decompressed or compressed in one step.
 const STEP_OCTETS: usize = 16 * 1024;
 
+/// The last four octets of a flush: the lengths of an empty stored block (RFC 1951 §3.2.4).
+const FLUSH_END: u32 = 0x0000_ffff;
+
 /// Compression state of a connection.
 #[derive(Debug)]
 pub(super) struct Deflate {
@@ -20,12 +23,26 @@ pub(super) struct Deflate {
     pub(super) received: BytesMut,
     /// Whether the decompressor may have more output even without further input.
     has_more: bool,
+    /// The last four octets that the decompressor has taken.
+    tail: u32,
+    /// Whether the peer has sent its final block.
+    has_final_block: bool,
+    /// Whether compression has ended, except for the rest of the peer's last flush.
+    pub(super) is_ending: bool,
 }
 
 impl Deflate {
     /// Creates the state. `received` contains compressed octets that have already arrived.
     pub(super) fn new(received: BytesMut) -> Self {
-        Self { inflate: Decompress::new(false), compress: None, received, has_more: false }
+        Self {
+            inflate: Decompress::new(false),
+            compress: None,
+            received,
+            has_more: false,
+            tail: 0,
+            has_final_block: false,
+            is_ending: false,
+        }
     }
 
     /// Frees the compressor until the next write.
@@ -36,29 +53,60 @@ impl Deflate {
     /// Decompresses up to [`STEP_OCTETS`] into `input`. Returns 0 if more octets from the peer are needed.
     pub(super) fn inflate(&mut self, input: &mut BytesMut) -> io::Result<usize> {
         while self.has_more || !self.received.is_empty() {
-            let mut step = [0; STEP_OCTETS];
-            let taken = self.inflate.total_in();
-            let given = self.inflate.total_out();
-            let status = self.inflate.decompress(&self.received, &mut step, FlushDecompress::Sync);
-            let status = status.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-            let taken = (self.inflate.total_in() - taken) as usize;
-            let given = (self.inflate.total_out() - given) as usize;
-            self.received.advance(taken);
-            self.has_more = given == STEP_OCTETS;
-            input.extend_from_slice(&step[..given]);
-            match (status, given) {
-                (_, 1..) => return Ok(given),
-                (flate2::Status::StreamEnd, _) => {
-                    return Err(io::Error::new(
-                        io::ErrorKind::InvalidData,
-                        "the compressed stream has ended",
-                    ));
-                }
-                _ if taken == 0 => break,
-                _ => {}
+            if self.has_final_block {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "the compressed stream has ended"));
+            }
+            // A step stops at the end of a flush, because uncompressed text may follow.
+            let mut tail = self.tail;
+            let flush = self.received.iter().position(|octet| {
+                tail = shifted(tail, octet);
+                tail == FLUSH_END
+            });
+            let before = self.received.len();
+            let given = self.step(flush.map_or(before, |last| last + 1), input)?;
+            if given > 0 || self.received.len() == before {
+                return Ok(given);
             }
         }
         Ok(0)
+    }
+
+    /// Decompresses at most `octets` of the received octets. Returns the length of the output.
+    fn step(&mut self, octets: usize, input: &mut BytesMut) -> io::Result<usize> {
+        let mut step = [0; STEP_OCTETS];
+        let taken = self.inflate.total_in();
+        let given = self.inflate.total_out();
+        let status = self.inflate.decompress(&self.received[..octets], &mut step, FlushDecompress::Sync);
+        let status = status.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        let taken = (self.inflate.total_in() - taken) as usize;
+        let given = (self.inflate.total_out() - given) as usize;
+        self.tail = self.received[taken.saturating_sub(4)..taken].iter().fold(self.tail, shifted);
+        self.received.advance(taken);
+        self.has_final_block = status == flate2::Status::StreamEnd;
+        self.has_more = given == STEP_OCTETS && !self.has_final_block;
+        input.extend_from_slice(&step[..given]);
+        Ok(given)
+    }
+
+    /// Skips the rest of the peer's compressed stream, which may end with a flush, a final block or both.
+    /// Returns whether `received` now begins with uncompressed text.
+    pub(super) fn skip_end(&mut self) -> io::Result<bool> {
+        while !self.has_final_block {
+            // What remains of a flush has a control character in any four octets; a command has none.
+            let Some(next) = self.received.first_chunk::<4>() else { return Ok(false) };
+            if next.iter().all(|octet| matches!(octet, b' '..=b'~')) {
+                break;
+            }
+            let before = self.received.len();
+            let given = self.step(1, &mut BytesMut::new())?;
+            if given > 0 || self.received.len() == before && !self.has_final_block {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    "the compressed stream has not ended",
+                ));
+            }
+        }
+        Ok(!self.received.is_empty())
     }
 
     /// Compresses octets from the start of `rest` into the returned buffer, and flushes at the end of `rest`.
@@ -80,6 +128,16 @@ impl Deflate {
         *is_complete = rest.is_empty() && out.len() < out.capacity();
         Ok(Some(out))
     }
+}
+
+fn shifted(tail: u32, octet: &u8) -> u32 {
+    tail << 8 | u32::from(*octet)
+}
+
+/// Returns `text` as the final block of a flushed stream. The block is stored, so no octet follows the text.
+pub(super) fn final_block(text: &[u8]) -> io::Result<Vec<u8>> {
+    let length = u16::try_from(text.len()).map_err(io::Error::other)?;
+    Ok([&[1][..], &length.to_le_bytes(), &(!length).to_le_bytes(), text].concat())
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress};
 use sterna_storage_types::Flags;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 
 use super::support::{Client, Node, Setting, Socket, TIMEOUT};
 
@@ -53,6 +53,36 @@ impl Compressed {
                 self.inflate.decompress_vec(rest, &mut self.text, FlushDecompress::Sync).expect("valid");
                 rest = &rest[(self.inflate.total_in() - before) as usize..];
             }
+        }
+    }
+}
+
+/// RFC 8437 §4.1, for each way in which a client can end its stream. The next command follows at once.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unauthenticate_ends_compression() {
+    use FlushCompress::{Finish, Full, Sync};
+    let node = Node::start(&Setting::default()).await;
+    let mut client = node.connect().await;
+    client.log_in(false).await;
+    for flushes in [&[Sync][..], &[Full], &[Finish], &[Sync, Finish]] {
+        for late_octets in [0, 1, 4] {
+            let mut compressed = Compressed::start(client).await;
+            let mut octets = Vec::with_capacity(1024);
+            for (flush, text) in flushes.iter().zip(["a NOOP\r\nb UNAUTHENTICATE\r\n", ""]) {
+                compressed.compress.compress_vec(text.as_bytes(), &mut octets, *flush).expect("compresses");
+            }
+            // The end of a flush may arrive after the server has answered.
+            let mut late =
+                octets.split_off(octets.len() - if flushes[0] == Finish { 0 } else { late_octets });
+            let next = if late_octets == 0 { &mut octets } else { &mut late };
+            next.extend_from_slice(b"c LOGIN ann@example.org");
+            late.extend_from_slice(b" \"correct horse\"\r\n");
+            compressed.socket.write_all(&octets).await.expect("the server reads");
+            compressed.until("a OK NOOP completed\r\nb OK UNAUTHENTICATE completed\r\n").await;
+            client = Client { stream: BufReader::new(compressed.socket) };
+            client.send(&late).await;
+            let answer = client.line().await.expect("an answer");
+            assert!(answer.starts_with("c OK"), "{flushes:?}, {late_octets}: {answer}");
         }
     }
 }

@@ -335,7 +335,7 @@ impl ImapConnection {
             // The command has no literal, because all parts of its message come from stored messages.
             Command::Append(arguments) => Box::pin(self.append(tag, arguments, None)).await,
             Command::Compress => Box::pin(self.compress(tag)).await,
-            Command::Unauthenticate => self.unauthenticate(tag),
+            Command::Unauthenticate => Box::pin(self.unauthenticate(tag)).await,
             // Other commands box their futures to keep the connection's task small. The future of IDLE, in
             // which idle connections wait, is small enough without a box.
             Command::Idle => self.idle(tag).await,
@@ -436,18 +436,20 @@ impl ImapConnection {
         Ok(())
     }
 
-    /// Returns to the state before login; TLS stays active (RFC 8437).
-    fn unauthenticate(&mut self, tag: &str) -> Result<(), CloseReason> {
-        if self.connection.is_compressed() {
-            // The connection is closed, because nothing marks the end of the client's compressed stream.
-            return Err(bye("Connect again: compression cannot be ended"));
+    /// Returns to the state before login; compression ends, and TLS stays active (RFC 8437).
+    async fn unauthenticate(&mut self, tag: &str) -> Result<(), CloseReason> {
+        if self.connection.is_compressed() && !self.input.is_empty() {
+            return Err(bye("Compression must end after UNAUTHENTICATE"));
         }
+        self.flush().await?;
         self.session = Session::default();
         self.connection.count_for_source();
         sterna_gateway_net::budget::charge_to_client();
         self.connection.set_protected(false);
         self.watches = None;
         self.opened = Instant::now();
-        self.finish_command(tag, Ok(StatusResponse::ok("UNAUTHENTICATE completed")))
+        self.finish_command(tag, Ok(StatusResponse::ok("UNAUTHENTICATE completed")))?;
+        let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
+        Ok(self.connection.end_compression(&std::mem::take(&mut self.output), timeout).await?)
     }
 }
