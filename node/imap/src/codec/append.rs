@@ -3,6 +3,7 @@
 
 use super::command::{AppendArguments, AppendOptions, LiteralForm, Replaced};
 use super::cursor::{Cursor, Parse, SyntaxError};
+use super::spaces::without_surplus;
 
 /// Maximum number of URLs between two TEXT parts in a CATENATE list.
 const IMAP_CATENATE_URLS: usize = 1_000;
@@ -110,7 +111,8 @@ impl Cursor<'_> {
 /// Parses `line`, the text after a message literal and before the next literal. `form` is the form of the
 /// preceding literal. Returns the options of the next message (RFC 3502); `None` at the end of the command.
 pub fn next_message(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<Option<AppendOptions>> {
-    let mut cursor = Cursor::new(line);
+    let line = without_surplus(line, has_literal);
+    let mut cursor = Cursor::new(&line);
     cursor.literal_end(form)?;
     if cursor.is_at_end() && !has_literal {
         return Ok(None);
@@ -142,7 +144,8 @@ pub enum PartsEnd {
 /// Parses `line`, the text after a TEXT part of a CATENATE list and before the next literal. `form` is the
 /// form of the preceding TEXT part.
 pub fn next_parts(form: LiteralForm, line: &[u8], has_literal: bool) -> Parse<NextParts> {
-    let mut cursor = Cursor::new(line);
+    let line = without_surplus(line, has_literal);
+    let mut cursor = Cursor::new(&line);
     cursor.literal_end(form)?;
     let (urls, text) = match cursor.take(b')') {
         true => (Vec::new(), None),

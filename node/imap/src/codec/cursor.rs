@@ -229,7 +229,8 @@ impl<'a> Cursor<'a> {
         Ok(octets)
     }
 
-    fn any_literal(&mut self) -> Parse<&'a [u8]> {
+    /// Parses a literal with any content.
+    pub(super) fn any_literal(&mut self) -> Parse<&'a [u8]> {
         const WRONG: &str = "malformed literal";
         self.expect(b'{', WRONG)?;
         let length = usize::try_from(self.number64()?).map_err(|_| SyntaxError(WRONG))?;

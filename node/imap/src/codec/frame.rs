@@ -78,6 +78,8 @@ pub struct Framer {
     line: usize,
     /// The input before this index has already been searched for a line ending.
     scanned: usize,
+    /// Number of literals before the current line.
+    literals: usize,
 }
 
 impl Framer {
@@ -108,6 +110,7 @@ impl Framer {
             // The literal is part of the command: `literal_frame` has checked that it is within `bound`.
             self.line = end + literal.octets as usize;
             self.scanned = self.line;
+            self.literals += 1;
             if literal.synchronizing {
                 return Frame::Continue;
             }
@@ -119,7 +122,8 @@ impl Framer {
     fn literal_frame(&self, before: &[u8], end: usize, literal: LiteralHead, bound: usize) -> Option<Frame> {
         let tag = || parse::tag(&mut Cursor::new(before)).ok();
         let refused = |reason| Some(Frame::Refused { octets: end, tag: tag(), reason, literal });
-        match parse::append(before) {
+        // Only the name of the mailbox can be a literal before the first message.
+        match (self.literals < 2).then(|| parse::append(before)).flatten() {
             Some((tag, Ok(Some(head)))) => return Some(Frame::Append { octets: end, tag, head, literal }),
             Some((_, Err(error))) => return refused(LiteralError::Syntax(error)),
             Some((_, Ok(None))) | None => {}

@@ -17,6 +17,7 @@ mod search;
 pub mod search_key;
 pub mod sequence_set;
 pub mod sort;
+mod spaces;
 pub mod writer;
 
 pub use fetch::{IMAP_FETCH_ITEMS, IMAP_PART_DEPTH};

@@ -4,6 +4,7 @@ use sterna_storage_types::{ModSeq, Secret};
 
 use super::command::{AppendArguments, Command, Store, StoreMode, UidBatches};
 use super::cursor::{Cursor, Parse, SyntaxError, is_astring_char};
+use super::spaces::without_surplus;
 
 /// Maximum length of a tag in octets. Clients use tags of up to a dozen octets.
 pub(crate) const IMAP_TAG_OCTETS: usize = 128;
@@ -33,6 +34,9 @@ pub fn command(octets: &[u8]) -> Tagged {
         Ok(tag) => tag,
         Err(error) => return Tagged { tag: None, command: Err(error), known: false },
     };
+    cursor.take_while(|byte| byte == b' ');
+    let body = without_surplus(cursor.rest(), false);
+    let mut cursor = Cursor::new(&body);
     let mut known = true;
     let command = command_body(&mut cursor, &mut known).and_then(|command| cursor.end().map(|()| command));
     Tagged { tag: Some(tag), command, known }
@@ -53,7 +57,8 @@ pub fn tag(cursor: &mut Cursor<'_>) -> Parse<String> {
 /// mailbox name instead of a message, the arguments are not complete yet, and the tag is returned with
 /// `Ok(None)`.
 pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
-    let mut cursor = Cursor::new(line);
+    let line = without_surplus(line, true);
+    let mut cursor = Cursor::new(&line);
     let tag = tag(&mut cursor).ok()?;
     if cursor.take_word("APPEND ") {
         return Some((tag, cursor.append_head(None, true)));
@@ -64,7 +69,9 @@ pub fn append(line: &[u8]) -> Option<(String, Parse<Option<AppendArguments>>)> {
 
 /// Returns whether the command that begins with `line` may contain a literal8.
 pub fn takes_literal8(line: &[u8]) -> bool {
-    let mut cursor = Cursor::new(line);
+    // This runs for each literal, so it reads only the start of the command.
+    let start = without_surplus(&line[..line.len().min(IMAP_TAG_OCTETS + 64)], true);
+    let mut cursor = Cursor::new(&start);
     tag(&mut cursor).is_ok() && cursor.take_word("SETMETADATA ")
 }
 

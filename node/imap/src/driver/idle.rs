@@ -82,7 +82,7 @@ impl ImapConnection {
     }
 
     fn end_idle(&mut self, tag: &str, line: &[u8]) -> Result<(), CloseReason> {
-        let status = match line.eq_ignore_ascii_case(b"DONE") {
+        let status = match line.trim_ascii_end().eq_ignore_ascii_case(b"DONE") {
             true => StatusResponse::ok("IDLE completed"),
             false => StatusResponse::bad("DONE expected"),
         };
