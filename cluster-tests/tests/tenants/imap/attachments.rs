@@ -48,7 +48,8 @@ fn append_keeps_octets_of_unencoded_files() {
     let text = |text: &str| format!("TEXT {{{}+}}\r\n{text}", text.len());
     for file in ["PNG\r\n\u{1a}\n", "a\0\0b\n\r"] {
         let in_two_texts = format!("APPEND INBOX CATENATE ({} {})", text(&header), text(file));
-        for command in [append("INBOX", &format!("{header}{file}")), in_two_texts] {
+        let whole = append("INBOX", &format!("{header}{file}"));
+        for command in [whole.replace('{', "~{"), in_two_texts.replace('{', "~{"), whole, in_two_texts] {
             mail::command(&mut wire, &command);
             assert_eq!(newest_file(&mut wire), file.as_bytes(), "{command:?}");
         }

@@ -153,7 +153,10 @@ impl ImapConnection {
         self.flush().await?;
         Ok(match self.receive(literal).await? {
             Ok((message, held)) if !literal.binary => repair(message, held).await,
-            received => received.map(|(message, held)| (message.into(), held)),
+            Ok((message, held)) => {
+                encode_nul(message, held).await.map(|(message, held)| (message.into(), held))
+            }
+            Err(status) => Err(status),
         })
     }
 
@@ -240,14 +243,33 @@ impl ImapConnection {
             message.extend_from_slice(&self.input[..here]);
             self.input.advance(here);
         }
-        // Messages are stored without NUL, because FETCH `BODY[]` cannot return it (RFC 9051 §9, `CHAR8`). A
-        // literal8 is stored unchanged, so it is refused.
-        if literal.binary && memchr::memchr(0, &message).is_some() {
-            let why = "Messages with NUL are not kept: encode them in base64";
-            return Ok(Err(StatusResponse::no("UNKNOWN-CTE", why)));
-        }
         Ok(Ok((message, held)))
     }
+}
+
+/// Memory for encoding the attached files of a message, as a multiple of its size.
+const ENCODING_COPIES: usize = 5;
+
+/// Encodes the attached files of a literal8 that contains NUL, which FETCH `BODY[]` cannot return (RFC 9051 §9,
+/// `CHAR8`). Fails if a NUL is elsewhere, because no data may be lost (RFC 3516 §4.4).
+pub(super) async fn encode_nul(
+    message: Vec<u8>,
+    mut held: Reservation,
+) -> Result<(Vec<u8>, Reservation), StatusResponse> {
+    if memchr::memchr(0, &message).is_none() {
+        return Ok((message, held));
+    }
+    held.grow_to(message.len() * ENCODING_COPIES, MAILBOX_MEMORY_TIMEOUT)
+        .await
+        .map_err(|_| StatusResponse::short_of_memory())?;
+    let is_long = message.len() >= OFFLOAD_FROM_OCTETS;
+    let message = compute_if(is_long, move || raw_files::encode(&message)).await;
+    if memchr::memchr(0, &message).is_some() {
+        let why = "Messages with NUL are not kept: encode them in base64";
+        return Err(StatusResponse::no("UNKNOWN-CTE", why));
+    }
+    held.shrink_to(message.len());
+    Ok((message, held))
 }
 
 /// Removes NUL, and replaces bare LF by CR LF. In text, a NUL has no meaning (RFC 7103 §7.6), and removing it
@@ -258,7 +280,7 @@ pub(super) async fn repair(
 ) -> Result<(Bytes, Reservation), StatusResponse> {
     let is_long = message.len() >= OFFLOAD_FROM_OCTETS;
     let peak_octets = || {
-        let copies = if raw_files::has_any(&message) { 5 } else { 2 };
+        let copies = if raw_files::has_any(&message) { ENCODING_COPIES } else { 2 };
         message.len() * copies + bare_line_feeds(&message)
     };
     let Some(octets) = compute_if(is_long, || needs_repair(&message).then(peak_octets)).await else {

@@ -6,7 +6,7 @@ use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::line_ends::needs_repair;
 use sterna_node_mailbox::memory::MAILBOX_MEMORY_TIMEOUT;
 
-use super::append::{Next, repair};
+use super::append::{Next, encode_nul, repair};
 use super::connection::{CloseReason, ImapConnection};
 use crate::cmd;
 use crate::codec::append::{PartsEnd, next_parts};
@@ -19,6 +19,31 @@ pub(super) type Composed = (Bytes, Reservation, Next);
 
 /// Why the message was refused. The rest of the command has been read.
 pub(super) type Refusal = CommandError;
+
+/// What the texts of a message have shown to be necessary.
+#[derive(Default)]
+struct Repairs {
+    has_binary_nul: bool,
+    is_damaged: bool,
+}
+
+impl Repairs {
+    fn note(&mut self, literal: LiteralHead, text: &[u8]) {
+        self.has_binary_nul |= literal.binary && text.contains(&0);
+        self.is_damaged |= !literal.binary && needs_repair(text);
+    }
+
+    async fn apply(
+        &self,
+        mut message: Vec<u8>,
+        mut held: Reservation,
+    ) -> Result<(Bytes, Reservation), StatusResponse> {
+        if self.has_binary_nul {
+            (message, held) = encode_nul(message, held).await?;
+        }
+        if self.is_damaged { repair(message, held).await } else { Ok((message.into(), held)) }
+    }
+}
 
 impl ImapConnection {
     /// Receives the parts of the message. `options` contains the URLs that precede the first TEXT part; this
@@ -36,7 +61,7 @@ impl ImapConnection {
         let mut urls = options.urls.take().unwrap_or_default();
         let mut form = options.literal_form;
         let mut message = Vec::new();
-        let mut is_damaged = false;
+        let mut repairs = Repairs::default();
         let limit = self.imap.config.append_limit_octets;
         loop {
             for url in std::mem::take(&mut urls) {
@@ -52,7 +77,7 @@ impl ImapConnection {
             }
             let Some(text) = literal else {
                 // Only the whole message shows which texts are parts of attached files.
-                let whole = if is_damaged { repair(message, held).await } else { Ok((message.into(), held)) };
+                let whole = repairs.apply(message, held).await;
                 if let (Err(_), Next::Message(_, after)) = (&whole, &next) {
                     self.skip_parts(*after).await?;
                 }
@@ -69,7 +94,7 @@ impl ImapConnection {
             self.flush().await?;
             let added = match self.receive(text).await? {
                 Ok((received, _held)) => {
-                    is_damaged |= !text.binary && needs_repair(&received);
+                    repairs.note(text, &received);
                     let room = make_room(&mut message, &mut held, octets, limit).await;
                     room.map(|()| message.extend_from_slice(&received))
                 }
