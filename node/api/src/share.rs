@@ -13,7 +13,7 @@ pub struct ShareView {
     /// entries of their own.
     #[schemars(with = "Option<MailboxText>")]
     pub mailbox: Option<MailboxName>,
-    /// Address of a user, or `anyone` for everyone in the domain.
+    /// Address of a user or a group, or `anyone` for everyone in the domain.
     pub with: String,
     /// Whether this entry denies the rights. The user then lacks them even if other entries grant them.
     pub negative: bool,
@@ -30,7 +30,7 @@ pub struct ShareChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<MailboxText>")]
     pub mailbox: Option<MailboxName>,
-    /// Address of a user, or `anyone` for everyone in the domain.
+    /// Address of a user or a group, or `anyone` for everyone in the domain.
     pub with: String,
     /// Whether to deny these rights. The user then lacks them even if other entries grant them.
     #[serde(default)]

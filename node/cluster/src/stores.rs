@@ -72,6 +72,7 @@ impl Stores {
         refuse_to_serve(config, &database).await?;
         let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
+        mail.use_groups_of(directory.clone());
         Ok(Self {
             mail_db: database,
             directory_db: config_database,
@@ -103,6 +104,7 @@ impl Stores {
         let queue =
             Queue::open(database.clone(), bodies.clone(), QueueConfig::default()).await.expect("opens");
         let directory = Directory::open(database.clone()).await.expect("opens").with_cluster_key(key.clone());
+        mail.use_groups_of(directory.clone());
         let directory_db = database.clone();
         Self {
             directory_db,

@@ -4,6 +4,7 @@ mod compress;
 mod connections;
 mod resync;
 mod round_trips;
+mod sharing;
 mod support;
 mod transcript_format;
 mod transcripts;

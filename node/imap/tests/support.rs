@@ -73,6 +73,7 @@ impl Node {
         let config = MailStoreConfig { single_node: setting.engine.is_none(), ..Default::default() };
         let store = MailStore::new(db.clone(), bodies.clone(), config);
         let directory = Directory::open(db).await.expect("a directory");
+        store.use_groups_of(directory.clone());
         let authenticator = Authenticator::new(directory.clone(), &LoginConfig::default()).expect("a pool");
         directory
             .create_domain(NewDomain::named("example.org".parse().expect("a name")))

@@ -45,6 +45,8 @@ impl DataFormat {
     pub const KEY_ROTATION: Self = Self(7);
     /// The search index has text without accents, and its parts are replaced piece by piece.
     pub const SIMPLIFIED_TEXT: Self = Self(8);
+    /// Access control lists can name groups.
+    pub const GROUP_SHARES: Self = Self(8);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::SIMPLIFIED_TEXT;
 

@@ -162,3 +162,22 @@ fn share_across_domains_outlives_its_setting() {
     mail::command(&mut ann, &format!("DELETEACL INBOX {EVE}"));
     assert!(!is_ok(&ask(&mut eve, &status)));
 }
+
+#[test]
+fn share_with_group_ends_with_group() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let [ann, team] = ["ann", "team"].map(address);
+    server.cli(&["group", "add", &team, "--owner", &ann]);
+    server.cli(&["group", "add-member", &team, &address("bob")]);
+    server.cli(&["account", "share", &ann, "--with", &team]);
+    let shares = || server.cli(&["account", "shares", &ann]).stdout;
+    assert!(shares().contains(&team));
+    let mut bob = mail::log_in(&server, "bob");
+    let status = format!("STATUS {} (MESSAGES)", of_ann("INBOX"));
+    assert!(is_ok(&ask(&mut bob, &status)));
+    server.cli(&["group", "delete", &team]);
+    assert!(!is_ok(&ask(&mut bob, &status)));
+    assert!(shares().contains("deleted group"));
+    server.cli(&["account", "shares", &ann, "--repair"]);
+    assert!(!shares().contains("deleted group"));
+}

@@ -153,10 +153,13 @@ impl CommandContext<'_> {
     pub(super) async fn open_view(&self, found: &FoundMailbox) -> Result<UserView> {
         let store = &self.imap.store;
         let mailbox = found.key();
-        match found.has_own_seen() {
-            true => store.open_with_own_seen(mailbox, self.user()).await,
-            false => Ok(UserView::common(store.open(mailbox.account, mailbox.mailbox).await?)),
+        if !found.path.allows_own_seen() {
+            return Ok(UserView::common(store.open(mailbox.account, mailbox.mailbox).await?));
         }
+        let view = Box::pin(store.open_shared(mailbox, self.user(), found.rights)).await?;
+        // Only a refresh reads the user's flags.
+        view.refresh().await?;
+        Ok(view)
     }
 
     /// Finds the mailbox to which messages are added. Fails with `NO [TRYCREATE]` if it is missing and the
@@ -187,6 +190,12 @@ impl CommandContext<'_> {
         let rights = store.rights_on(self.user(), mailbox).await?;
         if !rights.contains(Rights::READ) {
             return Err(CommandError::Bye("The open mailbox is no longer shared with you"));
+        }
+        if selected.path.allows_own_seen() {
+            // The right `s` decides whose `\Seen` flags the user sees and changes.
+            let found = FoundMailbox { path: selected.path.clone(), mailbox: mailbox.mailbox, rights };
+            let view = Box::pin(self.open_view(&found)).await?;
+            self.session.selected().view = view;
         }
         let selected = self.session.selected();
         selected.acl_revision = revision;

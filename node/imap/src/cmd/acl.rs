@@ -1,11 +1,11 @@
-//! SETACL, DELETEACL, GETACL, LISTRIGHTS and MYRIGHTS (RFC 4314 §3). An identifier is an address or `anyone`,
-//! which means all accounts of the owner's domain. An entry with `-` before the identifier denies the listed
-//! rights. The owner always has all rights.
+//! SETACL, DELETEACL, GETACL, LISTRIGHTS and MYRIGHTS (RFC 4314 §3). An identifier is the address of an
+//! account, a group or an alias, or `anyone`, which means all accounts of the owner's domain. An entry with
+//! `-` before the identifier denies the listed rights. The owner always has all rights.
 
 use std::fmt;
 
 use sterna_storage_stores::mailstore::{AclChange, AclEntry, Grantee, Rights, RightsChange};
-use sterna_storage_types::{AccountId, Address};
+use sterna_storage_types::{AccountId, Address, DomainId};
 
 use super::access::{FoundMailbox, Permitted};
 use super::context::CommandContext;
@@ -45,12 +45,13 @@ async fn change_entry(
     change: RightsChange,
 ) -> CommandResult<()> {
     let (grantee, is_negative) = grantee(context, found, identifier).await?;
-    let grantee = match grantee {
-        Named::Known(grantee) => grantee,
+    let grantees = match grantee {
+        Named::Known(grantee) => vec![grantee],
+        Named::Indirect(grantees) => grantees,
         Named::Unknown => return Err(no_such_account().into()),
         Named::Foreign(_) if change == RightsChange::Replace(Rights::NONE) => return Ok(()),
         Named::Foreign(account) if context.imap.store.shares_across_domains() => {
-            Grantee::Account(account.ok_or_else(no_such_account)?)
+            vec![Grantee::Account(account.ok_or_else(no_such_account)?)]
         }
         Named::Foreign(_) => {
             let why = "Mailboxes can be shared only within their owner's domain";
@@ -58,7 +59,7 @@ async fn change_entry(
         }
     };
     let account = found.path.account;
-    if grantee == Grantee::Account(account) {
+    if grantees == [Grantee::Account(account)] {
         let keeps_all = match change {
             RightsChange::Add(_) => !is_negative,
             RightsChange::Remove(rights) => is_negative || rights.is_empty(),
@@ -69,11 +70,9 @@ async fn change_entry(
             false => Err(StatusResponse::no("CANNOT", "The owner always has all rights").into()),
         };
     }
-    context
-        .imap
-        .store
-        .change_acl(account, &found.path.name, AclChange { grantee, is_negative, rights: change })
-        .await?;
+    let changes: Vec<_> =
+        grantees.into_iter().map(|grantee| AclChange { grantee, is_negative, rights: change }).collect();
+    context.imap.store.change_acl_entries(account, &found.path.name, &changes).await?;
     // The change may affect the user's own rights on the open mailbox.
     context.update_rights().await
 }
@@ -93,7 +92,9 @@ fn rights_change(text: &str) -> Result<RightsChange, StatusResponse> {
 enum Named {
     /// All accounts of the owner's domain, one of them, or an account that the mailbox's list names already.
     Known(Grantee),
-    /// An address in the owner's domain that has no account.
+    /// A group of the owner's domain, or the targets of an alias there.
+    Indirect(Vec<Grantee>),
+    /// An address in the owner's domain that leads to no account.
     Unknown,
     /// Any other address. Only a change that shares the mailbox with it may reveal whether it has an account.
     Foreign(Option<AccountId>),
@@ -128,8 +129,12 @@ async fn grantee(
         Some(user) if user.domain == owner.domain || acl.names(user.id) => {
             Named::Known(Grantee::Account(user.id))
         }
-        None if address.domain() == owner.address.domain() => Named::Unknown,
-        user => Named::Foreign(user.map(|user| user.id)),
+        Some(user) => Named::Foreign(Some(user.id)),
+        None => match Box::pin(Grantee::behind(&context.imap.directory, &owner, &address)).await? {
+            grantees if !grantees.is_empty() => Named::Indirect(grantees),
+            _ if address.domain() == owner.address.domain() => Named::Unknown,
+            _ => Named::Foreign(None),
+        },
     };
     Ok((named, is_negative))
 }
@@ -138,10 +143,10 @@ async fn grantee(
 pub(super) async fn get(context: &mut CommandContext<'_>, named: Permitted) -> CommandResult {
     let found = context.find(named).await?;
     let acl = context.imap.store.acl(found.path.account, Some(&found.path.name)).await?;
-    let mut entries =
-        vec![(context.account_by_id(found.path.account).await?.address.to_string(), Rights::ALL)];
+    let owner = context.account_by_id(found.path.account).await?;
+    let mut entries = vec![(owner.address.to_string(), Rights::ALL)];
     for AclEntry { grantee, is_negative, rights } in acl.entries() {
-        if let Some(name) = identifier(context, *grantee).await? {
+        if let Some(name) = identifier(context, owner.domain, *grantee).await? {
             entries.push((format!("{}{name}", if *is_negative { "-" } else { "" }), *rights));
         }
     }
@@ -155,10 +160,17 @@ pub(super) async fn get(context: &mut CommandContext<'_>, named: Permitted) -> C
     Ok(StatusResponse::ok("GETACL completed"))
 }
 
-/// Returns the identifier of a grantee, or `None` if its account was deleted.
-async fn identifier(context: &CommandContext<'_>, grantee: Grantee) -> CommandResult<Option<String>> {
+/// Returns the identifier of a grantee, or `None` if its account or group was deleted.
+async fn identifier(
+    context: &CommandContext<'_>,
+    domain: DomainId,
+    grantee: Grantee,
+) -> CommandResult<Option<String>> {
     Ok(match grantee {
         Grantee::Domain => Some(ANYONE.to_owned()),
+        Grantee::Group(id) => {
+            context.imap.directory.group_by_id(domain, id).await?.map(|group| group.address.to_string())
+        }
         Grantee::Account(id) => {
             context.imap.directory.account(id).await?.map(|account| account.address.to_string())
         }
@@ -176,7 +188,9 @@ pub(super) async fn list_rights(
         (Named::Unknown, _) => return Err(no_such_account().into()),
         (Named::Known(Grantee::Account(user)), false) if user == found.path.account => b" lrswipkxteacd\r\n",
         (Named::Foreign(_), _) if !context.imap.store.shares_across_domains() => b" \"\"\r\n",
-        (Named::Known(_) | Named::Foreign(_), _) => b" \"\" l r s w i p k x t e a c d\r\n",
+        (Named::Known(_) | Named::Indirect(_) | Named::Foreign(_), _) => {
+            b" \"\" l r s w i p k x t e a c d\r\n"
+        }
     };
     write_name(context, "LISTRIGHTS", &found.path.to_string());
     context.out.buffer.push(b' ');

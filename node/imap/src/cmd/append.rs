@@ -149,6 +149,7 @@ pub(crate) async fn run(
             store.append(account, mailbox, messages, limits).await.map_err(try_create)?
         }
     };
+    context.session.note_own_messages(key, &appended.uids);
     let seen = seen.iter().filter_map(|at| appended.uids.get(*at).copied()).collect();
     own_seen::mark(context, target, &seen).await;
     // APPENDUID lists the UIDs in the order of the messages, which is always ascending.

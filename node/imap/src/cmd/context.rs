@@ -127,15 +127,19 @@ impl<'c> CommandContext<'c> {
         // RFC 2180 §3.3: nothing that the client knows about a deleted mailbox is valid any more.
         let gone = || CommandError::Bye("The open mailbox was deleted");
         let account = self.account();
+        let user = self.user();
         let store = &self.imap.store;
         let selected = self.session.selected();
         if !selected.path.name.is_inbox() {
             return Err(gone());
         }
         let inbox = store.mailbox_id(account, &selected.path.name).await?;
-        let view = match selected.view.own_seen() {
-            Some(user) => store.open_with_own_seen(MailboxKey { account, mailbox: inbox }, user).await?,
-            None => UserView::common(store.open(account, inbox).await?),
+        let view = match selected.path.allows_own_seen() {
+            true => {
+                Box::pin(store.open_shared(MailboxKey { account, mailbox: inbox }, user, selected.rights))
+                    .await?
+            }
+            false => UserView::common(store.open(account, inbox).await?),
         };
         let newer = view.refresh().await?;
         if newer.uid_validity != selected.client_view.uid_validity {

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use sterna_gateway_checks::filters::learning::Moved;
-use sterna_storage_stores::mailstore::CopyTarget;
-use sterna_storage_types::{SystemFlag, Uid};
+use sterna_storage_stores::mailstore::{CopyTarget, Quota, SpecialUse};
+use sterna_storage_types::{MailboxKey, SystemFlag, Uid};
 
-use super::access::Permitted;
+use super::access::{FoundMailbox, Permitted, try_create};
 use super::context::CommandContext;
 use super::own_seen;
 use crate::codec::sequence_set::SequenceSet;
@@ -34,7 +34,7 @@ pub(super) async fn run(
     let from = context.session.selected().key();
     let _held = context.hold_for(&uids).await?;
     let found = context.find_target(target).await?;
-    let limits = context.quota_of(found.path.account).await?;
+    let limits = limits(context, from, &found, arguments.remove).await?;
     let selected = context.session.selected();
     let has_own_seen = selected.view.own_seen().is_some() || found.has_own_seen();
     let known = Arc::clone(&selected.client_view);
@@ -61,6 +61,7 @@ pub(super) async fn run(
     if copied.target.is_empty() {
         return Ok(StatusResponse::ok("No matching messages, nothing done"));
     }
+    context.session.note_own_messages(target_key, &copied.target);
     if has_own_seen {
         let is_seen = |uid| known.by_uid(uid).is_some_and(|message| message.flags.contains(SystemFlag::Seen));
         let copies = copied.source.iter().zip(&copied.target);
@@ -70,10 +71,8 @@ pub(super) async fn run(
     if let Some(trainer) = &context.imap.trainer
         && from.account == target_key.account
     {
-        let account = from.account;
-        let from = from.mailbox;
-        let to = target_key.mailbox;
-        trainer.moved(Moved { account, from, to, uids: copied.target.clone() });
+        let uids = copied.target.clone();
+        trainer.moved(Moved { account: from.account, from: from.mailbox, to: target_key.mailbox, uids });
     }
     let code = format!(
         "COPYUID {} {} {}",
@@ -92,6 +91,21 @@ pub(super) async fn run(
         return Ok(StatusResponse::no("NONEXISTENT", "The mailbox went away before all messages were moved"));
     }
     Ok(context.after_expunge(done))
+}
+
+/// Returns the quota that applies to the new messages.
+async fn limits(
+    context: &CommandContext<'_>,
+    from: MailboxKey,
+    to: &FoundMailbox,
+    is_move: bool,
+) -> CommandResult<Quota> {
+    let limits = context.quota_of(to.path.account).await?;
+    if is_move || limits == Quota::default() || from.account != to.path.account || from == to.key() {
+        return Ok(limits);
+    }
+    let target = context.imap.store.mailbox(from.account, &to.path.name).await.map_err(try_create)?;
+    Ok(if target.special_use == Some(SpecialUse::Trash) { limits.for_copy_to_trash() } else { limits })
 }
 
 /// Formats a uid-set in the given order, because the two sets of COPYUID correspond element by element.

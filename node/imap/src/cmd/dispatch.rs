@@ -30,7 +30,9 @@ async fn run_with_updates(context: &mut CommandContext<'_>, command: Command) ->
         Err(CommandError::Refused(status)) => refuse(context, &command, status),
         Err(error) => return Err(error),
     };
-    notify::note_own_change(context, changed_names).await;
+    if outcome.is_ok() {
+        notify::note_own_change(context, changed_names).await;
+    }
     if let Some(expunges) = expunges.filter(|_| outcome.is_ok()) {
         context.send_updates(expunges).await?;
     }

@@ -49,24 +49,25 @@ pub(super) async fn run(context: &mut CommandContext<'_>, listed: Rights, list: 
         if !(satisfies(node, list.select) || hidden_child) {
             continue;
         }
-        ListResponse { name, node, list: &list, children }.write(context);
-        context.out.drain().await?;
         let (account, rights) = node.access;
+        let is_deleted = node.key().is_some_and(|key| matches!(counters.get(&key), Some(None)));
+        let lacks_status = !list.returns.status.is_empty() && (is_deleted || !rights.contains(Rights::READ));
+        ListResponse { name, node, list: &list, children, lacks_status }.write(context);
+        context.out.drain().await?;
         let Some(mailbox) = node.mailbox.as_ref().filter(|_| satisfies(node, list.select)) else { continue };
         if list.returns.my_rights {
             acl::write_my_rights(context, name.as_str(), rights);
         }
         if !list.returns.metadata.is_empty() {
-            let key = MailboxKey { account, mailbox: mailbox.id };
-            metadata::write_listed(context, name.as_str(), key, rights, &list.returns.metadata).await?;
+            metadata::write_listed(context, name.as_str(), node, &list.returns.metadata).await?;
         }
         if !list.returns.status.is_empty() && rights.contains(Rights::READ) {
             // RFC 5819 §2: the STATUS response follows its LIST response. It is omitted for a mailbox that
             // was deleted meanwhile, and for a mailbox that is listed only because of its children (§3).
             let mailbox = MailboxKey { account, mailbox: mailbox.id };
             let Some(Some(counters)) = counters.remove(&mailbox) else { continue };
-            match status::respond_with(context, name.as_str(), mailbox, counters, &list.returns.status).await
-            {
+            let subject = status::Subject { name: name.as_str(), mailbox, rights };
+            match status::respond(context, subject, counters, &list.returns.status).await {
                 Err(CommandError::Refused(_)) | Ok(()) => {}
                 Err(error) => return Err(error),
             }
@@ -99,6 +100,8 @@ struct ListResponse<'l> {
     node: &'l MailboxNode,
     list: &'l List,
     children: bool,
+    /// Whether STATUS was requested, but the mailbox cannot be selected (RFC 5819 §2).
+    lacks_status: bool,
 }
 
 impl ListResponse<'_> {
@@ -109,6 +112,8 @@ impl ListResponse<'_> {
         if self.node.mailbox.is_none() {
             let extended = self.list.extended || enabled.rev2;
             out.extend_from_slice(if extended { b"\\NonExistent " } else { b"\\Noselect " });
+        } else if self.lacks_status {
+            out.extend_from_slice(b"\\NoSelect ");
         }
         out.extend_from_slice(if self.node.has_children { b"\\HasChildren" } else { b"\\HasNoChildren" });
         if self.node.subscribed && (self.list.select.subscribed || self.list.returns.subscribed) {

@@ -7,7 +7,7 @@ use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory::{self, UNRESERVED_OCTETS};
 use sterna_node_mailbox::pacer::{Pacer, long_work_if};
 use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights, SharedMailbox};
+use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights, SharedMailbox, SpecialUse};
 use sterna_storage_types::{AccountId, MailboxKey};
 
 use super::context::CommandContext;
@@ -44,6 +44,10 @@ impl MailboxNode {
     /// Returns the mailbox of this name, if it exists.
     pub(super) fn key(&self) -> Option<MailboxKey> {
         self.mailbox.as_ref().map(|mailbox| MailboxKey { account: self.access.0, mailbox: mailbox.id })
+    }
+
+    pub(super) fn special_use(&self) -> Option<SpecialUse> {
+        self.mailbox.as_ref()?.special_use
     }
 
     /// Creates the node for a name in the user's own account.
@@ -87,17 +91,34 @@ impl MailboxTree {
         let (mailboxes, subscriptions) =
             read_within(&mut tree.held, |octets| store.names_within(user, octets)).await?;
         tree.add_own(user, mailboxes, subscriptions).await?;
-        let Some(listed) = listed else { return Ok(tree) };
-        let mut pacer = Pacer::new();
-        for account in store.accounts_shared_with(user).await? {
-            pacer.step().await;
-            if let Some(owner) = context.imap.directory.account(account).await? {
-                let mut shared = read_shared(context, account, &mut tree.held).await?;
-                shared.retain(|shared| shared.rights.contains(listed));
-                tree.add_shared(&owner, shared).await?;
-            }
+        if let Some(listed) = listed {
+            tree.add_others(context, listed, |_| true).await?;
         }
         Ok(tree)
+    }
+
+    /// Adds the mailboxes on which the user has the rights `listed`, of those other accounts whose prefix is
+    /// `wanted`. Returns these accounts, even if the user's rights there are too few.
+    pub(super) async fn add_others(
+        &mut self,
+        context: &CommandContext<'_>,
+        listed: Rights,
+        wanted: impl Fn(&str) -> bool,
+    ) -> CommandResult<Vec<AccountId>> {
+        let mut owners = Vec::new();
+        let mut pacer = Pacer::new();
+        for account in context.imap.store.accounts_shared_with(context.user()).await? {
+            pacer.step().await;
+            if let Some(owner) = context.imap.directory.account(account).await?
+                && wanted(&mailbox_path::prefix(&owner))
+            {
+                let mut shared = read_shared(context, account, &mut self.held).await?;
+                shared.retain(|shared| shared.rights.contains(listed));
+                self.add_shared(&owner, shared).await?;
+                owners.push(account);
+            }
+        }
+        Ok(owners)
     }
 
     async fn add_own(

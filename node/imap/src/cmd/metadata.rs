@@ -6,16 +6,20 @@ use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory;
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{
-    METADATA_OCTETS, METADATA_VALUE_OCTETS, MetadataChange, MetadataEntry, Rights,
+    METADATA_OCTETS, METADATA_VALUE_OCTETS, MetadataChange, MetadataEntry, SpecialUse,
 };
 use sterna_storage_types::{Error, MailboxKey};
 
-use super::access::Permitted;
+use super::access::{FoundMailbox, Permitted};
 use super::context::CommandContext;
+use super::mailbox_tree::MailboxNode;
 use crate::codec::command::{GetMetadata, MetadataDepth, MetadataName};
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
 use crate::session::requirements::ANNOTATIONS;
+
+/// The private annotation that shows the special use of a mailbox (RFC 6154 §4). It is not stored.
+const SPECIAL_USE: &str = "/specialuse";
 
 /// GETMETADATA, of the server if no mailbox is named.
 pub(super) async fn get(
@@ -27,7 +31,8 @@ pub(super) async fn get(
         None => (String::new(), of_server(context).await?),
         Some(named) => {
             let found = context.find(named).await?;
-            (found.path.to_string(), read(context, Some(found.key())).await?)
+            let special_use = special_use(context, &found).await?;
+            (found.path.to_string(), of_mailbox(context, found.key(), special_use).await?)
         }
     };
     let most = command.max_octets.map_or(usize::MAX, |most| most as usize);
@@ -63,7 +68,7 @@ pub(super) async fn get(
 pub(super) async fn set(
     context: &mut CommandContext<'_>,
     named: Option<Permitted>,
-    values: Vec<(MetadataName, Option<Vec<u8>>)>,
+    mut values: Vec<(MetadataName, Option<Vec<u8>>)>,
 ) -> CommandResult {
     let user = context.user();
     if values.iter().any(|(name, _)| name.path.is_empty()) {
@@ -78,6 +83,14 @@ pub(super) async fn set(
         None => (user, None),
         Some(named) => {
             let found = context.find(named).await?;
+            for (name, value) in &mut values {
+                if name.is_private && name.path == SPECIAL_USE {
+                    let present = special_use(context, &found).await?.map_or("", SpecialUse::attribute);
+                    if !value.take().unwrap_or_default().eq_ignore_ascii_case(present.as_bytes()) {
+                        return Err(StatusResponse::no("USEATTR", "Only CREATE sets a special use").into());
+                    }
+                }
+            }
             (found.path.account, Some(found.mailbox))
         }
     };
@@ -105,14 +118,11 @@ pub(super) async fn set(
 pub(super) async fn write_listed(
     context: &mut CommandContext<'_>,
     name: &str,
-    mailbox: MailboxKey,
-    rights: Rights,
+    node: &MailboxNode,
     wanted: &[MetadataName],
 ) -> CommandResult<()> {
-    if !ANNOTATIONS.is_met_by(rights) {
-        return Ok(());
-    }
-    let (known, _held) = read(context, Some(mailbox)).await?;
+    let Some(mailbox) = node.key().filter(|_| ANNOTATIONS.is_met_by(node.access.1)) else { return Ok(()) };
+    let (known, _held) = of_mailbox(context, mailbox, node.special_use()).await?;
     let value = |wanted: &MetadataName| {
         let found = known.iter().find(|entry| is_below(wanted, entry, MetadataDepth::Entry));
         (prefixed(wanted.is_private, &wanted.path), found.map(|entry| &entry.value))
@@ -133,6 +143,33 @@ pub(super) async fn read(
     let account = mailbox.map_or(user, |key| key.account);
     let entries = context.imap.store.metadata(account, mailbox.map(|key| key.mailbox), user).await?;
     held.shrink_to(entries.iter().map(|entry| entry.name.len() + entry.value.len()).sum());
+    Ok((entries, held))
+}
+
+/// Returns the special use that LIST shows, which is none for the mailboxes of other accounts.
+async fn special_use(
+    context: &CommandContext<'_>,
+    found: &FoundMailbox,
+) -> CommandResult<Option<SpecialUse>> {
+    match found.path.is_shared() {
+        true => Ok(None),
+        false => Ok(context.imap.store.mailbox(found.path.account, &found.path.name).await?.special_use),
+    }
+}
+
+async fn of_mailbox(
+    context: &CommandContext<'_>,
+    mailbox: MailboxKey,
+    special_use: Option<SpecialUse>,
+) -> CommandResult<(Vec<MetadataEntry>, Reservation)> {
+    let (mut entries, held) = read(context, Some(mailbox)).await?;
+    // Earlier releases stored this annotation like any other.
+    entries.retain(|entry| entry.user.is_none() || entry.name != SPECIAL_USE);
+    entries.extend(special_use.map(|special_use| MetadataEntry {
+        user: Some(context.user()),
+        name: SPECIAL_USE.into(),
+        value: special_use.attribute().into(),
+    }));
     Ok((entries, held))
 }
 

@@ -25,6 +25,7 @@ mod multi_search;
 mod namespace;
 mod noop;
 pub(crate) mod notify;
+mod notify_names;
 mod own_seen;
 mod progress;
 mod quota;

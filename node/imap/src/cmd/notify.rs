@@ -1,18 +1,21 @@
 //! NOTIFY (RFC 5465): reports changes of all mailboxes that a client has named, whether or not a command is
 //! in progress.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroU32;
+use std::ops::Range;
 
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_node_mailbox::{mailbox_name, memory};
-use sterna_storage_stores::mailstore::{MailboxName, MetadataEntry, Rights};
-use sterna_storage_types::{Error, MailboxKey};
+use sterna_storage_stores::mailstore::{Counters, MailboxName, MetadataEntry, Rights};
+use sterna_storage_types::{Error, MailboxKey, Result, UidSet};
 
 use super::context::CommandContext;
 use super::mailbox_tree::MailboxTree;
+use super::notify_names::{Listing, NameChanges, write_list};
+use super::status::Subject;
 use super::{fetch, metadata, status};
 use crate::codec::command::{Command, Fetch, RawName, StatusItem};
 use crate::codec::notify::{
@@ -70,21 +73,24 @@ async fn begin(
         groups: groups(context, request.groups),
         known: BTreeMap::new(),
         server_metadata: Vec::new(),
+        owners: Vec::new(),
         own_changes: HashSet::new(),
+        own_messages: UidSet::new(),
         next_uid: next_uid(context),
         listed,
         held: context.imap.budget.empty_reservation(),
     };
-    (notify.known, notify.held) = read(context, &notify).await?;
+    (notify.known, notify.held) = read(context, &mut notify).await?;
     if notify.wants_server_metadata() {
         notify.server_metadata = server_metadata(context).await?;
     }
     for (name, known) in &notify.known {
-        let wants_messages = known.events.messages && known.mailbox.is_some();
-        if wants_messages && !known.rights.contains(Rights::READ) {
-            write_list(context, name, known, Listing::NoAccess);
+        if known.lacks_access() && (known.events.messages || known.events.metadata) {
+            write_list(context.out.buffer, context.session.enabled.names(), name, known, Listing::Plain);
         } else if request.status && !is_open(context, known) {
-            write_status(context, name, known).await?;
+            // RFC 5465 §3.1 asks for HIGHESTMODSEQ even if the client has not enabled CONDSTORE.
+            let with_modseq = known.events.flags || context.session.enabled.condstore;
+            write_status(context, name, known, with_modseq).await?;
         }
         context.out.drain().await?;
     }
@@ -110,17 +116,22 @@ fn groups(context: &CommandContext<'_>, requested: Vec<EventGroup>) -> Vec<Group
     requested.into_iter().map(group).collect()
 }
 
-/// Reads the state of all mailbox names for which the client has requested events.
+/// Reads the state of all mailbox names for which the client has requested events, and updates
+/// [`Notify::owners`].
 async fn read(
     context: &CommandContext<'_>,
-    notify: &Notify,
+    notify: &mut Notify,
 ) -> CommandResult<(BTreeMap<MailboxName, KnownMailbox>, Reservation)> {
     let mut found = BTreeMap::new();
     let mut octets = notify.request_octets();
     if notify.groups.is_empty() {
         return Ok((found, memory::hold(&context.imap.budget, octets).await?));
     }
-    let MailboxTree { names, mut held, .. } = MailboxTree::read_names(context, Some(notify.listed)).await?;
+    let mut tree = MailboxTree::read_names(context, None).await?;
+    if notify.reaches_others() {
+        notify.owners = tree.add_others(context, notify.listed, |prefix| notify.reaches(prefix)).await?;
+    }
+    let MailboxTree { names, mut held, .. } = tree;
     let tree_octets = held.octets();
     let mut watched = 0;
     let mut pacer = Pacer::new();
@@ -129,26 +140,28 @@ async fn read(
         let (account, rights) = node.access;
         let is_personal = account == context.user();
         let events = notify.events(&name, is_personal, node.subscribed);
-        if events == Events::default() {
+        if events == Events::default() && !notify.wants_names() {
             continue;
         }
-        let mailbox = node.mailbox.map(|mailbox| MailboxKey { account, mailbox: mailbox.id });
+        let mailbox = node.key();
         let mut known = KnownMailbox {
             mailbox,
             rights,
             subscribed: node.subscribed,
             has_children: node.has_children,
+            special_use: node.special_use(),
             events,
             counters: None,
             metadata: Vec::new(),
         };
         if let Some(mailbox) = mailbox.filter(|_| rights.contains(Rights::READ)) {
             if events.messages {
-                known.counters = match context.imap.store.status(mailbox.account, mailbox.mailbox).await {
+                let subject = Subject { name: name.as_str(), mailbox, rights };
+                known.counters = match read_counters(context, subject, events).await {
                     Ok(counters) => Some(counters),
                     // The mailbox was deleted a moment ago. The deletion is noticed when the names are read
                     // the next time.
-                    Err(Error::NotFound(_)) => continue,
+                    Err(Error::NotFound(_)) => None,
                     Err(error) => return Err(error.into()),
                 };
             }
@@ -166,6 +179,15 @@ async fn read(
     }
     held.shrink_to(if octets > memory::UNRESERVED_OCTETS { octets } else { 0 });
     Ok((found, held))
+}
+
+async fn read_counters(
+    context: &CommandContext<'_>,
+    subject: Subject<'_>,
+    events: Events,
+) -> Result<Counters> {
+    let common = context.imap.store.status(subject.mailbox.account, subject.mailbox.mailbox).await?;
+    status::for_user(context, subject, common, &status_items(events, true)).await
 }
 
 async fn server_metadata(context: &CommandContext<'_>) -> CommandResult<Vec<KnownAnnotation>> {
@@ -227,13 +249,13 @@ pub(crate) async fn send_new(context: &mut CommandContext<'_>) -> CommandResult<
     let next = next_uid(context);
     let Some(notify) = &mut context.session.notify else { return Ok(()) };
     let first = std::mem::replace(&mut notify.next_uid, next);
-    let (Some(first), Some(last)) = (NonZeroU32::new(first), NonZeroU32::new(next.saturating_sub(1))) else {
+    if first >= next {
         return Ok(());
-    };
-    let wanted = notify.selected.as_ref().filter(|selected| !selected.items.is_empty() && first <= last);
+    }
+    let own = std::mem::take(&mut notify.own_messages);
+    let wanted = notify.selected.as_ref().filter(|selected| !selected.items.is_empty());
     let Some(items) = wanted.map(|selected| selected.items.clone()) else { return Ok(()) };
-    let range = (SequenceNumber::Number(first), SequenceNumber::Number(last));
-    let set = SequenceSet::Ranges(vec![range]);
+    let Some(set) = uids_except(first..next, &own) else { return Ok(()) };
     let fetch = Fetch { set, uid: true, items, changed_since: None, vanished: false, partial: None };
     match Box::pin(fetch::run(context, &fetch)).await {
         Err(CommandError::Refused(status)) => {
@@ -242,6 +264,19 @@ pub(crate) async fn send_new(context: &mut CommandContext<'_>) -> CommandResult<
         }
         sent => sent.map(drop),
     }
+}
+
+/// Returns the UIDs of the range that are not in `except`, if there are any.
+fn uids_except(mut uids: Range<u32>, except: &UidSet) -> Option<SequenceSet> {
+    let mut gaps = Vec::new();
+    for range in except.ranges() {
+        gaps.push(uids.start..range.start().get().min(uids.end));
+        uids.start = uids.start.max(range.end().get().saturating_add(1));
+    }
+    let number = |uid| NonZeroU32::new(uid).map(SequenceNumber::Number);
+    let gaps = gaps.into_iter().chain([uids]).filter(|gap| !gap.is_empty());
+    let ranges: Vec<_> = gaps.filter_map(|gap| number(gap.start).zip(number(gap.end - 1))).collect();
+    (!ranges.is_empty()).then_some(SequenceSet::Ranges(ranges))
 }
 
 /// Returns the UIDNEXT of the open mailbox as the client knows it.
@@ -258,6 +293,7 @@ pub(crate) async fn report_others(context: &mut CommandContext<'_>) -> CommandRe
             // RFC 5465 §5.8: the server goes on as after `NOTIFY NONE`.
             StatusResponse::ok_with(OVERFLOW, "Too many mailboxes for NOTIFY").write(context.out.buffer, "*");
             (notify.selected, notify.groups, notify.known) = (None, Vec::new(), BTreeMap::new());
+            notify.owners = Vec::new();
             notify.held.shrink_to(0);
             Ok(())
         }
@@ -269,85 +305,53 @@ pub(crate) async fn report_others(context: &mut CommandContext<'_>) -> CommandRe
 
 /// Reports what has changed in one mailbox.
 pub(crate) async fn report_one(context: &mut CommandContext<'_>, mailbox: MailboxKey) -> CommandResult<()> {
-    let counters = match context.imap.store.status(mailbox.account, mailbox.mailbox).await {
-        Ok(counters) => counters,
+    let Some(notify) = &context.session.notify else { return Ok(()) };
+    // The watch of a mailbox outlives the user's right to read it.
+    let found =
+        notify.known.iter().find(|(_, known)| known.mailbox == Some(mailbox) && known.counters.is_some());
+    let Some((name, before)) = found.map(|(name, known)| (name.clone(), known.clone())) else {
+        return Ok(());
+    };
+    let user = context.user();
+    if mailbox.account != user && context.imap.store.rights_on(user, mailbox).await? != before.rights {
+        return report_others(context).await;
+    }
+    let subject = Subject { name: name.as_str(), mailbox, rights: before.rights };
+    let now = match read_counters(context, subject, before.events).await {
+        Ok(counters) => KnownMailbox { counters: Some(counters), ..before.clone() },
         Err(Error::NotFound(_)) => return report_others(context).await,
         Err(error) => return Err(error.into()),
     };
-    let Some(notify) = &mut context.session.notify else { return Ok(()) };
-    // The watch of a mailbox outlives the user's right to read it.
-    let found =
-        notify.known.iter_mut().find(|(_, known)| known.mailbox == Some(mailbox) && known.counters.is_some());
-    let Some((name, known)) = found else { return Ok(()) };
-    let before = known.clone();
-    known.counters = Some(counters);
-    let name = name.clone();
-    let now = known.clone();
-    write_changed_status(context, &name, &before, &now).await
+    write_changed_status(context, &name, &before, &now).await?;
+    if let Some(notify) = &mut context.session.notify {
+        notify.known.insert(name, now);
+    }
+    Ok(())
 }
 
 async fn compare(context: &mut CommandContext<'_>, notify: &mut Notify) -> CommandResult<()> {
+    let own = std::mem::take(&mut notify.own_changes);
     let (now, held) = read(context, notify).await?;
     let before = std::mem::replace(&mut notify.known, now);
     let _held_before = std::mem::replace(&mut notify.held, held);
-    let own = std::mem::take(&mut notify.own_changes);
-    let now = &notify.known;
-    let names: HashMap<_, _> = now.iter().filter_map(|(name, known)| Some((known.mailbox?, name))).collect();
-    let mut renamed = BTreeMap::new();
-    for (name, known) in &before {
-        if let Some(other) =
-            known.mailbox.and_then(|mailbox| names.get(&mailbox)).filter(|other| **other != name)
-        {
-            renamed.insert(*other, name);
-        }
-    }
+    let mut changes = NameChanges::new(&before, &notify.known, &own);
     let mut pacer = Pacer::new();
-    for (name, known) in now {
+    for name in changes.names() {
         pacer.step().await;
-        let old = renamed.get(name).copied();
-        let was = before.get(name);
-        let exists_anew = known.mailbox.is_some() && was.is_none_or(|was| was.mailbox.is_none());
-        // Renaming a mailbox also renames its children. The client is notified only of the parent's rename.
-        let moved_along = old.is_some_and(|old| {
-            let parent = name.parent();
-            let old_parent = old.parent();
-            parent.is_some_and(|parent| {
-                old_parent.is_some() && renamed.get(&parent).copied() == old_parent.as_ref()
-            })
-        });
-        let children_changed = was.is_some_and(|was| was.has_children != known.has_children);
-        let names = known.events.names && !moved_along && (exists_anew || children_changed);
-        let subscriptions =
-            known.events.subscriptions && was.is_some_and(|was| was.subscribed != known.subscribed);
-        if (names || subscriptions) && !own.contains(name.as_str()) {
-            write_list(
-                context,
-                name,
-                known,
-                old.filter(|_| exists_anew).map_or(Listing::Plain, Listing::Renamed),
-            );
+        let listing = changes.listing(name);
+        let was = changes.origin(name);
+        let known = changes.now(name);
+        if let Some(listing) = listing {
+            write_list(context.out.buffer, context.session.enabled.names(), name, known, listing);
         }
-        if let Some(was) = was.or_else(|| before.get(old?)) {
-            write_metadata(
-                context,
-                name.as_str(),
-                &was.metadata,
-                &known.metadata,
-                own.contains(name.as_str()),
-            );
-            write_changed_status(context, name, was, known).await?;
+        let has_metadata =
+            |known: &KnownMailbox| known.mailbox.is_some() && known.events.metadata && !known.lacks_access();
+        if has_metadata(known) && (has_metadata(was) || was.mailbox.is_none()) {
+            let is_own = own.contains(name.as_str());
+            write_metadata(context, name.as_str(), &was.metadata, &known.metadata, is_own);
         }
+        write_changed_status(context, name, was, known).await?;
         context.out.drain().await?;
-    }
-    let old_names: HashSet<_> = renamed.values().collect();
-    for (name, was) in &before {
-        let is_gone = now.get(name).is_none_or(|found| found.mailbox.is_none()) && was.mailbox.is_some();
-        let was_renamed = old_names.contains(&name);
-        if is_gone && was.events.names && !was_renamed && !own.contains(name.as_str()) {
-            let gone = KnownMailbox { mailbox: None, subscribed: false, has_children: false, ..was.clone() };
-            write_list(context, name, now.get(name).unwrap_or(&gone), Listing::Plain);
-            context.out.drain().await?;
-        }
     }
     if notify.wants_server_metadata() {
         let metadata = server_metadata(context).await?;
@@ -400,13 +404,17 @@ async fn write_changed_status(
     was: &KnownMailbox,
     known: &KnownMailbox,
 ) -> CommandResult<()> {
-    let (Some(before), Some(now)) = (&was.counters, &known.counters) else { return Ok(()) };
-    let messages = (before.uid_validity, before.uid_next, before.messages)
-        != (now.uid_validity, now.uid_next, now.messages);
-    let flags = before.unseen != now.unseen || context.session.enabled.condstore;
-    let flags = flags && known.events.flags && before.highest_modseq != now.highest_modseq;
-    if (messages || flags) && !is_open(context, known) {
-        write_status(context, name, known).await?;
+    let Some(now) = &known.counters else { return Ok(()) };
+    let condstore = context.session.enabled.condstore;
+    // A mailbox can get messages before it is first read here.
+    let has_changed = was.counters.map_or(now.messages > 0, |before| {
+        let messages = (before.uid_validity, before.uid_next, before.messages)
+            != (now.uid_validity, now.uid_next, now.messages);
+        let flags = before.unseen != now.unseen || condstore && before.highest_modseq != now.highest_modseq;
+        messages || flags && known.events.flags
+    });
+    if has_changed && !is_open(context, known) {
+        write_status(context, name, known, condstore).await?;
     }
     Ok(())
 }
@@ -415,53 +423,16 @@ async fn write_status(
     context: &mut CommandContext<'_>,
     name: &MailboxName,
     known: &KnownMailbox,
+    with_modseq: bool,
 ) -> CommandResult<()> {
-    let (Some(mailbox), Some(_)) = (known.mailbox, &known.counters) else { return Ok(()) };
+    let (Some(mailbox), Some(counters)) = (known.mailbox, known.counters) else { return Ok(()) };
+    let subject = Subject { name: name.as_str(), mailbox, rights: known.rights };
+    status::write(context, subject, counters, &status_items(known.events, with_modseq)).await
+}
+
+fn status_items(events: Events, with_modseq: bool) -> Vec<StatusItem> {
     let mut items = vec![StatusItem::Messages, StatusItem::UidNext, StatusItem::UidValidity];
-    if known.events.flags {
-        items.push(StatusItem::Unseen);
-    }
-    if context.session.enabled.condstore {
-        items.push(StatusItem::HighestModSeq);
-    }
-    match status::respond(context, name.as_str(), mailbox, &items).await {
-        // The mailbox was deleted in the meantime.
-        Err(CommandError::Refused(_)) => Ok(()),
-        written => written,
-    }
-}
-
-enum Listing<'n> {
-    Plain,
-    NoAccess,
-    Renamed(&'n MailboxName),
-}
-
-fn write_list(
-    context: &mut CommandContext<'_>,
-    name: &MailboxName,
-    known: &KnownMailbox,
-    listing: Listing<'_>,
-) {
-    let names = context.session.enabled.names();
-    let out = &mut *context.out.buffer;
-    out.extend_from_slice(b"* LIST (");
-    if matches!(listing, Listing::NoAccess) {
-        out.extend_from_slice(b"\\NoAccess ");
-    }
-    if known.mailbox.is_none() {
-        out.extend_from_slice(b"\\NonExistent ");
-    }
-    out.extend_from_slice(if known.has_children { b"\\HasChildren" } else { b"\\HasNoChildren" });
-    if known.subscribed {
-        out.extend_from_slice(b" \\Subscribed");
-    }
-    out.extend_from_slice(b") \"/\" ");
-    writer::mailbox(out, name.as_str(), names);
-    if let Listing::Renamed(old) = listing {
-        out.extend_from_slice(b" (\"OLDNAME\" (");
-        writer::mailbox(out, old.as_str(), names);
-        out.extend_from_slice(b"))");
-    }
-    out.extend_from_slice(b"\r\n");
+    items.extend(events.flags.then_some(StatusItem::Unseen));
+    items.extend(with_modseq.then_some(StatusItem::HighestModSeq));
+    items
 }

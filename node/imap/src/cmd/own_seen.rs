@@ -32,7 +32,7 @@ impl From<&FoundMailbox> for Target {
 /// all other messages would become unseen.
 pub(super) async fn prepare(context: &CommandContext<'_>, target: Target) -> CommandResult<()> {
     if target.has_own_seen {
-        context.imap.store.open_with_own_seen(target.mailbox, context.user()).await?;
+        Box::pin(context.imap.store.open_shared(target.mailbox, context.user(), target.rights)).await?;
     }
     Ok(())
 }

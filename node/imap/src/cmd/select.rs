@@ -23,12 +23,10 @@ pub(super) struct Parameters {
     pub(super) resync: Option<Resync>,
 }
 
-/// The mailbox is read-only if the user has none of these rights (RFC 4314 §5.2).
-const CHANGING: Rights = Rights::INSERT
-    .union(Rights::EXPUNGE)
-    .union(Rights::SEEN)
-    .union(Rights::WRITE)
-    .union(Rights::DELETE_MESSAGES);
+/// The mailbox is read-only if the user has none of these rights, and cannot change a shared `\Seen` flag
+/// (RFC 4314 §5.2).
+const CHANGING: Rights =
+    Rights::INSERT.union(Rights::EXPUNGE).union(Rights::WRITE).union(Rights::DELETE_MESSAGES);
 
 /// Opens a mailbox. The previously selected mailbox is closed even if the new one cannot be opened.
 pub(super) async fn run(
@@ -47,7 +45,9 @@ pub(super) async fn run(
     let found = context.find(named).await?;
     let mailbox = found.mailbox;
     let examines = read_only;
-    let read_only = examines || !found.rights.has_any(CHANGING);
+    let read_only = examines || !found.rights.has_any(CHANGING.union(Rights::SEEN));
+    // RFC 9051 §6.3.2: a read-only mailbox may still allow changes of per-user state.
+    let changes_only_own = found.has_own_seen() && !found.rights.has_any(CHANGING);
     let view = context.open_view(&found).await?;
     // Opening has brought the view up to date.
     let known = view.including(ModSeq(0)).await?;
@@ -68,13 +68,14 @@ pub(super) async fn run(
     context.session.selected = Some(Box::new(selected));
     if let Some(notify) = &mut context.session.notify {
         notify.next_uid = known.uid_next;
+        notify.own_messages = UidSet::new();
     }
     context.claim_recent(known.uid_next..known.uid_next).await;
     announce(context);
     if let Some(resync) = &resync {
         resync::run(context, resync).await?;
     }
-    Ok(match read_only {
+    Ok(match read_only || changes_only_own {
         true if examines => StatusResponse::ok_with("READ-ONLY", "EXAMINE completed"),
         true => StatusResponse::ok_with("READ-ONLY", "SELECT completed"),
         false => StatusResponse::ok_with("READ-WRITE", "SELECT completed"),

@@ -141,6 +141,9 @@ impl ImapConnection {
         loop {
             match self.framer.next(&self.input, self.command_bound()) {
                 Frame::NeedMore => {
+                    if self.session.notify.as_ref().is_some_and(|notify| !notify.own_changes.is_empty()) {
+                        Box::pin(self.pass_own_changes()).await?;
+                    }
                     self.flush().await?;
                     let deadline = self.command_deadline();
                     let between = self.input.is_empty();

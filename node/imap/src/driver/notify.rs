@@ -96,11 +96,21 @@ impl ImapConnection {
             }
         })
         .await;
-        match sent {
-            Ok(()) => Ok(true),
-            Err(CommandError::Connection(error)) => Err(CloseReason::Gone(error)),
-            Err(CommandError::Bye(text)) => Err(bye(text)),
-            Err(CommandError::Refused(_)) => Ok(false),
-        }
+        is_complete(sent)
+    }
+
+    /// Reads the names that the client has changed, before it gets the response. Otherwise a later change of
+    /// such a name by another client would count as its own.
+    pub(super) async fn pass_own_changes(&mut self) -> Result<(), CloseReason> {
+        is_complete(notify::report_others(&mut self.command_context("*")).await).map(drop)
+    }
+}
+
+fn is_complete(sent: CommandResult<()>) -> Result<bool, CloseReason> {
+    match sent {
+        Ok(()) => Ok(true),
+        Err(CommandError::Connection(error)) => Err(CloseReason::Gone(error)),
+        Err(CommandError::Bye(text)) => Err(bye(text)),
+        Err(CommandError::Refused(_)) => Ok(false),
     }
 }

@@ -32,6 +32,10 @@ pub(super) enum Target {
     Names(AccountId),
     /// The access control lists of an account.
     Rights(AccountId),
+    /// New shares with the user's domain and its groups.
+    Grants,
+    /// The user's memberships in groups.
+    Groups,
 }
 
 /// The watches of a connection.
@@ -66,6 +70,12 @@ impl Watches {
                 Target::Mailbox(mailbox) => store.watch_mailbox(mailbox).await?,
                 Target::Names(account) => store.watch_names(account).await?,
                 Target::Rights(account) => store.watch_acls(account).await?,
+                Target::Grants => store.watch_grants(context.session.account().domain).await?,
+                Target::Groups => {
+                    let mut account = context.imap.directory.subscribe_to(context.user());
+                    // The channel stays open for as long as the directory exists.
+                    async move { account.changed().await.or(Ok(())) }.boxed()
+                }
             };
             let observe = async move {
                 if watch.await.is_err() {
@@ -92,9 +102,10 @@ fn wanted(context: &CommandContext<'_>) -> HashSet<Target> {
         if known.counters.is_some() {
             wanted.insert(Target::Mailbox(mailbox));
         }
-        if mailbox.account != user {
-            wanted.extend([Target::Names(mailbox.account), Target::Rights(mailbox.account)]);
-        }
     }
+    if notify.reaches_others() {
+        wanted.extend([Target::Grants, Target::Groups]);
+    }
+    wanted.extend(notify.owners.iter().flat_map(|owner| [Target::Names(*owner), Target::Rights(*owner)]));
     wanted
 }

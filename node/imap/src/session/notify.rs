@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, HashSet};
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::{Counters, MailboxName, Rights};
-use sterna_storage_types::MailboxKey;
+use sterna_storage_stores::mailstore::{Counters, MailboxName, Rights, SpecialUse};
+use sterna_storage_types::{AccountId, MailboxKey, UidSet};
 
+use super::mailbox_path::{OTHER_USERS, SHARED};
 use crate::codec::command::{FetchItem, Section, SectionText};
 use crate::codec::notify::{Events, SelectedEvents};
 
@@ -16,12 +17,17 @@ pub struct Notify {
     pub selected: Option<SelectedEvents>,
     /// Requested events for the mailboxes that are not open.
     pub groups: Vec<Group>,
-    /// What the client knows about each mailbox name.
+    /// What the client knows about each mailbox name. With [`Self::wants_names`], this includes the names
+    /// without events, because a mailbox that enters or leaves a scope is neither new nor deleted.
     pub known: BTreeMap<MailboxName, KnownMailbox>,
+    /// The other accounts that share mailboxes with the user, as far as a scope can contain these.
+    pub owners: Vec<AccountId>,
     /// The server annotations that the client knows.
     pub server_metadata: Vec<KnownAnnotation>,
     /// Mailbox names that this client has changed itself. A client is not notified of its own changes.
     pub own_changes: HashSet<String>,
+    /// Messages from `next_uid` on that this client has added to the open mailbox.
+    pub own_messages: UidSet,
     /// The lowest UID in the open mailbox for which the requested data items have not been sent yet.
     pub next_uid: u32,
     /// The rights that the user needs on a mailbox to learn of it.
@@ -54,7 +60,7 @@ pub enum Scope {
 pub type KnownAnnotation = (String, u64);
 
 /// What a client knows about a mailbox name.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct KnownMailbox {
     /// The mailbox; `None` if the name exists only as a subscription or as a parent of other mailboxes.
     pub mailbox: Option<MailboxKey>,
@@ -64,15 +70,22 @@ pub struct KnownMailbox {
     pub subscribed: bool,
     /// Whether mailboxes exist below the name.
     pub has_children: bool,
+    /// The mailbox's special use.
+    pub special_use: Option<SpecialUse>,
     /// The requested events.
     pub events: Events,
-    /// The mailbox's counters, if the client has requested events for its messages.
+    /// The counters as the user sees them, if the client has requested events for its messages.
     pub counters: Option<Counters>,
     /// The mailbox's annotations, if the client has requested events for them.
     pub metadata: Vec<KnownAnnotation>,
 }
 
 impl KnownMailbox {
+    /// Whether the name is a mailbox that the user can list but not read.
+    pub fn lacks_access(&self) -> bool {
+        self.mailbox.is_some() && !self.rights.contains(Rights::READ)
+    }
+
     /// Returns the memory that this entry takes under `name`, in octets.
     pub fn octets(&self, name: &MailboxName) -> usize {
         let annotations = self.metadata.iter().map(|(name, _)| name.len() + 48).sum::<usize>();
@@ -91,6 +104,27 @@ impl Notify {
         };
         let groups = self.groups.iter().filter(|group| applies(&group.mailboxes));
         groups.fold(Events::default(), |events, group| events.union(group.events))
+    }
+
+    /// Whether changes of names or subscriptions are requested for any mailbox.
+    pub fn wants_names(&self) -> bool {
+        self.groups.iter().any(|group| group.events.names || group.events.subscriptions)
+    }
+
+    /// Whether a scope may contain mailboxes of other accounts.
+    pub fn reaches_others(&self) -> bool {
+        self.reaches(OTHER_USERS) || self.reaches(SHARED)
+    }
+
+    /// Whether a scope may contain names of other accounts that begin with `prefix`.
+    pub fn reaches(&self, prefix: &str) -> bool {
+        let is_related =
+            |name: &MailboxName| name.as_str().starts_with(prefix) || prefix.starts_with(name.as_str());
+        self.groups.iter().any(|group| match &group.mailboxes {
+            Scope::Personal => false,
+            Scope::Subscribed => true,
+            Scope::Subtree(names) | Scope::Named(names) => names.iter().any(is_related),
+        })
     }
 
     /// Returns the memory that the names in the request take, in octets.

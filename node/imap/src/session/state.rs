@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_stores::directory::Account;
+use sterna_storage_types::{MailboxKey, Uid};
 
 use super::Selected;
 use super::enabled::Enabled;
@@ -67,6 +68,15 @@ impl Session {
     pub fn wants_flags(&self) -> bool {
         let selected = self.notify.as_ref().map(|notify| notify.selected.as_ref());
         selected.is_none_or(|selected| selected.is_some_and(|events| events.flags))
+    }
+
+    /// Records messages that this client has added, so that NOTIFY sends no data of them (RFC 5465 §5.2).
+    pub fn note_own_messages(&mut self, mailbox: MailboxKey, uids: &[Uid]) {
+        if let Some(notify) = &mut self.notify
+            && self.selected.as_ref().is_some_and(|selected| selected.key() == mailbox)
+        {
+            notify.own_messages.extend(uids.iter().copied());
+        }
     }
 
     /// Returns an error if the command is not allowed in the current state.

@@ -268,7 +268,7 @@ pub struct PasswordSource {
 pub struct ShareArgs {
     /// Address of the account that shares its mailboxes
     pub address: Address,
-    /// Address of the user, or `anyone` for everyone in the account's domain
+    /// Address of a user, a group or an alias, or `anyone` for everyone in the account's domain
     #[arg(long, value_name = "USER")]
     pub with: String,
     /// Share only this mailbox and those below it, for example INBOX/Projects

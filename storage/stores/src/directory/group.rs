@@ -337,6 +337,11 @@ impl Directory {
         .await
     }
 
+    /// Returns a group of the domain by its id.
+    pub async fn group_by_id(&self, domain: DomainId, id: u64) -> Result<Option<AddressGroup>> {
+        self.lookup().group(domain, id).await
+    }
+
     /// Returns the group for this address. The address may use the domain's own name or an alias domain.
     pub async fn group(&self, address: &Address) -> Result<Option<AddressGroup>> {
         let lookup = self.lookup();

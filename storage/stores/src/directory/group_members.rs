@@ -8,9 +8,10 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, Error, Result, Secret, Timestamp};
 
+use super::change_log::{self, CacheKey};
 use super::group::{AddressGroup, account_at, contains, group_in, set_members};
 use super::keys;
-use super::model::Page;
+use super::model::{Account, Page};
 use super::store::{Directory, encode_bounded};
 
 /// Maximum members of a group. A message to the group is sent to a few dozen members at a time.
@@ -126,6 +127,13 @@ impl MemberToken {
     }
 }
 
+/// Raises the directory's version and wakes the sessions of these accounts, because their rights on shared
+/// mailboxes follow their groups.
+async fn announce_memberships(tx: &mut Transaction, accounts: Vec<u64>) -> Result<()> {
+    let touched = accounts.into_iter().map(|id| CacheKey::Account(AccountId(id))).collect();
+    change_log::append(tx, touched).await.map(drop)
+}
+
 impl Directory {
     /// Adds members, at most `GROUP_MEMBERS_BATCH` at once. Existing members are unchanged, except
     /// that a suspension is lifted. Returns the number of new members. Fails with `NotFound` if there is no
@@ -142,6 +150,7 @@ impl Directory {
             let group = group_in(tx, &group).await?;
             let mut count = group.members;
             let mut new = 0;
+            let mut accounts = Vec::new();
             let added_at = Timestamp::now();
             for address in members {
                 let member = address.lookup_key();
@@ -171,6 +180,7 @@ impl Directory {
                         let last_bounce = None;
                         let is_suspended = false;
                         let account = account_at(tx, address).await?;
+                        accounts.extend(account);
                         let address = address.clone();
                         let added = added_at;
                         GroupMemberRecord { address, added, bounces, last_bounce, is_suspended, account }
@@ -184,7 +194,7 @@ impl Directory {
             }
             *added.lock() = new;
             set_members(tx, &group, count);
-            Ok(())
+            announce_memberships(tx, accounts).await
         });
         write.await?;
         Ok(added.into_inner())
@@ -200,11 +210,11 @@ impl Directory {
         let write = self.shared.database.run_idempotent(async |tx| {
             let group = group_in(tx, &group).await?;
             let mut count = 0;
+            let mut accounts = Vec::new();
             for address in members {
                 let key = keys::group_member(group.domain, group.id, &address.lookup_key());
-                if tx.get(&key).await?.is_none() {
-                    continue;
-                }
+                let Some(value) = tx.get(&key).await? else { continue };
+                accounts.extend(GroupMemberRecord::decode(&value)?.account);
                 let token = MemberToken::new(&secret, &group, address);
                 tx.clear(key);
                 tx.clear(keys::group_token(group.domain, group.id, token.as_str()));
@@ -212,6 +222,9 @@ impl Directory {
             }
             *removed.lock() = count as usize;
             set_members(tx, &group, group.members.saturating_sub(count));
+            if count > 0 {
+                announce_memberships(tx, accounts).await?;
+            }
             Ok(())
         });
         write.await?;
@@ -265,6 +278,13 @@ impl Directory {
             Ok(Some((member.address.lookup_key(), member)))
         })
         .await
+    }
+
+    /// Returns whether the account is a member, by its own address, of the group with this id in its domain.
+    pub async fn is_in_group(&self, account: &Account, group: u64) -> Result<bool> {
+        let key = keys::group_member(account.domain, group, &account.address.lookup_key());
+        let Some(value) = self.uncached_source().value(&key).await? else { return Ok(false) };
+        Ok(GroupMemberRecord::decode(&value)?.account.is_none_or(|id| id == account.id.0))
     }
 
     /// Returns whether the address is a member. While the directory database is unavailable, the answer comes

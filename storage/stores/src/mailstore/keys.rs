@@ -285,6 +285,31 @@ pub(in crate::mailstore) fn domain_grants(domain: DomainId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::GRANT).u8(1).u64(domain.0).finish())
 }
 
+/// This key exists if the access control list names this group of the domain.
+pub(in crate::mailstore) fn group_grant(domain: DomainId, group: u64, mailbox: MailboxKey) -> Bytes {
+    let key = KeyWriter::new(subspace::GRANT).u8(3).u64(domain.0);
+    key.u64(mailbox.account.0).u64(mailbox.mailbox.0).u64(group).finish()
+}
+
+/// Returns the [`group_grant`] keys of a domain, or only those for the mailboxes of `owner`.
+pub(in crate::mailstore) fn group_grants(domain: DomainId, owner: Option<AccountId>) -> KeyRange {
+    let key = KeyWriter::new(subspace::GRANT).u8(3).u64(domain.0);
+    KeyRange::prefix(&match owner {
+        Some(owner) => key.u64(owner.0).finish(),
+        None => key.finish(),
+    })
+}
+
+/// Reads the group from a key of [`group_grants`].
+pub(in crate::mailstore) fn granted_group(key: &[u8]) -> Result<u64> {
+    key.last_chunk().map(|octets| u64::from_be_bytes(*octets)).ok_or_else(super::varint::corrupt)
+}
+
+/// Holds a number that changes whenever a [`domain_grant`] or a [`group_grant`] is added.
+pub(in crate::mailstore) fn grants_revision(domain: DomainId) -> Bytes {
+    KeyWriter::new(subspace::GRANT).u8(4).u64(domain.0).finish()
+}
+
 /// This key exists if the user has unsubscribed from the mailbox of another account.
 pub(in crate::mailstore) fn unsubscribed(user: AccountId, mailbox: MailboxKey) -> Bytes {
     let key = KeyWriter::new(subspace::GRANT).u8(2).u64(user.0);
@@ -295,7 +320,8 @@ pub(in crate::mailstore) fn all_unsubscribed(user: AccountId) -> KeyRange {
     KeyRange::prefix(&KeyWriter::new(subspace::GRANT).u8(2).u64(user.0).finish())
 }
 
-/// Reads the mailbox from a key of [`account_grants`], [`domain_grants`] or [`all_unsubscribed`].
+/// Reads the mailbox from a key of [`account_grants`], [`domain_grants`], [`group_grants`] or
+/// [`all_unsubscribed`].
 pub(in crate::mailstore) fn granted_mailbox(key: &[u8]) -> Result<MailboxKey> {
     let mut key = KeyReader::new(key, subspace::GRANT)?;
     key.u8()?;

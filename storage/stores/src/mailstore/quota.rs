@@ -35,6 +35,13 @@ pub struct Quota {
 }
 
 impl Quota {
+    /// Returns the limits for a copy into the Trash of the same account, which is how programs without MOVE
+    /// delete. They are twice as high, so that all mail can be deleted at once. Such a copy shares its body.
+    pub fn for_copy_to_trash(self) -> Self {
+        let twice = |octets: u64| octets.saturating_mul(2);
+        Self { account_octets: self.account_octets.map(twice), domain_octets: self.domain_octets.map(twice) }
+    }
+
     /// Returns the limits of an account and its domain.
     pub async fn of(directory: &Directory, account: &Account) -> Result<Self> {
         let domain = directory.domain_by_id(account.domain).await?;

@@ -1,7 +1,7 @@
 //! The mail store's handle and settings.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use moka::sync::Cache;
@@ -18,6 +18,7 @@ use super::views::view::View;
 use super::word_tables::word_table_cache::WordTableCache;
 use super::{Counters, Quota, Usage, keys};
 use crate::bodies::BodyStore;
+use crate::directory::Directory;
 
 /// The mail store's settings.
 #[derive(Debug, Clone)]
@@ -69,6 +70,7 @@ pub(super) struct Inner {
     pub(super) db: Database,
     pub(super) bodies: BodyStore,
     pub(super) config: MailStoreConfig,
+    pub(super) directory: OnceLock<Directory>,
     pub(super) views: ViewCache,
     pub(super) locks: Arc<MailboxLocks>,
     // Locks of mailboxes with a bulk insert in progress.
@@ -97,6 +99,7 @@ impl MailStore {
             db,
             bodies,
             config,
+            directory: OnceLock::new(),
             views,
             locks: Arc::default(),
             block_locks: Arc::default(),
@@ -109,6 +112,11 @@ impl MailStore {
             word_tables,
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    /// Sets the directory that knows the members of groups. Without it, rights of groups apply to no user.
+    pub fn use_groups_of(&self, directory: Directory) {
+        self.inner.directory.get_or_init(|| directory);
     }
 
     /// Runs `work` as one command of a client; see [`Database::command`].

@@ -35,6 +35,10 @@ async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<S
                     Some(account) => account.address.to_string(),
                     None => format!("deleted account {id}"),
                 },
+                Grantee::Group(id) => match state.directory.group_by_id(account.domain, *id).await? {
+                    Some(group) => group.address.to_string(),
+                    None => format!("deleted group {id}"),
+                },
             };
             items.push(ShareView { mailbox: mailbox.clone(), with, negative: *negative, rights: *rights });
         }
@@ -49,30 +53,45 @@ pub(in crate::http) async fn update(
 ) -> ApiResult<Json<Page<ShareView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let ShareChange { mailbox, with, negative, rights } = change.0;
-    let grantee = match with.eq_ignore_ascii_case(ANYONE) {
-        true => Grantee::Domain,
+    let grantees = match with.eq_ignore_ascii_case(ANYONE) {
+        true => vec![Grantee::Domain],
         false => {
             let user = with
                 .parse::<Address>()
                 .map_err(|error| ApiError::invalid(format!("with: {error}")).in_field("with"))?;
-            match grantee_account(&state, &account, &user).await? {
-                Some(id) => Grantee::Account(id),
+            match grantees_at(&state, &account, &user).await? {
+                Some(grantees) => grantees,
                 None if rights == Rights::NONE => return shares_of(&state, &account).await,
                 None => return Err(ApiError::forbidden(MailStore::WITHIN_DOMAIN).in_field("with")),
             }
         }
     };
-    if grantee == Grantee::Account(account.id) {
+    if grantees.contains(&Grantee::Account(account.id)) {
         return Err(ApiError::invalid("the owner always has all rights"));
     }
-    let change = AclChange { grantee, is_negative: negative, rights: RightsChange::Replace(rights) };
-    match &mailbox {
-        Some(mailbox) => state.mail.change_acl(account.id, mailbox, change).await?,
-        None => state.mail.change_all_acls(account.id, change).await?,
+    for grantee in grantees {
+        let change = AclChange { grantee, is_negative: negative, rights: RightsChange::Replace(rights) };
+        match &mailbox {
+            Some(mailbox) => state.mail.change_acl(account.id, mailbox, change).await?,
+            None => state.mail.change_all_acls(account.id, change).await?,
+        }
     }
     let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
     tracing::info!(account = %account.address, mailbox, with, negative, %rights, "sharing changed");
     shares_of(&state, &account).await
+}
+
+/// Returns the grantees that an address stands for, or `None` if the owner cannot share with it.
+async fn grantees_at(
+    state: &ApiState,
+    owner: &Account,
+    address: &Address,
+) -> ApiResult<Option<Vec<Grantee>>> {
+    let grantees = Grantee::behind(&state.directory, owner, address).await?;
+    match grantees.is_empty() {
+        true => Ok(grantee_account(state, owner, address).await?.map(|id| vec![Grantee::Account(id)])),
+        false => Ok(Some(grantees)),
+    }
 }
 
 /// Returns the account at `address`, or `None` if the owner cannot share with that address. The result does
@@ -93,8 +112,8 @@ async fn grantee_account(
     Ok(user.filter(|user| is_known(user)).map(|user| user.id))
 }
 
-/// Removes deleted accounts from the access control lists. Also rebuilds the index of what is shared with
-/// each user.
+/// Removes deleted accounts and groups from the access control lists. Also rebuilds the index of what is
+/// shared with each user.
 pub(in crate::http) async fn repair(
     state: Context,
     address: ApiPath<Address>,
@@ -104,13 +123,26 @@ pub(in crate::http) async fn repair(
     let grantees: HashSet<Grantee> =
         lists.iter().flat_map(|list| list.acl.entries()).map(|entry| entry.grantee).collect();
     let mut gone = HashSet::new();
+    let mut removed = 0;
     for grantee in grantees {
+        if let Grantee::Group(id) = grantee
+            && state.directory.group_by_id(account.domain, id).await?.is_none()
+        {
+            let change =
+                AclChange { grantee, is_negative: false, rights: RightsChange::Replace(Rights::NONE) };
+            state.mail.change_all_acls(account.id, change).await?;
+            removed += lists
+                .iter()
+                .flat_map(|list| list.acl.entries())
+                .filter(|entry| entry.grantee == grantee)
+                .count();
+        }
         if let Grantee::Account(id) = grantee
             && state.directory.account(id).await?.is_none()
         {
             gone.insert(id);
         }
     }
-    let removed = state.mail.repair_acls(account.id, &gone).await?;
+    removed += state.mail.repair_acls(account.id, &gone).await?;
     Ok(Json(SharesRepaired { removed }))
 }

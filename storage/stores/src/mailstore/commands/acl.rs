@@ -1,15 +1,16 @@
 //! Looks up the rights of users, and changes the access control lists that grant them.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction, Watch};
+use sterna_storage_kv::{DataFormat, RangeOptions, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
+use crate::directory::Directory;
 use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes, find, find_id, read_account};
-use crate::mailstore::sharing::account_rights::User;
-use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee};
+use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee, User};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
+use crate::mailstore::sharing::grantees::group_grants_to;
 use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::{MailStore, MailboxName, keys};
 
@@ -30,8 +31,9 @@ impl MailStore {
             return Ok(Rights::ALL);
         }
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [keys::name(account, name)]);
         let user = self.user(&mut tx, user, account).await?;
-        Ok(effective_acl(&mut tx, account, name).await?.acl.rights_of(user.account, user.is_in_domain))
+        Ok(effective_acl(&mut tx, account, name).await?.acl.rights_of(&user))
     }
 
     /// Returns the user's rights on a mailbox, whatever its name is now. Returns no rights if the mailbox was
@@ -45,13 +47,15 @@ impl MailStore {
         }
     }
 
-    /// Returns a number that changes whenever an access control list of the account changes.
+    /// Returns a number that changes whenever an access control list of the account changes, or the members
+    /// of a group.
     pub async fn acl_revision(&self, account: AccountId) -> Result<u64> {
         let value = self.inner.db.begin().get_snapshot(&keys::acl_revision(account)).await?;
-        Ok(value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes))
+        let lists = value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes);
+        Ok(lists.wrapping_add(self.inner.directory.get().map_or(0, Directory::version)))
     }
 
-    /// Returns a watch that completes once the result of [`Self::acl_revision`] may have changed.
+    /// Returns a watch that completes once an access control list of the account may have changed.
     pub async fn watch_acls(&self, account: AccountId) -> Result<Watch> {
         self.inner.db.begin().watch(&keys::acl_revision(account)).await
     }
@@ -76,11 +80,23 @@ impl MailStore {
     /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the
     /// change would grant rights to an account of another domain.
     pub async fn change_acl(&self, account: AccountId, name: &MailboxName, change: AclChange) -> Result<()> {
+        self.change_acl_entries(account, name, &[change]).await
+    }
+
+    /// Like [`Self::change_acl`], for several entries: all or none are changed.
+    pub async fn change_acl_entries(
+        &self,
+        account: AccountId,
+        name: &MailboxName,
+        changes: &[AclChange],
+    ) -> Result<()> {
         let change = async |tx: &mut Transaction| {
             let domain = read_account(tx, account).await?.domain;
             let (mailbox, _) = find(tx, account, name).await?.ok_or_else(not_found)?;
             let mut acl = effective_acl(tx, account, name).await?.acl;
-            self.change_entry(tx, domain, &mut acl, change).await?;
+            for change in changes {
+                self.change_entry(tx, domain, &mut acl, *change).await?;
+            }
             write_acl(tx, domain, mailbox, Some(&acl)).await
         };
         self.inner.db.run_idempotent(change).await
@@ -130,6 +146,16 @@ impl MailStore {
     ) -> Result<()> {
         let before = acl.clone();
         acl.change(change)?;
+        if matches!(change.grantee, Grantee::Group(_)) && *acl != before {
+            if change.is_negative {
+                return Err(Error::Invalid(
+                    "rights cannot be denied to a group, since members can leave it".into(),
+                ));
+            }
+            if !tx.may_write(DataFormat::GROUP_SHARES) {
+                return Err(Error::Invalid("upgrade all nodes before sharing with a group".into()));
+            }
+        }
         let (Grantee::Account(user), false) = (change.grantee, self.shares_across_domains()) else {
             return Ok(());
         };
@@ -187,15 +213,22 @@ impl MailStore {
         lists.iter().map(|(key, _)| keys::acl_mailbox(key)).collect()
     }
 
-    /// Returns a [`User`], which also says whether `user` is in the same domain as `account`.
+    /// Returns `user` as the access control lists of `account` see it.
     pub(in crate::mailstore) async fn user(
         &self,
         tx: &mut Transaction,
         user: AccountId,
         account: AccountId,
     ) -> Result<User> {
-        let is_in_domain = self.domain(tx, user).await? == self.domain(tx, account).await?;
-        Ok(User { account: user, is_in_domain })
+        let domain = self.domain(tx, account).await?;
+        let is_in_domain = self.domain(tx, user).await? == domain;
+        let mut groups = BTreeSet::new();
+        if is_in_domain {
+            let range = keys::group_grants(domain, Some(account));
+            let grants = group_grants_to(tx, self.inner.directory.get(), user, range).await?;
+            groups.extend(grants.into_iter().map(|(_, group)| group));
+        }
+        Ok(User { account: user, is_in_domain, groups })
     }
 }
 

@@ -19,6 +19,7 @@ use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_batch::MessageBatch;
 use crate::mailstore::write::message_cursor::MessageCursor;
+use crate::mailstore::write::own_seen_transfer;
 use crate::mailstore::{MailStore, Quota};
 
 /// Size at which a batch of changes to many messages is committed, in octets: a tenth of
@@ -111,6 +112,7 @@ impl MailStore {
         to: CopyTarget,
         cursor: MessageCursor<'_>,
     ) -> Result<(CopyUid, CommitDeltas)> {
+        own_seen_transfer::read_ahead(tx, cursor.mailbox);
         let account = to.mailbox.account;
         let domain = self.domain(tx, account).await?;
         let mut edit = MailboxEdit::begin(tx, to.mailbox).await?;
@@ -129,6 +131,7 @@ impl MailStore {
             let copy = SharedCopy { message, summary, flags: &flags, save_date: now };
             copied.target.push(self.copy_one(tx, &mut edit, copy).await?);
         }
+        own_seen_transfer::transfer(tx, cursor.mailbox, &copied.source, &mut edit, &copied.target).await?;
         Ok((copied, edit.finish(tx, domain).into_iter().collect()))
     }
 
@@ -158,7 +161,26 @@ impl MailStore {
         let filled = self.fill_from(&mut block, cursor, to.flags, &mut copied.source).await;
         copied.uid_validity = self.finish_bulk_insert(block, filled, to.limits).await?;
         copied.target = (first..).take(copied.source.len()).filter_map(Uid::new).collect();
+        // The copies exist already, so the command must not fail.
+        if let Err(error) = Box::pin(self.copy_own_seen(cursor.mailbox, to.mailbox, &copied)).await {
+            tracing::warn!(%error, "cannot copy the seen flags of other users");
+        }
         Ok(copied)
+    }
+
+    async fn copy_own_seen(&self, from: MailboxKey, to: MailboxKey, copied: &CopyUid) -> Result<()> {
+        let sources = copied.source.chunks(SINGLE_COMMIT_MESSAGES);
+        for (sources, targets) in sources.zip(copied.target.chunks(SINGLE_COMMIT_MESSAGES)) {
+            let _turn = self.inner.locks.lock(to).await;
+            let copy = async |tx: &mut Transaction| {
+                let domain = self.domain(tx, to.account).await?;
+                let mut edit = MailboxEdit::begin(tx, to).await?;
+                own_seen_transfer::transfer(tx, from, sources, &mut edit, targets).await?;
+                Ok(((), edit.finish(tx, domain).into_iter().collect()))
+            };
+            self.commit_idempotent(&[to], copy).await?;
+        }
+        Ok(())
     }
 
     async fn fill_from(
@@ -270,6 +292,7 @@ impl MailStore {
         uid_validity: u32,
     ) -> Result<((CopyUid, Option<MessageCursor<'a>>), CommitDeltas)> {
         let domain = self.domain(tx, to.mailbox.account).await?;
+        own_seen_transfer::read_ahead(tx, cursor.mailbox);
         let mut source = MailboxEdit::begin(tx, cursor.mailbox).await?;
         // A MOVE within one mailbox needs only one `MailboxEdit`.
         let mut target =
@@ -291,6 +314,8 @@ impl MailStore {
             copied.source.push(*uid);
             source.expunge(tx, &self.inner.bodies, *uid, gone.record(message.clone()));
         }
+        let into = target.as_mut().unwrap_or(&mut source);
+        own_seen_transfer::transfer(tx, cursor.mailbox, &copied.source, into, &copied.target).await?;
         if !copied.source.is_empty() {
             schedule_purge(tx, cursor.mailbox, gone.at);
         }

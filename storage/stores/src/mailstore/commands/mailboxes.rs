@@ -18,7 +18,8 @@ use crate::mailstore::records::mailbox::{
     CountersRecord, MailAccountRecord, MailboxRecord, NameAllowance, all_mailboxes, check_key_count, find,
     find_id, mailboxes_within, read_account, subtree,
 };
-use crate::mailstore::sharing::account_rights::{AccountRights, User};
+use crate::mailstore::sharing::account_rights::AccountRights;
+use crate::mailstore::sharing::acl::User;
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
 use crate::mailstore::sharing::inheritance::{keep_rights_in_deletion, keep_rights_in_rename};
 use crate::mailstore::sharing::rights::Rights;

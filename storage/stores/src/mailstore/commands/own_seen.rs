@@ -1,13 +1,16 @@
 //! Opens shared mailboxes with per-user `\Seen` flags.
 
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, MailboxKey, Result, SystemFlag};
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, MailboxKey, ModSeq, Result, SystemFlag, Uid};
 
 use crate::mailstore::records::mailbox::CountersRecord;
-use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
+use crate::mailstore::records::own_seen::{self, OwnSeenState};
+use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::snapshots::snapshot::Snapshot;
-use crate::mailstore::{MailStore, UserView, keys};
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
+use crate::mailstore::{MailStore, Rights, UserView, keys};
 
 /// Maximum number of attempts to copy the `\Seen` flags of a mailbox that keeps changing.
 const ATTEMPTS: usize = 5;
@@ -24,6 +27,85 @@ impl MailStore {
             }
         }
         Ok(UserView::with_own_seen(view, user))
+    }
+
+    /// Opens a mailbox of another user. The view has per-user `\Seen` flags if `rights` contains `s`.
+    pub async fn open_shared(
+        &self,
+        mailbox: MailboxKey,
+        user: AccountId,
+        rights: Rights,
+    ) -> Result<UserView> {
+        if rights.contains(Rights::SEEN) {
+            self.open_with_own_seen(mailbox, user).await?;
+        }
+        let has_own = self.follow_seen_right(mailbox, user, rights).await?.is_some();
+        let view = self.open(mailbox.account, mailbox.mailbox).await?;
+        Ok(if has_own { UserView::with_own_seen(view, user) } else { UserView::common(view) })
+    }
+
+    /// Switches the user between its own and the common `\Seen` flags if it has gained or lost the right `s`.
+    /// Returns the MODSEQ of the last change to its flags, or `None` if it has none of its own.
+    pub async fn follow_seen_right(
+        &self,
+        mailbox: MailboxKey,
+        user: AccountId,
+        rights: Rights,
+    ) -> Result<Option<ModSeq>> {
+        let has_right = rights.contains(Rights::SEEN);
+        let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
+        let first = self.inner.db.begin().range(own_seen::all_of(mailbox, user), options).next().await?;
+        match first {
+            Some((key, value)) if key == own_seen::state(mailbox, user) => {
+                let state = OwnSeenState::decode(&value)?;
+                match state.is_suspended == has_right {
+                    true => Box::pin(self.switch_seen(mailbox, user)).await.map(Some),
+                    false => Ok(Some(ModSeq(state.modseq))),
+                }
+            }
+            // Messages have brought flags of the user into a mailbox that it has not opened yet.
+            Some(_) if has_right => {
+                Box::pin(self.open_with_own_seen(mailbox, user)).await?;
+                Box::pin(self.switch_seen(mailbox, user)).await.map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    async fn switch_seen(&self, mailbox: MailboxKey, user: AccountId) -> Result<ModSeq> {
+        let view = self.open(mailbox.account, mailbox.mailbox).await?;
+        let _turn = self.inner.locks.lock(mailbox).await;
+        let switch = async |tx: &mut Transaction| {
+            // Rights and flags are read outside the transaction. These two reads make it conflict if either
+            // changes afterwards.
+            tx.get(&keys::acl_revision(mailbox.account)).await?;
+            let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+            let is_suspended = !self.rights_on(user, mailbox).await?.contains(Rights::SEEN);
+            let key = own_seen::state(mailbox, user);
+            let mut state =
+                OwnSeenState::decode(&tx.get(&key).await?.ok_or(Error::NotFound("mailbox".into()))?)?;
+            if state.is_suspended == is_suspended {
+                return Ok((ModSeq(state.modseq), CommitDeltas::default()));
+            }
+            let common = view.refresh().await?;
+            let mut own = OwnSeenEdit::read(tx, mailbox, user, Uid::MIN, Uid::MAX).await?;
+            // RFC 7162 §3.1: each message that now looks different gets a new MODSEQ.
+            for message in common.messages() {
+                let (seen, _) = own.of(message.uid);
+                if seen != message.flags.contains(SystemFlag::Seen) {
+                    own.set(message.uid, seen);
+                }
+            }
+            let modseq = edit.modseq();
+            own.save_blocks(tx, modseq);
+            state.is_suspended = is_suspended;
+            state.add(modseq.0, 0, u32::MAX);
+            tx.set(key, state.encode());
+            edit.own_flags_changed();
+            let domain = self.domain(tx, mailbox.account).await?;
+            Ok((modseq, edit.finish(tx, domain).into_iter().collect()))
+        };
+        self.commit_exactly_once(&[mailbox], switch).await
     }
 
     /// Returns the number of messages that the user has not seen, or `None` if the user has no `\Seen` flags
@@ -57,14 +139,19 @@ impl MailStore {
             if must_be_newest && newest != common.highest_modseq {
                 return Ok(false);
             }
-            let seen = common.messages().filter(|message| message.flags.contains(SystemFlag::Seen));
-            let seen: Vec<_> = seen.map(|message| message.uid.get()).collect();
-            for block in seen.chunk_by(|one, other| one / BLOCK_UIDS == other / BLOCK_UIDS) {
-                let mut record = SeenBlock::default();
-                record.set(block.iter().map(|uid| (*uid, true, 0)));
-                tx.set(own_seen::block(mailbox, user, block[0] / BLOCK_UIDS), record.encode());
+            let mut own = OwnSeenEdit::read(tx, mailbox, user, Uid::MIN, Uid::MAX).await?;
+            let mut state = OwnSeenState::default();
+            for message in common.messages() {
+                let is_seen = message.flags.contains(SystemFlag::Seen);
+                match own.of(message.uid) {
+                    (_, 0) if is_seen => own.set(message.uid, true),
+                    // The message has brought another flag with it. The user may have seen the common flag
+                    // meanwhile, so only `switch_seen` makes that flag visible.
+                    (seen, _) => state.is_suspended |= seen != is_seen,
+                }
             }
-            tx.set(key, OwnSeenState::default().encode());
+            own.save_blocks(tx, ModSeq(0));
+            tx.set(key, state.encode());
             Ok(true)
         });
         begin.await

@@ -12,6 +12,7 @@ use super::notifications::names_changed;
 use super::subscriptions::SUBSCRIPTIONS_PER_ACCOUNT;
 use crate::mailstore::records::mailbox::{NameAllowance, check_key_count, mailboxes_within};
 use crate::mailstore::sharing::account_rights::AccountRights;
+use crate::mailstore::sharing::grantees::group_grants_to;
 use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::{MailStore, keys};
 
@@ -26,15 +27,18 @@ pub struct SharedMailbox {
 
 impl MailStore {
     /// Returns the other accounts that grant rights to the user. An access control list may grant them to the
-    /// user directly, or to everyone in the user's domain.
+    /// user directly, to one of its groups, or to everyone in the user's domain.
     pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, user).await?;
         let mut accounts = BTreeSet::new();
-        tx.read_ahead(|| [Read::range(keys::domain_grants(domain))]);
+        tx.read_ahead(|| [keys::domain_grants(domain), keys::group_grants(domain, None)].map(Read::range));
         for grants in [keys::account_grants(user), keys::domain_grants(domain)] {
             accounts.extend(granted(&mut tx, grants).await?.into_iter().map(|mailbox| mailbox.account));
         }
+        let range = keys::group_grants(domain, None);
+        let grants = group_grants_to(&mut tx, self.inner.directory.get(), user, range).await?;
+        accounts.extend(grants.into_iter().map(|(owner, _)| owner));
         accounts.remove(&user);
         Ok(accounts.into_iter().collect())
     }

@@ -22,6 +22,10 @@ pub(in crate::mailstore) struct OwnSeenState {
     pub(in crate::mailstore) modseq: u64,
     /// The most recent changes, each as its MODSEQ and the first and last block that it affected.
     changes: Vec<(u64, u32, u32)>,
+    /// Whether the user has lost the right `s`. It then sees the common flags, but still with its own
+    /// MODSEQs, which must never go down.
+    #[serde(default)]
+    pub(in crate::mailstore) is_suspended: bool,
 }
 
 impl Record for OwnSeenState {
@@ -63,7 +67,8 @@ pub(in crate::mailstore) struct SeenRun {
     pub(in crate::mailstore) modseq: u64,
 }
 
-/// `G account mailbox 3 user block`: runs in ascending order.
+/// `G account mailbox 3 user block`: runs in ascending order. Before the user has an [`OwnSeenState`], blocks
+/// hold only the flags that messages have brought from other mailboxes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct SeenBlock {
     runs: Vec<SeenRun>,
@@ -121,6 +126,23 @@ pub(in crate::mailstore) fn blocks(
 ) -> KeyRange {
     let begin = of_user(mailbox, user).u32(first).finish();
     KeyRange::new(begin, of_user(mailbox, user).u32(last).u8(0).finish())
+}
+
+/// Returns the keys of a user: its state, then its blocks.
+pub(in crate::mailstore) fn all_of(mailbox: MailboxKey, user: AccountId) -> KeyRange {
+    KeyRange::prefix(&state(mailbox, user))
+}
+
+/// Returns the keys of all users.
+pub(in crate::mailstore) fn all(mailbox: MailboxKey) -> KeyRange {
+    KeyRange::prefix(&keys::own_seen(mailbox).finish())
+}
+
+/// Reads the user from a key of [`all`].
+pub(in crate::mailstore) fn user_of(mailbox: MailboxKey, key: &[u8]) -> Result<AccountId> {
+    let rest = key.strip_prefix(&keys::own_seen(mailbox).finish()[..]);
+    let id = rest.and_then(|rest| rest.first_chunk()).ok_or_else(varint::corrupt)?;
+    Ok(AccountId(u64::from_be_bytes(*id)))
 }
 
 /// Reads the block number from a key of [`blocks`].

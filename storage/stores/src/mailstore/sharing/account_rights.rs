@@ -6,17 +6,9 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxId, Result};
 
-use super::acl::{Acl, AclRecord};
+use super::acl::{Acl, AclRecord, User};
 use super::rights::Rights;
 use crate::mailstore::{MailboxName, keys};
-
-/// A user, and whether that user is in the same domain as the owner of the mailboxes.
-#[derive(Debug, Clone, Copy)]
-pub(in crate::mailstore) struct User {
-    pub(in crate::mailstore) account: AccountId,
-    /// Whether the user belongs to the owner's domain.
-    pub(in crate::mailstore) is_in_domain: bool,
-}
 
 pub(in crate::mailstore) struct AccountRights {
     whole_account: Rights,
@@ -35,7 +27,7 @@ impl AccountRights {
         let mut by_id = HashMap::new();
         let mut records = tx.range(keys::acls(account), RangeOptions::default());
         while let Some((key, value)) = records.next().await? {
-            let rights = Acl::from(AclRecord::decode(&value)?).rights_of(user.account, user.is_in_domain);
+            let rights = Acl::from(AclRecord::decode(&value)?).rights_of(&user);
             match keys::acl_mailbox(&key)? {
                 keys::WHOLE_ACCOUNT => whole_account = rights,
                 mailbox => drop(by_id.insert(mailbox, rights)),

@@ -1,6 +1,8 @@
 //! Access control lists (RFC 4314 §2). The list of a mailbox also applies to its inferiors that have no list
 //! of their own. The list of the whole account applies if neither the mailbox nor a superior has a list.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, Result};
@@ -17,6 +19,18 @@ pub enum Grantee {
     Account(AccountId),
     /// Every account in the domain of the mailbox's owner.
     Domain,
+    /// The group with this id in the owner's domain: those of its members that are accounts of that domain.
+    Group(u64),
+}
+
+/// A user, with the facts that decide which entries of an owner's lists apply to it.
+#[derive(Debug, Clone)]
+pub(in crate::mailstore) struct User {
+    pub(in crate::mailstore) account: AccountId,
+    /// Whether the user belongs to the owner's domain.
+    pub(in crate::mailstore) is_in_domain: bool,
+    /// The user's groups, as far as the owner's lists name them.
+    pub(in crate::mailstore) groups: BTreeSet<u64>,
 }
 
 /// An entry of an access control list.
@@ -76,10 +90,11 @@ impl Acl {
 
     /// Returns the rights of an account: the rights that entries grant to it, minus the rights that negative
     /// entries withdraw.
-    pub(in crate::mailstore) fn rights_of(&self, account: AccountId, is_in_domain: bool) -> Rights {
+    pub(in crate::mailstore) fn rights_of(&self, user: &User) -> Rights {
         let applies = |entry: &&AclEntry| match entry.grantee {
-            Grantee::Account(id) => id == account,
-            Grantee::Domain => is_in_domain,
+            Grantee::Account(id) => id == user.account,
+            Grantee::Domain => user.is_in_domain,
+            Grantee::Group(id) => user.groups.contains(&id),
         };
         let sum = |is_negative| {
             let entries = self.0.iter().filter(applies).filter(|entry| entry.is_negative == is_negative);
@@ -151,6 +166,7 @@ mod tests {
         let rights = |text: &str| text.parse::<Rights>().expect("valid");
         let ann = AccountId(1);
         let bob = AccountId(2);
+        let user = |account, is_in_domain| User { account, is_in_domain, groups: BTreeSet::new() };
         let mut acl = Acl::default();
         acl.change(AclChange {
             grantee: Grantee::Domain,
@@ -170,9 +186,12 @@ mod tests {
             rights: RightsChange::Replace(rights("s")),
         })
         .expect("fits");
-        assert_eq!(acl.rights_of(ann, true), rights("lrwi"));
-        assert_eq!(acl.rights_of(ann, false), rights("wi"));
-        assert_eq!((acl.rights_of(bob, true), acl.rights_of(bob, false)), (rights("lrs"), Rights::NONE));
+        assert_eq!(acl.rights_of(&user(ann, true)), rights("lrwi"));
+        assert_eq!(acl.rights_of(&user(ann, false)), rights("wi"));
+        assert_eq!(
+            (acl.rights_of(&user(bob, true)), acl.rights_of(&user(bob, false))),
+            (rights("lrs"), Rights::NONE)
+        );
         acl.change(AclChange {
             grantee: Grantee::Account(ann),
             is_negative: false,

@@ -63,14 +63,25 @@ pub(in crate::mailstore) async fn write_acl(
     for gone in before.iter().filter(|grantee| !after.contains(grantee)) {
         tx.clear(grant_key(*gone, domain, mailbox));
     }
+    let mut adds_group = false;
     for added in after.iter().filter(|grantee| !before.contains(grantee)) {
         tx.set(grant_key(*added, domain, mailbox), Bytes::new());
         match added {
-            Grantee::Account(user) => check_grants(tx, *user, domain).await?,
-            Grantee::Domain => {
-                check_key_count(tx, keys::domain_grants(domain), GRANTS_PER_USER, GRANTS).await?
+            Grantee::Account(user) => {
+                check_grants(tx, *user, domain).await?;
+                // The user's sessions do not watch this owner yet if the share is its first.
+                tx.add(keys::names_revision(*user), 1);
             }
+            Grantee::Domain => {
+                check_key_count(tx, keys::domain_grants(domain), GRANTS_PER_USER, GRANTS).await?;
+                tx.add(keys::grants_revision(domain), 1);
+            }
+            Grantee::Group(_) => adds_group = true,
         }
+    }
+    if adds_group {
+        check_key_count(tx, keys::group_grants(domain, None), GRANTS_PER_USER, "shares with groups").await?;
+        tx.add(keys::grants_revision(domain), 1);
     }
     match new {
         Some(acl) => tx.set(keys::acl(mailbox), AclRecord::from(acl).encode()),
@@ -115,5 +126,6 @@ fn grant_key(grantee: Grantee, domain: DomainId, mailbox: MailboxKey) -> Bytes {
     match grantee {
         Grantee::Account(account) => keys::account_grant(account, mailbox),
         Grantee::Domain => keys::domain_grant(domain, mailbox),
+        Grantee::Group(group) => keys::group_grant(domain, group, mailbox),
     }
 }

@@ -27,6 +27,8 @@ pub(in crate::mailstore) fn with_seen(flags: &StoredFlags, seen: bool) -> Stored
 #[derive(Debug, Default)]
 pub(in crate::mailstore) struct SeenOverlay {
     blocks: BTreeMap<u32, SeenBlock>,
+    /// Whether only the MODSEQs of `blocks` apply. After a change, all blocks must be replaced.
+    pub(in crate::mailstore) is_suspended: bool,
     table: Arc<FlagSetTable>,
     /// Each chunk of the last common snapshot, paired with the user's chunks that were derived from it.
     chunks: Vec<(Arc<Chunk>, DerivedChunks)>,
@@ -91,6 +93,7 @@ impl SeenOverlay {
             let wanted = (chunk.columns().flags[at], seen);
             let flags = match last {
                 Some((known, flags)) if known == wanted => flags,
+                _ if self.is_suspended => self.flag_set(common.table.stored(wanted.0), common),
                 _ => self.flag_set(&with_seen(common.table.stored(wanted.0), seen), common),
             };
             last = Some((wanted, flags));

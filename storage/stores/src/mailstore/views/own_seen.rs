@@ -57,11 +57,13 @@ impl LoadedSeen {
         if self.is_loaded && state == self.state {
             return Ok(());
         }
-        let changed = if self.is_loaded { state.changed_since(self.state.modseq) } else { (0, u32::MAX) };
+        let is_same_kind = self.is_loaded && state.is_suspended == self.state.is_suspended;
+        let changed = if is_same_kind { state.changed_since(self.state.modseq) } else { (0, u32::MAX) };
         let blocks = own_seen::blocks(mailbox, user, changed);
         let pairs = tx.range(blocks, RangeOptions::SNAPSHOT).collect().await?;
         let block = |(key, value): &(Bytes, Bytes)| Ok((own_seen::block_of(key)?, SeenBlock::decode(value)?));
         self.overlay.replace_blocks(changed, pairs.iter().map(block).collect::<Result<_>>()?);
+        self.overlay.is_suspended = state.is_suspended;
         (self.state, self.is_loaded) = (state, true);
         Ok(())
     }

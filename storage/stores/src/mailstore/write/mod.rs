@@ -8,3 +8,4 @@ pub(in crate::mailstore) mod message_batch;
 pub(in crate::mailstore) mod message_cursor;
 pub(in crate::mailstore) mod outbox;
 pub(in crate::mailstore) mod own_seen_edit;
+pub(in crate::mailstore) mod own_seen_transfer;

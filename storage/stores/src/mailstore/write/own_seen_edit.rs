@@ -48,7 +48,7 @@ impl OwnSeenEdit {
     }
 
     /// Writes the changes. Returns whether there were any.
-    pub(in crate::mailstore) async fn save(mut self, tx: &mut Transaction, modseq: ModSeq) -> Result<bool> {
+    pub(in crate::mailstore) async fn save(self, tx: &mut Transaction, modseq: ModSeq) -> Result<bool> {
         let (Some(first), Some(last)) = (self.changes.keys().next(), self.changes.keys().next_back()) else {
             return Ok(false);
         };
@@ -57,11 +57,16 @@ impl OwnSeenEdit {
         let mut state = state.map(|state| OwnSeenState::decode(&state)).transpose()?.unwrap_or_default();
         state.add(modseq.0, *first, *last);
         tx.set(key, state.encode());
+        self.save_blocks(tx, modseq);
+        Ok(true)
+    }
+
+    /// Writes the changes, but not the user's [`OwnSeenState`].
+    pub(in crate::mailstore) fn save_blocks(mut self, tx: &mut Transaction, modseq: ModSeq) {
         for (number, changes) in self.changes {
             let block = self.blocks.entry(number).or_default();
             block.set(changes.into_iter().map(|(uid, seen)| (uid, seen, modseq.0)));
             tx.set(own_seen::block(self.mailbox, self.user, number), block.encode());
         }
-        Ok(true)
     }
 }
