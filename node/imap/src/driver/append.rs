@@ -250,8 +250,8 @@ impl ImapConnection {
 /// Memory for encoding the attached files of a message, as a multiple of its size.
 const ENCODING_COPIES: usize = 5;
 
-/// Encodes the attached files of a literal8 that contains NUL, which FETCH `BODY[]` cannot return (RFC 9051 §9,
-/// `CHAR8`). Fails if a NUL is elsewhere, because no data may be lost (RFC 3516 §4.4).
+/// Encodes the attached files of a literal8 that contains NUL, which FETCH `BODY[]` cannot return
+/// (RFC 9051 §9, `CHAR8`). Fails if a NUL is elsewhere, because no data may be lost (RFC 3516 §4.4).
 pub(super) async fn encode_nul(
     message: Vec<u8>,
     mut held: Reservation,

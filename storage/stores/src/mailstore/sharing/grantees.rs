@@ -1,4 +1,4 @@
-//! Connects access control lists with the directory: the grantees behind an address, and the groups of a user.
+//! Finds in the directory the grantees behind an address, and the groups of a user.
 
 use std::collections::{BTreeSet, HashSet};
 
