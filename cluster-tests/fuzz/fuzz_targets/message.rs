@@ -13,7 +13,7 @@ use sterna_fuzz::{memory, sieve};
 use sterna_gateway_checks as checks;
 use sterna_gateway_checks::filters::milter;
 use sterna_gateway_delivery::inbound::REPORT_MEMORY_OCTETS;
-use sterna_gateway_delivery::reports;
+use sterna_gateway_delivery::{bounces, reports};
 use sterna_gateway_message::address::{self, HEADER_ADDRESSES};
 use sterna_gateway_message::dsn::{self, Action, Report, ReportedRecipient, Returned};
 use sterna_gateway_message::parameter::{self, MIME_PARAMETERS};
@@ -54,6 +54,7 @@ fn look_at(message: &[u8], seed: u8, position: u8) {
     cleaned(message);
     converted(message);
     reported(message);
+    bounces::read(message);
 }
 
 /// Checks the header fields, and the addresses, parameters and dates that are parsed from their values.

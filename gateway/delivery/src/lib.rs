@@ -6,6 +6,7 @@
 //! [`backup_mx`].
 
 pub mod backup_mx;
+pub mod bounces;
 pub mod deliver;
 pub mod dkim;
 pub mod dkim_import;

@@ -5,7 +5,6 @@ use sterna_storage_types::Address;
 
 use super::address::{self, HeaderAddress};
 use super::{header, seven_bit};
-use crate::header::HEADER_OCTETS;
 
 /// Fields that another list may have added. A message may have each of them only once (RFC 2369 §3), so the
 /// list that distributes the message replaces them with its own fields.
@@ -128,20 +127,6 @@ pub fn is_automatic_reply(section: &[u8]) -> bool {
     })
 }
 
-/// Returns whether the message is a delivery status notification that reports a failure (RFC 3464 §2.3.3).
-pub fn reports_failure(message: &[u8]) -> bool {
-    let section = &message[..header::length(message)];
-    let is_report = header::fields(section).any(|field| {
-        field.is("Content-Type") && field.text().to_ascii_lowercase().starts_with(b"multipart/report")
-    });
-    let start = &message[..message.len().min(HEADER_OCTETS)];
-    let is_failed = |line: &[u8]| {
-        let (name, value) = line.split_at_checked(7).unwrap_or_default();
-        name.eq_ignore_ascii_case(b"action:") && value.trim_ascii().eq_ignore_ascii_case(b"failed")
-    };
-    is_report && start.split(|octet| *octet == b'\n').any(is_failed)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -184,17 +169,8 @@ mod tests {
     }
 
     #[test]
-    fn automatic_replies_and_failure_reports_are_recognized() {
+    fn automatic_replies_are_recognized() {
         assert!(is_automatic_reply(b"Auto-Submitted: auto-replied (vacation)\r\n\r\n"));
         assert!(!is_automatic_reply(b"Auto-Submitted: auto-generated\r\n\r\n"));
-        let report = |action| {
-            format!(
-                "Content-Type: multipart/report; boundary=b\r\n\r\n--b\r\n\r\nFinal-Recipient: rfc822;a@b\r\n\
-                 Action: {action}\r\n--b--\r\n"
-            )
-        };
-        assert!(reports_failure(report("Failed").as_bytes()));
-        assert!(!reports_failure(report("delayed").as_bytes()));
-        assert!(!reports_failure(b"Subject: x\r\n\r\nAction: failed\r\n"));
     }
 }

@@ -4,7 +4,7 @@ use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_types::Address;
 
 use super::envelope::{Envelope, RecipientState};
-use super::sending_limits::LIMIT_REACHED;
+use crate::bounces::is_dead_address;
 
 /// Records that the list's mail to this member has failed permanently. This may suspend the member.
 pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address) {
@@ -18,15 +18,14 @@ pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address
     }
 }
 
-/// Records the failed recipients of a mailing list message as bounces, before the failures are reported to
+/// Records the dead addresses of a mailing list message as bounces, before the failures are reported to
 /// the list's owners.
 pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
     for (position, recipient) in envelope.recipients.iter().enumerate() {
         if recipient.state != RecipientState::Failed || recipient.reported {
             continue;
         }
-        // The member is not at fault if its copy has expired while it waited for a daily limit.
-        if recipient.last_failure.as_ref().is_some_and(|failure| failure.text.ends_with(LIMIT_REACHED)) {
+        if !recipient.last_failure.as_ref().is_some_and(|last| is_dead_address(&last.status, &last.text)) {
             continue;
         }
         let Some(path) = envelope.list_copy(position).and_then(|copy| copy.return_path.address()) else {

@@ -4,6 +4,7 @@
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::mailing_list::{self, MailingList};
 use sterna_gateway_message::{authors, header};
+use sterna_gateway_net::budget;
 use sterna_gateway_smtp::codec::{EnhancedCode as E, ForwardPath, Reply};
 use sterna_gateway_smtp::session::Transaction;
 use sterna_storage_stores::directory::{Account, AddressGroup, Directory, MemberToken, SendAs};
@@ -11,6 +12,7 @@ use sterna_storage_types::{Address, Result as StorageResult};
 
 use super::receive::PendingMessage;
 use super::recipients::Admission;
+use crate::bounces::{self, Notice};
 use crate::deliver::group_senders::{self, Poster};
 use crate::deliver::storage_reply;
 
@@ -128,7 +130,7 @@ impl PendingMessage {
     }
 
     /// Handles bounces of mailing list mail. A list gives each member's copy its own return path, so the
-    /// address that a bounce is sent to identifies the member. Returns the members that could not be reached.
+    /// address that a bounce is sent to identifies the member. Returns the members whose address is dead.
     /// Refuses automatic replies to these return paths, because the owners of a large list would otherwise
     /// receive every such reply.
     pub(super) async fn bounced_members(
@@ -136,10 +138,11 @@ impl PendingMessage {
         directory: &Directory,
     ) -> Result<Vec<(AddressGroup, Address)>, Reply> {
         let mut bounced = Vec::new();
-        if self.transaction.sender.is_some() {
+        let sender = self.transaction.sender.as_ref();
+        if sender.is_some_and(|sender| !bounces::is_daemon(sender.local_part().as_bytes())) {
             return Ok(bounced);
         }
-        let message = &self.octets;
+        let mut notice = None;
         for recipient in &self.transaction.recipients {
             let ForwardPath::Mailbox(path) = &recipient.path else { continue };
             let Some((list, token)) = path.address().and_then(|path| MemberToken::of_return_path(&path))
@@ -147,10 +150,13 @@ impl PendingMessage {
                 continue;
             };
             let Some(list) = directory.group(&list).await.map_err(failed)? else { continue };
-            if mailing_list::is_automatic_reply(&message[..header::length(message)]) {
+            if notice.is_none() {
+                notice = Some(budget::compute(|| bounces::read(&self.octets)).await);
+            }
+            if notice == Some(Notice::AutomaticReply) {
                 return Err(AUTOMATIC);
             }
-            if mailing_list::reports_failure(message) {
+            if notice == Some(Notice::DeadAddress) {
                 let member = directory.group_member_by_token(&list, &token).await.map_err(failed)?;
                 bounced.extend(member.map(|member| (list, member)));
             }
