@@ -6,12 +6,12 @@ use aws_lc_rs::digest::{SHA256, SHA512, digest};
 use hickory_resolver::proto::rr::rdata::TLSA;
 use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector};
 use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::CryptoProvider;
-use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, Error, RootCertStore};
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use sterna_gateway_net::{SignatureCheck, signature_methods};
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{CryptoProvider, verify_tls13_signature_with_raw_key};
+use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls_pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
+use x509_parser::certificate::X509CertificateParser;
+use x509_parser::nom::Parser as _;
 
 /// Accepts certificates that match one of the records.
 #[derive(Debug)]
@@ -59,12 +59,20 @@ pub(super) fn is_usable(record: &TLSA) -> bool {
         && matches!(record.matching, Matching::Raw | Matching::Sha256 | Matching::Sha512)
 }
 
+/// Returns the key of a certificate. The parser of rustls refuses X.509 version 1 and unknown critical
+/// extensions, but for DANE-EE only the key counts (RFC 7672 §3.1.1).
+fn public_key(certificate: &[u8]) -> Result<SubjectPublicKeyInfoDer<'_>, Error> {
+    let parsed = X509CertificateParser::new().with_deep_parse_extensions(false).parse(certificate);
+    let (_, parsed) = parsed.map_err(|_| CertificateError::BadEncoding)?;
+    Ok(parsed.tbs_certificate.subject_pki.raw.into())
+}
+
 /// Returns whether a certificate is the one that the record describes.
 fn matches(record: &TLSA, certificate: &CertificateDer<'_>) -> bool {
     let selected = match record.selector {
         Selector::Full => certificate.to_vec(),
-        Selector::Spki => match ParsedCertificate::try_from(certificate) {
-            Ok(parsed) => parsed.subject_public_key_info().to_vec(),
+        Selector::Spki => match public_key(certificate) {
+            Ok(key) => key.to_vec(),
             Err(_) => return false,
         },
         _ => return false,
@@ -97,12 +105,45 @@ impl ServerCertVerifier for DaneVerifier {
         }
     }
 
-    signature_methods!(SignatureCheck::Valid);
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let key = public_key(certificate)?;
+        let key = webpki::RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
+        // In TLS 1.2 a scheme does not name the curve, so it stands for several algorithms.
+        let schemes = self.provider.signature_verification_algorithms.mapping.iter();
+        let mut algorithms = schemes.filter(|(scheme, _)| *scheme == signed.scheme).flat_map(|(_, all)| *all);
+        match algorithms
+            .any(|algorithm| key.verify_signature(*algorithm, message, signed.signature()).is_ok())
+        {
+            true => Ok(HandshakeSignatureValid::assertion()),
+            false => Err(CertificateError::BadSignature.into()),
+        }
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        verify_tls13_signature_with_raw_key(message, &public_key(certificate)?, signed, algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.provider.signature_verification_algorithms.supported_schemes()
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+    use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, PublicKeyData, SigningKey};
+    use rustls::server::ParsedCertificate;
+    use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
     use super::*;
 
@@ -156,6 +197,65 @@ mod tests {
                 assert!(accepts(&issuer, &mx, &chain) && !accepts(&issuer, &other, &chain), "{issuer:?}");
                 let is_whole = selector == Selector::Full && matching == Matching::Raw;
                 assert_eq!(accepts(&issuer, &mx, &[]), is_whole, "{issuer:?}");
+            }
+        }
+    }
+
+    /// Returns a certificate of X.509 version 1, which has neither a version field nor extensions.
+    fn version_one(key: &KeyPair) -> CertificateDer<'static> {
+        let der = |tag: u8, parts: &[&[u8]]| {
+            let content = parts.concat();
+            let length = u8::try_from(content.len()).expect("short");
+            [if length < 128 { vec![tag, length] } else { vec![tag, 0x81, length] }, content].concat()
+        };
+        let algorithm = b"\x30\x0a\x06\x08\x2a\x86\x48\xce\x3d\x04\x03\x02";
+        let name = der(0x30, &[]);
+        let time = der(0x17, &[b"100101000000Z"]);
+        let validity = der(0x30, &[&time, &time]);
+        let signed =
+            der(0x30, &[b"\x02\x01\x01", algorithm, &name, &validity, &name, &key.subject_public_key_info()]);
+        let signature = der(0x03, &[&[0], &key.sign(&signed).expect("signed")]);
+        der(0x30, &[&signed, algorithm, &signature]).into()
+    }
+
+    async fn connects(
+        record: &TLSA,
+        presented: CertifiedKey,
+        version: &'static rustls::SupportedProtocolVersion,
+    ) -> bool {
+        let server = rustls::ServerConfig::builder_with_provider(sterna_gateway_net::crypto_provider());
+        let server = server.with_protocol_versions(&[version]).expect("supported").with_no_client_auth();
+        let server = server.with_cert_resolver(Arc::new(SingleCertAndKey::from(presented)));
+        let client = sterna_gateway_net::client_tls::with_verifier(DaneVerifier::new(
+            vec![record.clone()],
+            Vec::new(),
+        ));
+        let client = tokio_rustls::TlsConnector::from(client.expect("cryptography"));
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let connecting = client.connect("mx.test".try_into().expect("a name"), near);
+        tokio::join!(connecting, tokio_rustls::TlsAcceptor::from(Arc::new(server)).accept(far)).0.is_ok()
+    }
+
+    #[tokio::test]
+    async fn only_key_of_own_certificate_counts() {
+        let [own, other] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
+        let mut extension = rcgen::CustomExtension::from_oid_content(&[1, 2, 3, 4], vec![5, 0]);
+        extension.set_criticality(true);
+        let mut unusual = CertificateParams::default();
+        unusual.custom_extensions.push(extension);
+        let record =
+            TLSA::new(CertUsage::DaneEe, Selector::Spki, Matching::Raw, own.subject_public_key_info());
+        for (certificate, key, is_accepted) in [
+            (version_one(&own), &own, true),
+            (unusual.self_signed(&own).expect("signed").der().clone(), &own, true),
+            (version_one(&own), &other, false),
+            (version_one(&other), &other, false),
+        ] {
+            let key = rustls_pki_types::PrivatePkcs8KeyDer::from(key.serialize_der());
+            let key = sterna_gateway_net::crypto_provider().key_provider.load_private_key(key.into());
+            let presented = CertifiedKey::new(vec![certificate], key.expect("a key"));
+            for version in rustls::ALL_VERSIONS {
+                assert_eq!(connects(&record, presented.clone(), version).await, is_accepted, "{version:?}");
             }
         }
     }
