@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use sterna_storage_types::DomainName;
+
 /// Longest lifetime of a policy: about a year (RFC 8461 §3.2).
 const MAX_AGE_SECONDS: u64 = 31_557_600;
 
@@ -43,15 +45,26 @@ impl Policy {
             ("STSv1", "none") => Mode::None,
             _ => return None,
         };
-        let hosts =
-            fields.iter().filter(|(name, _)| *name == "mx").map(|(_, host)| host.to_ascii_lowercase());
-        let hosts: Vec<String> = hosts.collect();
+        let hosts = fields.iter().filter(|(name, _)| *name == "mx");
+        let hosts: Vec<String> = hosts.filter_map(|(_, host)| pattern(host)).collect();
         let max_age = first("max_age")?.parse::<u64>().ok()?.min(MAX_AGE_SECONDS);
         (mode == Mode::None || !hosts.is_empty()).then(|| Self {
             mode,
             hosts,
             max_age: Duration::from_secs(max_age),
         })
+    }
+
+    /// Returns the policy's lines, for TLS reports (RFC 8460 §4.5).
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        let mode = match self.mode {
+            Mode::Enforce => "enforce",
+            Mode::Testing => "testing",
+            Mode::None => "none",
+        };
+        let hosts = self.hosts.iter().map(|host| format!("mx: {host}"));
+        let max_age = format!("max_age: {}", self.max_age.as_secs());
+        ["version: STSv1".to_owned(), format!("mode: {mode}")].into_iter().chain(hosts).chain([max_age])
     }
 
     /// Returns whether the policy lists this mail host (RFC 8461 §4.1).
@@ -62,6 +75,14 @@ impl Policy {
             None => *pattern == host,
         })
     }
+}
+
+/// Normalizes the value of an `mx` field. Tolerates faults whose meaning is clear: a final dot, U-labels, and
+/// `.` for `*.`. Returns `None` for any other fault; a policy with only such patterns is invalid.
+fn pattern(text: &str) -> Option<String> {
+    let parent = text.strip_prefix("*.").or_else(|| text.strip_prefix('.'));
+    let name: DomainName = parent.unwrap_or(text).parse().ok()?;
+    Some(format!("{}{}", if parent.is_some() { "*." } else { "" }, name.as_str()))
 }
 
 /// Returns the policy id from the TXT records at `_mta-sts`. Returns `None` unless exactly one record has the
@@ -125,6 +146,29 @@ mod tests {
             &[],
         ] {
             assert_eq!(id(invalid), None, "{invalid:?}");
+        }
+    }
+
+    #[test]
+    fn faulty_patterns_hold_no_mail() {
+        let parse =
+            |mx: &str| Policy::parse(&format!("version: STSv1\nmode: enforce\nmx: {mx}\nmax_age: 1\n"));
+        for clear in ["mx.a.example.", "*.a.example.", ".a.example"] {
+            let policy = parse(clear).expect(clear);
+            assert!(policy.allows("mx.a.example") && !policy.allows("mx.b.example"), "{clear}");
+        }
+        assert!(parse("mx.bücher.example").expect("valid").allows("mx.xn--bcher-kva.example"));
+        for invalid in [
+            "",
+            "*",
+            "mx*.a.example",
+            "10 mx.a.example",
+            "a.example, b.example",
+            "\"a.example\"",
+            "a.example:25",
+            "*.*.example",
+        ] {
+            assert_eq!(parse(invalid), None, "{invalid}");
         }
     }
 }
