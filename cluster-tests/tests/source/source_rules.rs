@@ -141,7 +141,7 @@ fn todo_comments_name_their_issue() {
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
 /// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 70] = [
+const WALL_CLOCK: [(&str, &str); 73] = [
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("node/src/cli/dispatch.rs", "the deadline of `--not-after`"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
@@ -152,7 +152,7 @@ const WALL_CLOCK: [(&str, &str); 70] = [
     ("node/admin/src/http/api/personal_alias.rs", "when an alias expires, for display"),
     ("storage/stores/src/directory/group.rs", "when a group was created, for display"),
     ("storage/stores/src/directory/group_members.rs", "when a member was added, for display"),
-    ("gateway/delivery/src/queue/groups.rs", "queue ids, which contain the time"),
+    ("gateway/delivery/src/queue/groups.rs", "queue ids; signatures that expire"),
     ("storage/stores/src/directory/second_factor.rs", "when a second factor was created, for display"),
     ("node/admin/src/http/second_factor.rs", "codes of authenticator apps"),
     ("node/admin/src/http/api/second_factor.rs", "codes of authenticator apps"),
@@ -187,11 +187,14 @@ const WALL_CLOCK: [(&str, &str); 70] = [
     ("gateway/login/src/app_password.rs", "when a password was used, for display; passwords that expire"),
     ("gateway/login/src/session_validity.rs", "credentials that expire"),
     ("gateway/login/src/introspection.rs", "tokens that expire"),
-    ("node/server/src/cleanup.rs", "app passwords that expire"),
+    ("node/server/src/cleanup.rs", "app passwords that expire; the days of reports"),
     ("gateway/login/src/recent_logins.rs", "when a program logged in, for display"),
     ("gateway/delivery/src/deliver/envelope.rs", "when an attempt failed, for reports"),
     ("gateway/delivery/src/queue/attempt.rs", "when an attempt failed, for reports"),
     ("gateway/delivery/src/queue/bounce.rs", "the date of a report"),
+    ("gateway/delivery/src/scripts/return_path.rs", "the day in a return path"),
+    ("gateway/delivery/src/backup_mx/primary.rs", "the day in a return path"),
+    ("node/server/src/mailbox_upkeep.rs", "the lag of the store's clock, to compare SAVEDATE"),
     ("gateway/delivery/src/reports/send.rs", "the date of a report"),
     ("node/admin/src/doctor/server.rs", "the age of queued messages"),
     ("node/admin/src/doctor/backups.rs", "the age of the last backup"),

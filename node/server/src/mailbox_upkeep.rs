@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
-use sterna_storage_kv::{idempotency, in_background};
+use sterna_storage_kv::{Database, idempotency, in_background};
 use sterna_storage_stores::directory::{Account, Domain};
 use sterna_storage_stores::mailstore::SpecialUse;
 use sterna_storage_types::{OperationId, Result, Timestamp};
@@ -22,6 +22,8 @@ const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
 const UPKEEP_BATCH: usize = 100;
 /// Number of accounts that a node looks after at the same time.
 const UPKEEP_CONCURRENCY: usize = 8;
+/// Days between the two readings of the store clock's lag that confirm it.
+const LAG_DAYS: u32 = 30;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -51,7 +53,6 @@ pub(super) fn spawn(
 /// Runs today's upkeep for those of the `owned` shards that have not had it, and returns these shards. They are
 /// marked afterwards, so that another node repeats an interrupted run.
 async fn look_after_due(stores: &Stores, owned: ShardSet, notices: Option<&MailFilter>) -> Result<ShardSet> {
-    // The store clock is used so that a node with a fast clock does not delete new messages.
     let now = stores.mail_db.now().await?;
     // Do not change this string: ids that are already stored were derived from it.
     let marker =
@@ -61,7 +62,8 @@ async fn look_after_due(stores: &Stores, owned: ShardSet, notices: Option<&MailF
     let due: ShardSet =
         owned.iter().zip(markers).filter_map(|(shard, done)| done.is_none().then_some(shard)).collect();
     if !due.is_empty() {
-        look_after_all(stores, due, now, notices).await?;
+        let date = confirmed_date(&stores.mail_db, now, Timestamp::now()).await?;
+        look_after_all(stores, due, date, notices).await?;
         let mark = stores.mail_db.run_idempotent(async |tx| {
             due.iter()
                 .try_for_each(|shard| idempotency::store_result(tx, marker(shard), now.plus(2 * DAY), &()))
@@ -69,6 +71,26 @@ async fn look_after_due(stores: &Stores, owned: ShardSet, notices: Option<&MailF
         mark.await?;
     }
     Ok(due)
+}
+
+/// Returns the time with which save dates are compared. They are from the wall clock, behind which the store
+/// clock lags by all downtime. A wall clock that is ahead must not delete new messages, so only the lag that was
+/// also seen `LAG_DAYS` ago is added to the store's time `now`.
+async fn confirmed_date(database: &Database, now: Timestamp, wall: Timestamp) -> Result<Timestamp> {
+    // Do not change this string: ids that are already stored were derived from it.
+    let id = |time: Timestamp| OperationId::derived(&[b"lag of store clock", &time.day().to_be_bytes()]);
+    let earlier = database.run_idempotent(async |tx| {
+        if idempotency::load_result::<u64>(tx, id(now)).await?.is_none() {
+            idempotency::store_result(
+                tx,
+                id(now),
+                now.plus(DAY * (LAG_DAYS + 1)),
+                &wall.since(now).as_secs(),
+            )?;
+        }
+        idempotency::load_result::<u64>(tx, id(now.minus(DAY * LAG_DAYS))).await
+    });
+    Ok(now.plus(Duration::from_secs(earlier.await?.unwrap_or(0))).min(wall))
 }
 
 async fn look_after_all(
@@ -243,6 +265,17 @@ mod tests {
         look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * 31), None).await.expect("done");
         for account in &accounts {
             assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, 0);
+        }
+    }
+
+    #[tokio::test]
+    async fn only_lasting_lag_moves_the_date() {
+        let database = Database::new(sterna_storage_kv::MemoryEngine::new());
+        let start = Timestamp::now();
+        let day = |number: u32| start.plus(DAY * number);
+        // The server was off for a week. Twice its wall clock is far ahead.
+        for (store, wall, expected) in [(0, 7, 0), (1, 900, 1), (30, 900, 37), (31, 38, 38), (61, 68, 68)] {
+            assert_eq!(confirmed_date(&database, day(store), day(wall)).await.expect("read"), day(expected));
         }
     }
 }

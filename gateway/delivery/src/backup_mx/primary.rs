@@ -13,7 +13,7 @@ use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, Quota};
 use sterna_storage_stores::queue::{Entry, Queue};
 use sterna_storage_transfer::standby::{Protection, Receipt, Standbys};
-use sterna_storage_types::{AccountId, BodyId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{AccountId, BodyId, Error, OperationId, QueueId, Result, Timestamp};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -195,7 +195,7 @@ impl Primary {
         // Use the primary region's clock, which may differ from the clock of the holding store.
         let now = queue.now();
         envelope.recipients.iter_mut().for_each(|recipient| recipient.next_attempt = now);
-        return_path::rewrite(directory, database, &mut envelope, now).await?;
+        return_path::rewrite(directory, database, &mut envelope, Timestamp::now()).await?;
         let mut copies = journal::take_copies(directory, &mut envelope, now).await?;
         let payload = envelope.new_payload()?;
         let operation = operation(held.body);

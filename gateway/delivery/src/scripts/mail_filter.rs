@@ -279,7 +279,7 @@ impl MailFilter {
             }
             None => {
                 let secret = self.directory.mail_secret().await?;
-                ReturnPaths { secret: &secret, now: self.deliverer.now() }.original(path.local_part())
+                ReturnPaths::of_today(&secret).original(path.local_part())
             }
         };
         Ok(sender.map(|sender| (sender, domain.id)))

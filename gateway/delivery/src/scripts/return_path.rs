@@ -33,7 +33,7 @@ const BASE32: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
 pub struct ReturnPaths<'a> {
     /// The secret that all nodes share.
     pub secret: &'a Secret<Vec<u8>>,
-    /// Time of arrival.
+    /// Time of arrival, by the wall clock.
     pub now: Timestamp,
 }
 
@@ -49,7 +49,7 @@ pub enum ReturnPath {
 
 /// Gives a message an SRS return path in this installation's domain, if the message comes from another system
 /// and is being forwarded. Does nothing if `envelope.return_path` is already set. The path is valid for
-/// `RETURN_PATH_DAYS` from `now`.
+/// `RETURN_PATH_DAYS` from `now`, a time of the wall clock.
 pub async fn rewrite(
     directory: &Directory,
     database: &Database,
@@ -105,7 +105,12 @@ pub fn is_marked(local_part: &str) -> bool {
         .is_some_and(|start| ["srs0=", "srs1=", "srs2="].iter().any(|mark| mark.eq_ignore_ascii_case(start)))
 }
 
-impl ReturnPaths<'_> {
+impl<'a> ReturnPaths<'a> {
+    /// Uses the current time.
+    pub fn of_today(secret: &'a Secret<Vec<u8>>) -> Self {
+        Self { secret, now: Timestamp::now() }
+    }
+
     /// Returns the address that stands for `sender` in `domain`, or `None` for a sender without a domain
     /// name.
     pub fn forward(&self, sender: &SmtpAddress, domain: &DomainName) -> Option<ReturnPath> {

@@ -8,11 +8,12 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::Summary;
 use sterna_node_api::{DeletedMailView, DeletedMessageView, Page, PageQuery, UndeleteRequest, UndeletedView};
 use sterna_node_jmap::header_forms;
-use sterna_storage_stores::mailstore::{DeletedMessage, MailboxName, Quota};
+use sterna_storage_stores::mailstore::{DeletedMail, DeletedMessage, MailboxName, Quota};
 use sterna_storage_types::{AccountId, Address, Error, MailboxId, MailboxKey, Uid};
 
 use super::account::{ADMIN_PAGE_ITEMS, load_or_404};
 use super::mail_export;
+use super::queue::DisplayClock;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::Messages;
@@ -29,7 +30,9 @@ pub(in crate::http) async fn mailboxes(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<DeletedMailView>>> {
     let account = load_or_404(&state, &address.0).await?;
-    let items = state.mail.deleted_mail(account.id).await?.into_iter().map(Into::into).collect();
+    let clocks = DisplayClock::rounded(&state.queue);
+    let view = |mail: DeletedMail| DeletedMail { last: clocks.to_wall_clock(mail.last), ..mail }.into();
+    let items = state.mail.deleted_mail(account.id).await?.into_iter().map(view).collect();
     Ok(Json(Page { items, next: None }))
 }
 
@@ -53,6 +56,7 @@ pub(in crate::http) async fn list(
 
 async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types::Result<DeletedMessageView> {
     let DeletedMessage { at, record } = message;
+    let at = DisplayClock::rounded(&state.queue).to_wall_clock(at);
     let stored = state.mail.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
     let mut from = String::new();
     let mut subject = String::new();
@@ -91,8 +95,9 @@ pub(in crate::http) async fn restore(
     let from = MailboxKey { account: account.id, mailbox: MailboxId(mailbox) };
     let mailbox = into.unwrap_or(state.mail.begin_restore(from).await?);
     let uids: Option<HashSet<u32>> = uids.map(HashSet::from_iter);
+    let clocks = DisplayClock::rounded(&state.queue);
     let is_wanted = |DeletedMessage { at, record }: &DeletedMessage| {
-        since.is_none_or(|since| *at >= since)
+        since.is_none_or(|since| clocks.to_wall_clock(*at) >= since)
             && uids.as_ref().is_none_or(|uids| uids.contains(&record.uid.get()))
     };
     let found = state.mail.deleted_messages(from, after.and_then(Uid::new), false);

@@ -145,7 +145,7 @@ pub(super) async fn carry_out(state: &ApiState, action: Action, id: QueueId) -> 
     Ok(())
 }
 
-/// Converts timestamps from the store clock, which the queue uses, to wall-clock time for display.
+/// Converts timestamps from the store clock to wall-clock time for display.
 #[derive(Clone, Copy)]
 pub(super) struct DisplayClock {
     store: Timestamp,
@@ -157,7 +157,15 @@ impl DisplayClock {
         Self { store: queue.now(), wall: Timestamp::now() }
     }
 
-    fn to_wall_clock(self, time: Timestamp) -> Timestamp {
+    /// Like [`Self::of`], but rounds the lag to seconds, so that a time from one reply selects the same objects
+    /// in a later request.
+    pub(super) fn rounded(queue: &Queue) -> Self {
+        let Self { store, wall } = Self::of(queue);
+        let lag_seconds = (wall.as_millis() - store.as_millis() + 500).div_euclid(1000);
+        Self { store, wall: Timestamp::from_millis(store.as_millis() + lag_seconds * 1000) }
+    }
+
+    pub(super) fn to_wall_clock(self, time: Timestamp) -> Timestamp {
         time.convert_clock(self.store, self.wall)
     }
 }
