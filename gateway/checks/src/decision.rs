@@ -9,7 +9,7 @@ use super::domain_names::is_same_or_below;
 use super::facts::{Addressees, Facts, ReverseName};
 use super::policy::{FailureAction, ListedAction, MalwareAction, PolicyConfig, UnforwardedAction};
 use super::rules::MatchedRule;
-use super::signatures::{ArcResult, SignatureResult};
+use super::signatures::ArcResult;
 use super::spf::SpfResult;
 use super::verdict::{Action, Verdict, VirusScan};
 use crate::filters::{Scan, ScanResult};
@@ -187,13 +187,7 @@ fn has_unchecked_author(facts: &Facts) -> bool {
 /// happens if the author's domain has a policy of quarantine or reject, and no valid DKIM signature is
 /// aligned with that domain.
 pub fn fails_dmarc_elsewhere(facts: &Facts) -> bool {
-    let author = &facts.dmarc.domain;
-    let is_signed = facts.dkim.iter().any(|signature| {
-        let is_related =
-            is_same_or_below(&signature.domain, author) || is_same_or_below(author, &signature.domain);
-        signature.result == SignatureResult::Pass && is_related
-    });
-    matches!(facts.dmarc.policy, Some(Policy::Quarantine | Policy::Reject)) && !is_signed
+    facts.dmarc.is_protected && !facts.dmarc.is_aligned_by_dkim
 }
 
 /// Returns whether a trusted ARC sealer recorded a DMARC pass before it changed the message.

@@ -17,7 +17,7 @@ use tracing::Instrument;
 use super::blocklist::Blocklists;
 use super::dmarc::{self, DmarcOutcome, DmarcResult, Identifier};
 use super::facts::{Addressees, Facts, ReverseName, SpfFact};
-use super::signatures::{self, DkimSignature, SignatureResult};
+use super::signatures::{self, DkimSignature, Service, SignatureResult};
 use super::spf::{self, SpfRequest, SpfResult};
 use crate::filters::{Filters, ScanRequest};
 
@@ -25,7 +25,7 @@ use crate::filters::{Filters, ScanRequest};
 /// waits ten minutes for the reply (RFC 5321 §4.5.3.2.6).
 pub(super) const CHECKS_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for the DMARC lookups, which follow the other lookups.
-const DMARC_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const DMARC_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of domains in From that are checked. A well-formed message has one.
 pub(super) const AUTHOR_DOMAINS: usize = 4;
 /// Maximum PTR names of a client that are checked by a forward lookup.
@@ -54,6 +54,8 @@ pub struct MessageToCheck<'a> {
     pub domains: &'a [DomainId],
     /// What the recipients have in common.
     pub addressees: Addressees,
+    /// What the message is used for.
+    pub service: Service,
     /// This server's Received field.
     pub received_field: &'a str,
     /// The message.
@@ -93,7 +95,7 @@ pub(super) async fn gather(
 ) -> Facts {
     let deadline = Instant::now() + CHECKS_TIMEOUT;
     let Sources { resolver, blocklists, allow_lists, filters } = sources;
-    let MessageToCheck { client, octets, received, .. } = message;
+    let MessageToCheck { client, octets, service, received, .. } = message;
     let (scans, reverse_name, listings, allowances, spf, dkim, arc) = tokio::join!(
         // Each filter has a timeout of its own.
         filters.scan(scan_request(message)),
@@ -101,7 +103,8 @@ pub(super) async fn gather(
         blocklists.listings_until(resolver, client, deadline).instrument(span("check", "blocklists")),
         allow_lists.listings_until(resolver, client, deadline).instrument(span("check", "allow lists")),
         spf(resolver, message, deadline).instrument(span("check", "spf")),
-        signatures::verify_dkim(resolver, octets, received, deadline).instrument(span("check", "dkim")),
+        signatures::verify_dkim(resolver, octets, service, received, deadline)
+            .instrument(span("check", "dkim")),
         signatures::verify_arc(resolver, octets, received, deadline).instrument(span("check", "arc")),
     );
     // DMARC gets its own deadline, so that slow lookups for the envelope sender's domain cannot prevent the

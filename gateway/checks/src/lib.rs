@@ -16,6 +16,7 @@ mod gather;
 pub mod greylist;
 mod header_fields;
 pub mod judge;
+pub mod list_copy;
 pub mod metrics;
 pub mod observation;
 pub mod policy;

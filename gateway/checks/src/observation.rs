@@ -5,11 +5,8 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use sterna_gateway_message::header;
 
-use super::dmarc::{DmarcResult, Policy, ReportedPolicy};
-use super::domain_names::is_same_or_below;
+use super::dmarc::{DmarcResult, Policy};
 use super::facts::Facts;
-use super::signatures::SignatureResult;
-use super::spf::SpfResult;
 use super::verdict::Action;
 
 /// Maximum number of DKIM signatures per message that are listed in a DMARC report.
@@ -78,7 +75,6 @@ pub(super) fn observe(facts: &Facts, action: Action, message: &[u8]) -> Option<O
         return None;
     }
     let is_overridden = requested.is_some_and(|policy| disposition != asked_for(policy));
-    let (spf_aligned, dkim_aligned) = aligned(facts, reported);
     let signatures = facts.dkim.iter().filter(|signature| !signature.domain.is_empty());
     let signatures = signatures.take(OBSERVED_SIGNATURES).map(|signature| {
         (plain(&signature.domain), plain(&signature.selector), signature.result.name().0.to_owned())
@@ -88,13 +84,13 @@ pub(super) fn observe(facts: &Facts, action: Action, message: &[u8]) -> Option<O
         author: plain(&facts.dmarc.domain),
         sender: plain(&facts.spf.domain),
         spf: facts.spf.result.name().to_owned(),
-        spf_aligned,
-        dkim_aligned,
+        spf_aligned: facts.dmarc.is_aligned_by_spf,
+        dkim_aligned: facts.dmarc.is_aligned_by_dkim,
         signatures: signatures.collect(),
         disposition,
         is_overridden,
     };
-    Some(Observation { domain: reported.domain.clone(), message })
+    Some(Observation { domain: reported.clone(), message })
 }
 
 fn asked_for(policy: Policy) -> Disposition {
@@ -102,25 +98,6 @@ fn asked_for(policy: Policy) -> Disposition {
         Policy::None => Disposition::Delivered,
         Policy::Quarantine => Disposition::Quarantined,
         Policy::Reject => Disposition::Rejected,
-    }
-}
-
-/// Returns whether SPF is aligned with the author's domain, and whether DKIM is. The DMARC evaluation stops
-/// at the first aligned mechanism, so the other mechanism is judged here by comparing names, without further
-/// lookups.
-fn aligned(facts: &Facts, reported: &ReportedPolicy) -> (bool, bool) {
-    let is_author = |domain: &str, is_strict: bool| match is_strict {
-        true => domain == facts.dmarc.domain,
-        false => is_same_or_below(domain, &reported.domain) || is_same_or_below(&reported.domain, domain),
-    };
-    let by_spf = facts.spf.result == SpfResult::Pass && is_author(&facts.spf.domain, reported.is_spf_strict);
-    let by_dkim = facts.dkim.iter().any(|signature| {
-        signature.result == SignatureResult::Pass && is_author(&signature.domain, reported.is_dkim_strict)
-    });
-    let dmarc = &facts.dmarc;
-    match dmarc.is_aligned {
-        true => (dmarc.is_aligned_by_spf || by_spf, !dmarc.is_aligned_by_spf || by_dkim),
-        false => (false, false),
     }
 }
 
@@ -145,7 +122,8 @@ fn plain(name: &str) -> String {
 mod tests {
     use super::super::dmarc::DmarcOutcome;
     use super::super::facts::{ReverseName, SpfFact};
-    use super::super::signatures::{ArcChain, DkimSignature};
+    use super::super::signatures::{ArcChain, DkimSignature, SignatureResult};
+    use super::super::spf::SpfResult;
     use super::*;
 
     fn facts(result: DmarcResult) -> Facts {
@@ -171,11 +149,9 @@ mod tests {
                 policy: Some(Policy::Reject),
                 is_aligned,
                 is_aligned_by_spf: false,
-                reported: Some(ReportedPolicy {
-                    domain: "far.example".into(),
-                    is_dkim_strict: false,
-                    is_spf_strict: false,
-                }),
+                is_aligned_by_dkim: is_aligned,
+                is_protected: true,
+                reported: Some("far.example".into()),
             },
             author_domains: 1,
             is_own_domain: false,

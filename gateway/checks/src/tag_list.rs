@@ -26,7 +26,20 @@ impl TagList {
         Some(Self(tags))
     }
 
-    /// Returns the value of a tag; names are case-sensitive.
+    /// Parses a DMARC or TLSRPT record, in which a fault spoils only its own tag (RFC 9989 §4.8). Names are
+    /// converted to lower case, and repeated tags are kept.
+    pub(super) fn parse_tolerantly(text: &[u8]) -> Self {
+        let text = String::from_utf8_lossy(text);
+        let tags = text.split(';').filter_map(|tag| tag.split_once('=')).take(TAGS);
+        Self(tags.map(|(name, value)| (name.trim().to_ascii_lowercase(), value.trim().to_owned())).collect())
+    }
+
+    /// Returns the values of all tags with this name.
+    pub(super) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(move |(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Returns the first value of a tag; names are case-sensitive.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }

@@ -118,7 +118,11 @@ fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'
         ("shared counters", async { SharedCounters::new(mail.clone()).delete_expired().await }.boxed()),
         ("cached TLS policies", async { PolicyCache::new(mail.clone()).delete_expired().await }.boxed()),
         ("old reports", async { ReportStore::new(mail.clone()).delete_expired().await }.boxed()),
-        ("old observations", async { ObservationStore::new(mail.clone()).delete_expired().await }.boxed()),
+        (
+            "old observations",
+            async { ObservationStore::new(mail.clone()).delete_expired(Timestamp::now().day()).await }
+                .boxed(),
+        ),
         ("held junk", delete_held_junk(stores, kept.held_junk).boxed()),
         ("journal", trim_journal(stores).boxed()),
         ("message trace", trim_trace(stores, kept.trace).boxed()),

@@ -1,11 +1,16 @@
 //! Compares the domain in From with the domains that SPF and DKIM confirm (RFC 9989 §5.3).
 
+use std::time::Duration;
+
 use sterna_gateway_net::dns::{LookupError, Resolver};
 use sterna_storage_types::DomainName;
 
 use super::discovery::{self, AppliedPolicy};
 use super::record::Policy;
 use crate::domain_names::is_same_or_below;
+
+/// Timeout for the alignment of signatures after SPF has passed, so that these lookups cannot spoil the result.
+const SIGNERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Result of DMARC (RFC 9989 §5.3.5).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -35,29 +40,13 @@ pub struct DmarcOutcome {
     pub is_aligned: bool,
     /// Whether SPF confirms the domain, regardless of the DKIM result.
     pub is_aligned_by_spf: bool,
-    /// The policy record, if it requests reports.
-    pub reported: Option<ReportedPolicy>,
-}
-
-/// A policy record that asks for reports.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReportedPolicy {
-    /// The domain that publishes the record.
-    pub domain: String,
-    /// Whether DKIM alignment is strict: the signing domain must equal the domain in From.
-    pub is_dkim_strict: bool,
-    /// Whether SPF alignment is strict.
-    pub is_spf_strict: bool,
-}
-
-impl ReportedPolicy {
-    fn of(applied: &AppliedPolicy) -> Option<Self> {
-        let domain = applied.domain.clone();
-        let record = &applied.record;
-        let is_dkim_strict = record.is_dkim_strict;
-        let is_spf_strict = record.is_spf_strict;
-        record.wants_reports.then_some(Self { domain, is_dkim_strict, is_spf_strict })
-    }
+    /// Whether DKIM confirms the domain, regardless of the SPF result.
+    pub is_aligned_by_dkim: bool,
+    /// Whether the published policy is quarantine or reject, even if only as a test: receivers that follow
+    /// RFC 7489 ignore `t=y`.
+    pub is_protected: bool,
+    /// The domain that publishes the policy, if it requests reports.
+    pub reported: Option<String>,
 }
 
 /// A domain that SPF or DKIM may confirm.
@@ -71,7 +60,8 @@ pub struct Identifier {
     pub is_confirmed: Option<bool>,
 }
 
-/// Evaluates the policy of the author's domain. The caller must apply a timeout.
+/// Evaluates the policy of the author's domain. The identifier of SPF must be the first. The caller must apply
+/// a timeout.
 pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[Identifier]) -> DmarcOutcome {
     let domain = author.as_str();
     let outcome = DmarcOutcome { domain: domain.to_owned(), ..DmarcOutcome::default() };
@@ -80,15 +70,29 @@ pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[I
         Ok(applied) => applied,
         Err(error) => return failed(error),
     };
-    let policy = applied.as_ref().map(|applied| applied.policy);
-    let outcome = DmarcOutcome { reported: applied.as_ref().and_then(ReportedPolicy::of), ..outcome };
+    let policy = applied
+        .as_ref()
+        .map(|applied| if applied.record.is_testing { applied.policy.lowered() } else { applied.policy });
+    let is_protected = applied.as_ref().is_some_and(|applied| applied.policy != Policy::None);
+    let reported = applied.as_ref().filter(|one| one.record.wants_reports).map(|one| one.domain.clone());
+    let outcome = DmarcOutcome { reported, is_protected, ..outcome };
     let mut is_unknown = false;
     for identifier in identifiers.iter().filter(|identifier| identifier.is_confirmed != Some(false)) {
         match is_aligned(resolver, domain, identifier, applied.as_ref()).await {
             Ok(true) if identifier.is_confirmed == Some(true) => {
                 let result = if policy.is_some() { DmarcResult::Pass } else { DmarcResult::None };
                 let is_aligned_by_spf = identifier.is_spf;
-                return DmarcOutcome { result, policy, is_aligned: true, is_aligned_by_spf, ..outcome };
+                let signed = has_aligned_signer(resolver, domain, identifiers, applied.as_ref());
+                let is_aligned_by_dkim = !is_aligned_by_spf
+                    || tokio::time::timeout(SIGNERS_TIMEOUT, signed).await.unwrap_or(false);
+                return DmarcOutcome {
+                    result,
+                    policy,
+                    is_aligned: true,
+                    is_aligned_by_spf,
+                    is_aligned_by_dkim,
+                    ..outcome
+                };
             }
             Ok(is_aligned) => is_unknown |= is_aligned,
             Err(_) => is_unknown = true,
@@ -101,6 +105,23 @@ pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[I
         Some(_) => DmarcResult::Fail,
     };
     DmarcOutcome { result, policy, ..outcome }
+}
+
+async fn has_aligned_signer(
+    resolver: &Resolver,
+    author: &str,
+    identifiers: &[Identifier],
+    applied: Option<&AppliedPolicy>,
+) -> bool {
+    for signer in identifiers {
+        if !signer.is_spf
+            && signer.is_confirmed == Some(true)
+            && is_aligned(resolver, author, signer, applied).await.unwrap_or(false)
+        {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns whether the identifier is aligned with the author's domain. Strict alignment requires equal

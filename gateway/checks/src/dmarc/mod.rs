@@ -8,7 +8,7 @@ pub mod report_addresses;
 #[cfg(test)]
 mod tests;
 
-pub use evaluation::{DmarcOutcome, DmarcResult, Identifier, ReportedPolicy, evaluate};
+pub use evaluation::{DmarcOutcome, DmarcResult, Identifier, evaluate};
 pub use record::Policy;
 #[cfg(any(test, fuzzing))]
 pub(super) use record::parse_any;

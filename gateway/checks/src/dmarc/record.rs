@@ -29,7 +29,7 @@ impl Policy {
             .find(|one| one.name().eq_ignore_ascii_case(text))
     }
 
-    fn lowered(self) -> Self {
+    pub(super) fn lowered(self) -> Self {
         match self {
             Self::Reject => Self::Quarantine,
             Self::Quarantine | Self::None => Self::None,
@@ -50,6 +50,8 @@ pub(super) struct Record {
     pub(super) is_dkim_strict: bool,
     /// `aspf=s`: whether SPF alignment is strict.
     pub(super) is_spf_strict: bool,
+    /// `t=y`: whether receivers apply the next milder policy.
+    pub(super) is_testing: bool,
     /// `rua`: whether the record requests reports.
     pub(super) wants_reports: bool,
     /// `psd`: whether the domain is a public suffix, under which others register domains; `None` if unstated.
@@ -58,8 +60,8 @@ pub(super) struct Record {
 
 /// Returns whether a TXT record is a DMARC record.
 pub(super) fn is_dmarc(text: &[u8]) -> bool {
-    TagList::parse(text.split(|octet| *octet == b';').next().unwrap_or_default())
-        .is_some_and(|tags| tags.first() == Some(("v", "DMARC1")))
+    TagList::parse_tolerantly(text.split(|octet| *octet == b';').next().unwrap_or_default()).first()
+        == Some(("v", "DMARC1"))
 }
 
 impl Record {
@@ -67,7 +69,7 @@ impl Record {
     /// and the record requests no reports, the whole record is ignored (RFC 9989 §4.10.1) and the result is
     /// `None`.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
-        let tags = TagList::parse(text)?;
+        let tags = TagList::parse_tolerantly(text);
         let policy = tags.get("p").and_then(Policy::parse);
         let optional = |name: &str| match tags.get(name) {
             Some(text) => Policy::parse(text).map(Some),
@@ -79,7 +81,8 @@ impl Record {
             policy: Policy::None,
             of_subdomains: Policy::None,
             of_missing_subdomains: Policy::None,
-            wants_reports: tags.get("rua").is_some_and(|reports| reports.contains(':')),
+            wants_reports: tags.all("rua").any(|reports| reports.contains(':')),
+            is_testing: is_yes("t", "y"),
             is_dkim_strict: is_yes("adkim", "s"),
             is_spf_strict: is_yes("aspf", "s"),
             is_public_suffix: if is_yes("psd", "y") {
@@ -97,11 +100,6 @@ impl Record {
             }
             _ if record.wants_reports => {}
             _ => return None,
-        }
-        if is_yes("t", "y") {
-            for policy in [&mut record.policy, &mut record.of_subdomains, &mut record.of_missing_subdomains] {
-                *policy = policy.lowered();
-            }
         }
         Some(record)
     }

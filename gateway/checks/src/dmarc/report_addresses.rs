@@ -6,18 +6,19 @@ use sterna_gateway_net::dns::{LookupError, Resolver};
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
 
 use super::discovery;
-use super::record::is_dmarc;
+use super::record::{Record, is_dmarc};
+use crate::tag_list::TagList;
 
 /// Maximum number of addresses to which one report is sent.
-pub const REPORT_ADDRESSES: usize = 4;
+const REPORT_ADDRESSES: usize = 4;
 
 /// A domain's DMARC record, and the addresses that receive the domain's reports.
 #[derive(Debug)]
 pub struct ReportTarget {
     /// The record.
     pub record: Dmarc,
-    /// The addresses, each with the maximum size of a report; 0 means no limit.
-    pub addresses: Vec<(SmtpAddress, usize)>,
+    /// The addresses.
+    pub addresses: Vec<SmtpAddress>,
 }
 
 /// Looks up the addresses for reports about `domain`, which must publish its own DMARC record. Anyone can put
@@ -27,16 +28,51 @@ pub async fn report_target(resolver: &Resolver, domain: &str) -> Result<Option<R
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));
     let [only] = records.as_slice() else { return Ok(None) };
-    let Ok(record) = Dmarc::parse(only) else { return Ok(None) };
+    let Some(record) = published(only) else { return Ok(None) };
     let mut addresses = Vec::new();
-    for uri in record.rua.iter().take(REPORT_ADDRESSES) {
-        let Ok(address) = uri.uri.parse::<SmtpAddress>() else { continue };
+    for address in mail_addresses(only) {
         let MailDomain::Name(host) = address.domain() else { continue };
         if accepts_reports(resolver, domain, host.as_str()).await? {
-            addresses.push((address, uri.max_size));
+            addresses.push(address);
         }
     }
     Ok(Some(ReportTarget { record, addresses }))
+}
+
+/// Returns the addresses in the `rua` tags of a DMARC or TLSRPT record. Skips other and faulty URIs, and ignores
+/// the obsolete size after `!` (RFC 9989 §4.8).
+pub fn mail_addresses(record: &[u8]) -> Vec<SmtpAddress> {
+    let address = |uri: &str| {
+        let (_, rest) =
+            uri.trim().split_once(':').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("mailto"))?;
+        let encoded = rest.split(['!', '?']).next()?.trim();
+        percent_encoding::percent_decode_str(encoded).decode_utf8().ok()?.parse::<SmtpAddress>().ok()
+    };
+    let tags = TagList::parse_tolerantly(record);
+    let mut addresses = Vec::new();
+    for found in tags.all("rua").flat_map(|uris| uris.split(',')).filter_map(address) {
+        if addresses.len() < REPORT_ADDRESSES && !addresses.contains(&found) {
+            addresses.push(found);
+        }
+    }
+    addresses
+}
+
+/// Returns the record as this server reads it. The library would refuse a whole record for one faulty tag.
+fn published(text: &[u8]) -> Option<Dmarc> {
+    let record = Record::parse(text)?;
+    let tags = TagList::parse_tolerantly(text);
+    let mut valid = format!(
+        "v=DMARC1; p={}; sp={}; np={}",
+        record.policy.name(),
+        record.of_subdomains.name(),
+        record.of_missing_subdomains.name()
+    );
+    for name in ["adkim", "aspf", "t", "fo"] {
+        let longer = tags.get(name).map(|value| format!("{valid}; {name}={value}"));
+        valid = longer.filter(|longer| Dmarc::parse(longer.as_bytes()).is_ok()).unwrap_or(valid);
+    }
+    Dmarc::parse(valid.as_bytes()).ok()
 }
 
 async fn accepts_reports(resolver: &Resolver, domain: &str, host: &str) -> Result<bool, LookupError> {
@@ -70,12 +106,23 @@ mod tests {
         ])
         .await;
         let target = report_target(&resolver, "a.example").await.expect("answers").expect("a record");
-        let addresses: Vec<_> = target.addresses.iter().map(|(to, size)| (to.to_string(), *size)).collect();
-        let to = |address: &str, size| (address.to_owned(), size);
-        assert_eq!(
-            addresses,
-            [to("d@a.example", 1 << 20), to("d@mail.a.example", 0), to("d@service.example", 0)]
-        );
+        let addresses: Vec<_> = target.addresses.iter().map(ToString::to_string).collect();
+        assert_eq!(addresses, ["d@a.example", "d@mail.a.example", "d@service.example"]);
         assert!(report_target(&resolver, "b.example").await.expect("answers").is_none());
+    }
+
+    #[tokio::test]
+    async fn faulty_tags_prevent_no_report() {
+        for tags in [
+            "p=none; fo=2; rua=mailto:d@a.example",
+            "p=monitor; adkim=strict; aspf=; ruf=x!; rua=mailto:d@a.example",
+            "p=none; RUA=https://a.example/, nonsense , MAILTO:%64@a.example?subject=x",
+            "p=none; rua=mailto:d@a.example!x; rua=mailto:d@a.example",
+        ] {
+            let record = format!("v=DMARC1; {tags}");
+            let resolver = TestNames::with_texts(&[("_dmarc.a.example", record.as_str())]).await;
+            let target = report_target(&resolver, "a.example").await.expect("answers").expect(tags);
+            assert_eq!(target.addresses, ["d@a.example".parse::<SmtpAddress>().expect("valid")], "{tags}");
+        }
     }
 }

@@ -20,6 +20,8 @@ async fn dmarc_results_follow_records() {
         ("reports.example", "v=DMARC1; p=bogus; rua=mailto:d@reports.example"),
         ("bogus.example", "v=DMARC1; p=bogus"),
         ("sloppy.example", "v=DMARC1;p=Quarantine;adkim=x;;unknown=1;"),
+        ("repeated.example", "v=DMARC1; p=reject; rua=mailto:a@x.example; rua=mailto:b@x.example; p=none"),
+        ("capital.example", "V=DMARC1; P=reject"),
         ("old.example", "v=dmarc1; p=reject"),
         ("suffix.example", "v=DMARC1; p=reject; psd=y"),
         ("own.suffix.example", "v=DMARC1; p=quarantine"),
@@ -54,6 +56,8 @@ async fn dmarc_results_follow_records() {
         ("testing.example", "x.example", Fail, Some(Policy::Quarantine)),
         ("reports.example", "x.example", Fail, Some(Policy::None)),
         ("sloppy.example", "x.example", Fail, Some(Policy::Quarantine)),
+        ("repeated.example", "x.example", Fail, reject),
+        ("capital.example", "x.example", Fail, reject),
         ("bogus.example", "bogus.example", None, Option::None),
         ("old.example", "old.example", None, Option::None),
         ("twice.example", "x.example", None, Option::None),
@@ -79,5 +83,23 @@ async fn unfinished_check_of_author_is_temporary_error() {
     {
         let unknown = Identifier { is_confirmed: None, ..dkim(domain) };
         assert_eq!(evaluate(&resolver, &author, &[unknown]).await.result, expected, "{domain}");
+    }
+}
+
+#[tokio::test]
+async fn signer_is_judged_although_spf_passes() {
+    for (tags, signer, is_aligned) in [
+        ("p=reject; adkim=s", "mail.a.example", true),
+        ("p=reject; adkim=s", "a.example", false),
+        ("p=reject; adkim=s", "x.mail.a.example", false),
+        ("p=reject", "news.a.example", true),
+        ("p=quarantine; t=y", "example", false),
+    ] {
+        let record = format!("v=DMARC1; {tags}");
+        let resolver = TestNames::with_texts(&[("_dmarc.a.example", record.as_str())]).await;
+        let identifiers = [Identifier { is_spf: true, ..dkim("mail.a.example") }, dkim(signer)];
+        let outcome = evaluate(&resolver, &"mail.a.example".parse().expect("a name"), &identifiers).await;
+        assert!(outcome.is_aligned_by_spf && outcome.is_protected, "{tags}");
+        assert_eq!(outcome.is_aligned_by_dkim, is_aligned, "{tags}, {signer}");
     }
 }

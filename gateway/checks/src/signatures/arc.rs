@@ -79,9 +79,16 @@ pub async fn verify(resolver: &Resolver, message: &Bytes, now: Timestamp, deadli
         sealed_results: sealed_results(&last.results),
     };
     let Signature { domain, selector, algorithm, .. } = &last.signature;
-    let message_key = public_key::fetch(resolver, domain, selector, *algorithm, deadline);
+    let message_key =
+        public_key::fetch(resolver, domain, selector, public_key::KeyUse::mail(*algorithm), deadline);
     let seal_keys = join_all(sets.iter().map(|Set { seal, .. }| {
-        public_key::fetch(resolver, &seal.domain, &seal.selector, seal.algorithm, deadline)
+        public_key::fetch(
+            resolver,
+            &seal.domain,
+            &seal.selector,
+            public_key::KeyUse::mail(seal.algorithm),
+            deadline,
+        )
     }));
     let (message_key, seal_keys) = tokio::join!(message_key, seal_keys);
     let verified =

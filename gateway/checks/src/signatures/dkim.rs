@@ -8,7 +8,7 @@ use sterna_storage_types::Timestamp;
 use tokio::time::Instant;
 
 use super::message::{SignedMessage, split};
-use super::public_key::{self, PublicKey};
+use super::public_key::{self, KeyUse, PublicKey, Service};
 use super::signature::{Signature, SignatureResult};
 
 /// Maximum number of DKIM signatures that are verified per message. Real mail has fewer than five.
@@ -30,6 +30,7 @@ pub struct DkimSignature {
 pub async fn verify(
     resolver: &Resolver,
     message: &Bytes,
+    service: Service,
     now: Timestamp,
     deadline: Instant,
 ) -> Vec<DkimSignature> {
@@ -44,7 +45,8 @@ pub async fn verify(
         Ok(signature) => {
             let domain = &signature.domain;
             let selector = &signature.selector;
-            let key = public_key::fetch(resolver, domain, selector, signature.algorithm, deadline).await;
+            let key_use = KeyUse { algorithm: signature.algorithm, service };
+            let key = public_key::fetch(resolver, domain, selector, key_use, deadline).await;
             let key = key.and_then(|key| check_identity(&signature, key));
             (offset, Ok(signature), key)
         }

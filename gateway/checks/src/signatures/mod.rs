@@ -15,4 +15,5 @@ mod tests;
 pub(super) use arc::parse_any;
 pub use arc::{ArcChain, ArcResult, verify as verify_arc};
 pub use dkim::{DkimSignature, verify as verify_dkim};
+pub use public_key::Service;
 pub use signature::SignatureResult;

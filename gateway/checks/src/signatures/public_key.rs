@@ -12,6 +12,28 @@ use crate::tag_list::TagList;
 /// Minimum length of RSA keys that verify signatures, in bits (RFC 8301 §3.2).
 const RSA_KEY_BITS: usize = 1024;
 
+/// What a signed message is used for (`s=` of a key).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Service {
+    /// The message is delivered.
+    Mail,
+    /// The message is only read as a report, so keys for `tlsrpt` count too (RFC 8460 §3).
+    Report,
+}
+
+/// The key that a signature needs.
+#[derive(Clone, Copy)]
+pub(super) struct KeyUse {
+    pub(super) algorithm: Algorithm,
+    pub(super) service: Service,
+}
+
+impl KeyUse {
+    pub(super) fn mail(algorithm: Algorithm) -> Self {
+        Self { algorithm, service: Service::Mail }
+    }
+}
+
 /// A public key that is acceptable for verifying mail signatures.
 pub(super) struct PublicKey {
     pub(super) key: DomainKey,
@@ -24,7 +46,7 @@ pub(super) async fn fetch(
     resolver: &Resolver,
     domain: &str,
     selector: &str,
-    algorithm: Algorithm,
+    key_use: KeyUse,
     deadline: Instant,
 ) -> Result<PublicKey, SignatureResult> {
     let name = format!("{selector}._domainkey.{domain}");
@@ -33,7 +55,7 @@ pub(super) async fn fetch(
     };
     let mut failure = SignatureResult::PermError("no key");
     for record in records {
-        match parse(&record, algorithm) {
+        match parse(&record, key_use) {
             Ok(key) => return Ok(key),
             Err(error) => failure = error,
         }
@@ -41,7 +63,7 @@ pub(super) async fn fetch(
     Err(failure)
 }
 
-fn parse(record: &[u8], algorithm: Algorithm) -> Result<PublicKey, SignatureResult> {
+fn parse(record: &[u8], KeyUse { algorithm, service }: KeyUse) -> Result<PublicKey, SignatureResult> {
     let malformed = SignatureResult::PermError("malformed key");
     let tags = TagList::parse(record).ok_or(malformed)?;
     let has = |name: &str, values: &[&str]| {
@@ -53,7 +75,8 @@ fn parse(record: &[u8], algorithm: Algorithm) -> Result<PublicKey, SignatureResu
     if tags.get("v").is_some_and(|version| version != "DKIM1") {
         return Err(malformed);
     }
-    if !has("h", &["sha256"]) || !has("s", &["*", "email"]) {
+    let is_for_service = has("s", &["*", "email"]) || service == Service::Report && has("s", &["tlsrpt"]);
+    if !has("h", &["sha256"]) || !is_for_service {
         return Err(SignatureResult::PermError("key not for this use"));
     }
     let kind = tags.compact("k").filter(|kind| !kind.is_empty()).unwrap_or_else(|| "rsa".to_owned());
@@ -90,7 +113,7 @@ mod tests {
             format!("v=DKIM1 ; k = ed25519 ; h=sha1:sha256 ; p = {} {}", &KEY[..10], &KEY[10..]),
             format!("p={}; k=ed25519", KEY.trim_end_matches('=')),
         ] {
-            assert!(parse(record.as_bytes(), Algorithm::Ed25519Sha256).is_ok(), "{record}");
+            assert!(parse(record.as_bytes(), KeyUse::mail(Algorithm::Ed25519Sha256)).is_ok(), "{record}");
         }
     }
 
@@ -105,7 +128,7 @@ mod tests {
             (format!("k=rsa; p={KEY}"), "key of another type"),
             (format!("k=ed25519; p={KEY}; p={KEY}"), "malformed key"),
         ] {
-            let result = parse(record.as_bytes(), Algorithm::Ed25519Sha256).err();
+            let result = parse(record.as_bytes(), KeyUse::mail(Algorithm::Ed25519Sha256)).err();
             assert_eq!(result, Some(SignatureResult::PermError(reason)), "{record}");
         }
     }

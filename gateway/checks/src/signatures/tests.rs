@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::arc::{ArcResult, verify as verify_arc};
 use super::dkim::{DkimSignature, SIGNATURES, verify as verify_dkim};
+use super::public_key::Service;
 use super::signature::SignatureResult;
 
 const NOW: Timestamp = Timestamp::from_secs(1_798_100_000);
@@ -52,7 +53,7 @@ async fn example_of_rfc_8463_passes() {
     ])
     .await;
     let message = include_str!("../../tests/data/signatures/rfc8463.txt").replace('\n', "\r\n");
-    let results = verify_dkim(&resolver, &message.into(), NOW, later()).await;
+    let results = verify_dkim(&resolver, &message.into(), Service::Mail, NOW, later()).await;
     let expected = |selector: &str| DkimSignature {
         result: SignatureResult::Pass,
         domain: "football.example.com".into(),
@@ -78,7 +79,8 @@ async fn dkim_signatures_of_dkimpy_have_expected_results() {
         ("white space", Pass),
         ("weak key", PermError("key too short")),
     ] {
-        let results = verify_dkim(&resolver, &Bytes::from(messages[name].clone()), NOW, later()).await;
+        let results =
+            verify_dkim(&resolver, &Bytes::from(messages[name].clone()), Service::Mail, NOW, later()).await;
         assert_eq!(results.iter().map(|one| one.result).collect::<Vec<_>>(), [expected], "{name}");
     }
 }
@@ -112,7 +114,7 @@ async fn unacceptable_signatures_are_refused() {
             }
             _ => resolver.clone(),
         };
-        let results = verify_dkim(&resolver, &changed.into(), NOW, later()).await;
+        let results = verify_dkim(&resolver, &changed.into(), Service::Mail, NOW, later()).await;
         assert_eq!(results[0].result, expected, "{to}");
     }
 }
@@ -124,7 +126,7 @@ async fn late_key_is_temporary_error_of_its_domain() {
     let servers = vec![silent.local_addr().expect("bound")];
     let resolver = Resolver::new(&DnsConfig { servers, ..DnsConfig::default() }).expect("a resolver");
     let message = Bytes::from(messages["relaxed/relaxed"].clone());
-    let results = verify_dkim(&resolver, &message, NOW, Instant::now()).await;
+    let results = verify_dkim(&resolver, &message, Service::Mail, NOW, Instant::now()).await;
     assert_eq!(results[0].result, SignatureResult::TempError("key not available"));
     assert_eq!(results[0].domain, "author.example");
 }
@@ -133,7 +135,7 @@ async fn late_key_is_temporary_error_of_its_domain() {
 async fn only_first_signatures_are_verified() {
     let (resolver, messages) = corpus().await;
     let many = "DKIM-Signature: v=1\r\n".repeat(1000) + &messages["relaxed/relaxed"];
-    let results = verify_dkim(&resolver, &many.into(), NOW, later()).await;
+    let results = verify_dkim(&resolver, &many.into(), Service::Mail, NOW, later()).await;
     assert_eq!(results.len(), SIGNATURES);
 }
 

@@ -156,7 +156,7 @@ impl Policy for MxPolicy {
         let accepted = match passed {
             Ok(MilterOutcome::Discarded) => Ok(message.id),
             Ok(_) if report_address::receives(&message.transaction) => {
-                report_address::store(&self.mx.acceptor, message).await
+                report_address::store(&self.mx.acceptor, self.mx.recipients.directory(), message).await
             }
             Ok(_) => self.accept(peer, message).await,
             Err(refusal) => Err(refusal),
@@ -316,6 +316,7 @@ impl MxPolicy {
         let judged = judge.judge(MessageToCheck {
             id: &id,
             domains: &domains,
+            service: report_address::service(&message.transaction),
             addressees: addressees(&message.transaction),
             client,
             client_name,

@@ -2,9 +2,11 @@
 //! on arrival and is not delivered to a mailbox.
 
 use bytes::Bytes;
+use sterna_gateway_checks::signatures::Service;
 use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply};
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
 use sterna_gateway_smtp::session::{AcceptedRcpt, RcptCommand, Transaction};
+use sterna_storage_stores::directory::Directory;
 use sterna_storage_types::QueueId;
 
 use super::acceptor::Acceptor;
@@ -18,8 +20,11 @@ use crate::reports::{self, ReceiveError};
 /// Memory for parsing a report, in addition to the memory of the message that contains it.
 pub const REPORT_MEMORY_OCTETS: usize = 8 * REPORT_UNPACKED_OCTETS;
 
-const NO_REPORT: Reply =
-    Reply::new(554, EnhancedCode(5, 6, 0), "This address only accepts DMARC and TLS reports, and found none");
+const NO_REPORT: Reply = Reply::new(
+    554,
+    EnhancedCode(5, 6, 0),
+    "This address only accepts DMARC and TLS reports of up to 4 MiB, and found none",
+);
 /// Reply to a report if the domain in From is not authenticated. The error is temporary, because a failed DNS
 /// lookup may be the cause.
 const UNCONFIRMED: Reply =
@@ -69,6 +74,11 @@ pub(super) fn receives(transaction: &Transaction<Admission>) -> bool {
     transaction.recipients.iter().any(is_report)
 }
 
+/// Returns the service for which the keys of the message's signatures must be meant.
+pub(super) fn service(transaction: &Transaction<Admission>) -> Service {
+    if receives(transaction) { Service::Report } else { Service::Mail }
+}
+
 /// Returns whether the recipient is a report address that [`admit`] has accepted. Such an address is the only
 /// kind of recipient that resolves to neither an account nor a remote address.
 fn is_report(recipient: &AcceptedRcpt<Admission>) -> bool {
@@ -77,7 +87,11 @@ fn is_report(recipient: &AcceptedRcpt<Admission>) -> bool {
 }
 
 /// Stores the report that a message contains.
-pub(super) async fn store(acceptor: &Acceptor, mut message: PendingMessage) -> Result<QueueId, Reply> {
+pub(super) async fn store(
+    acceptor: &Acceptor,
+    directory: &Directory,
+    mut message: PendingMessage,
+) -> Result<QueueId, Reply> {
     let domain = message.transaction.recipients.first().and_then(|one| one.admission.domain);
     let (Some(database), Some(domain)) = (acceptor.database(), domain) else { return Err(TRY_AGAIN) };
     if message.judged.as_ref().is_some_and(|judged| !judged.is_author_confirmed) {
@@ -86,7 +100,7 @@ pub(super) async fn store(acceptor: &Acceptor, mut message: PendingMessage) -> R
     let needed_octets = message.octets.len() + REPORT_MEMORY_OCTETS;
     message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.map_err(|_| TRY_AGAIN)?;
     let octets = Bytes::from(std::mem::take(&mut message.octets));
-    match reports::receive(database, domain, octets).await {
+    match reports::receive(database, directory, domain, octets).await {
         Ok(()) => Ok(message.id),
         Err(error) => {
             tracing::info!(id = %message.id, %domain, ?error, "report not stored");

@@ -24,6 +24,24 @@ const STS_REFRESH_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of other domains for which a node keeps the MTA-STS policy in memory.
 const STS_DOMAINS: u64 = 10_000;
 
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    #[error(transparent)]
+    Transfer(#[from] io::Error),
+    #[error("the policy is invalid")]
+    Invalid,
+}
+
+impl FetchError {
+    /// Returns the result type of RFC 8460 §4.3.2.2.
+    fn result_type(&self) -> &'static str {
+        match self {
+            Self::Transfer(_) => "sts-policy-fetch-error",
+            Self::Invalid => "sts-policy-invalid",
+        }
+    }
+}
+
 /// Looks up and caches the MTA-STS policies of other domains. Clones share the caches.
 #[derive(Clone)]
 pub struct StsPolicies {
@@ -36,7 +54,8 @@ pub struct StsPolicies {
     /// same lookup.
     current: AsyncCache<DomainName, Option<Arc<Policy>>>,
     /// Domains for which a fetch of the policy was attempted in the last few minutes, successfully or not.
-    fetched: Cache<DomainName, ()>,
+    /// The value is the result type of a failure.
+    fetched: Cache<DomainName, Option<&'static str>>,
 }
 
 impl StsPolicies {
@@ -67,6 +86,11 @@ impl StsPolicies {
         policy
     }
 
+    /// Returns the result type for TLS reports if the latest fetch of the domain's policy has failed.
+    pub fn fetch_failure(&self, domain: &DomainName) -> Option<&'static str> {
+        self.fetched.get(domain).flatten()
+    }
+
     async fn look_up(&self, domain: &DomainName, is_outdated: bool) -> Option<Arc<Policy>> {
         let stored = self.store.load(domain).await.unwrap_or_else(|error| {
             tracing::warn!(%domain, %error, "cannot read the cached MTA-STS policy");
@@ -83,10 +107,11 @@ impl StsPolicies {
         if is_fresh || self.fetched.contains_key(domain) {
             return cached;
         }
-        self.fetched.insert(domain.clone(), ());
+        self.fetched.insert(domain.clone(), None);
         match self.fetch(domain, &id).await {
             Ok(policy) => Some(Arc::new(policy)),
             Err(error) => {
+                self.fetched.insert(domain.clone(), Some(error.result_type()));
                 let has_cached = cached.is_some();
                 tracing::info!(%domain, %error, has_cached, "cannot fetch the MTA-STS policy");
                 cached
@@ -94,10 +119,10 @@ impl StsPolicies {
         }
     }
 
-    async fn fetch(&self, domain: &DomainName, id: &str) -> io::Result<Policy> {
+    async fn fetch(&self, domain: &DomainName, id: &str) -> Result<Policy, FetchError> {
         let host = format!("mta-sts.{domain}");
         let text = fetch(&self.resolver, self.tls.config(), &host, self.port).await?;
-        let policy = Policy::parse(&text).ok_or_else(|| io::Error::other("the policy is invalid"))?;
+        let policy = Policy::parse(&text).ok_or(FetchError::Invalid)?;
         if let Err(error) = self.store.store(domain, id, &text, policy.max_age).await {
             tracing::warn!(%domain, %error, "cannot cache an MTA-STS policy");
         }

@@ -173,6 +173,8 @@ impl DaneRoutes {
         };
         // The certificate may contain either the host's name or the domain's name (RFC 7672 §3.2.2).
         let names = [base.as_str(), domain.as_str()].map(|name| ServerName::try_from(name.to_owned()).ok());
+        let mut tlsa: Vec<String> = records.iter().map(ToString::to_string).collect();
+        tlsa.sort();
         let usable: Vec<TLSA> = records.into_iter().filter(is_usable).collect();
         let failed = |_| LookupError { name: host.name.clone() };
         let (tls, requirement) = match usable.is_empty() {
@@ -183,7 +185,7 @@ impl DaneRoutes {
                 (tls::with_verifier(verifier).map_err(failed)?, TlsRequirement::Dane)
             }
         };
-        Ok(Some(Arc::new(rule.with_dane(tls, requirement))))
+        Ok(Some(Arc::new(RouteRule { tlsa, ..rule.with_dane(tls, requirement) })))
     }
 
     /// Returns the host's TLSA base domain and the TLSA records found there.

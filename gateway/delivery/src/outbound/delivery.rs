@@ -15,7 +15,7 @@ use super::connection::{ClientConnection, ConnectionError, TransactionError};
 use super::connection_cache::ConnectionCache;
 use super::connector::Connector;
 use super::dane::HostRules;
-use super::observation::observe;
+use super::observation::Attempted;
 use super::provider::ProviderPermit;
 use super::reply_rules::Request;
 use super::request::{DeliveryRequest, DeliveryResult, RecipientResult};
@@ -23,10 +23,10 @@ use super::route::{Destination, MailRoute, RouteHost};
 use super::route_config::TlsPolicy;
 use super::route_rules::RouteRule;
 use super::server_transaction::ServerMessage;
-use super::sts_route::TestedPolicy;
+use super::sts_route::StsState;
 use super::time_limit::{SlowDeliveries, TimeLimit};
 use crate::deliver::{RecipientFailure, reply_excerpt};
-use crate::reports::{self, Observer};
+use crate::reports::{self, ObservedConnection, Observer};
 
 /// Maximum addresses of a host that one delivery attempt connects to (RFC 5321 §5.1: at least two). The next
 /// attempt starts with other addresses.
@@ -80,8 +80,8 @@ pub(super) struct DestinationAttempt<'r> {
     rule: Arc<RouteRule>,
     /// Hosts with a rule of their own.
     host_rules: HostRules,
-    /// The MTA-STS policy of the domain if it is in testing mode.
-    tested_policy: Option<TestedPolicy>,
+    /// The MTA-STS policy of the domain.
+    sts: StsState,
     request: &'r DeliveryRequest,
     results: AttemptResults,
     is_abandoned: bool,
@@ -113,7 +113,7 @@ impl<'r> DestinationAttempt<'r> {
             provider,
             rule,
             host_rules: HostRules::new(),
-            tested_policy: None,
+            sts: StsState::None,
             request,
             results: AttemptResults::new(request.transaction.recipients.len()),
             is_abandoned: false,
@@ -122,14 +122,20 @@ impl<'r> DestinationAttempt<'r> {
         }
     }
 
-    /// Sets the rules for individual hosts, and the domain's MTA-STS policy if it is in testing mode. That
-    /// policy is used only for TLS reports.
-    pub(super) fn with_policies(self, host_rules: HostRules, tested_policy: Option<TestedPolicy>) -> Self {
-        Self { host_rules, tested_policy, ..self }
+    /// Sets the rules for individual hosts, and the domain's MTA-STS policy for TLS reports.
+    pub(super) fn with_policies(self, host_rules: HostRules, sts: StsState) -> Self {
+        Self { host_rules, sts, ..self }
     }
 
     /// Tries the hosts of the route. If `route` is an error, all recipients fail.
     pub(super) async fn run(mut self, route: Result<MailRoute, RouteError>) -> DeliveryResult {
+        if let StsState::Unmatched(_, hosts) = &self.sts {
+            for (host, address) in
+                hosts.iter().filter_map(|host| Some((&host.name, *host.addresses.first()?)))
+            {
+                self.observe(host, address, |attempted| Some(attempted.unlisted()));
+            }
+        }
         match route {
             Ok(route) => self.try_all(&route).await,
             Err(error) => self.results.fail_pending(&error.into()),
@@ -201,7 +207,7 @@ impl<'r> DestinationAttempt<'r> {
         loop {
             let connected =
                 self.time.run(self.servers.connector.connect(&self.rule, host, address, self.request)).await;
-            self.observe(host, &connected);
+            self.observe(host, address, |attempted| attempted.observe(&connected));
             let sent = match connected {
                 Ok(connection) => self.transact(connection, &label, &mut untried).await,
                 Err(why) => {
@@ -219,11 +225,18 @@ impl<'r> DestinationAttempt<'r> {
 
     /// Counts a connection for the TLS report to the domain. Connections that themselves deliver a report are
     /// not counted (RFC 8460 §3).
-    fn observe(&self, host: &str, connected: &Result<ClientConnection, ConnectionError>) {
+    fn observe(
+        &self,
+        host: &str,
+        address: SocketAddr,
+        result: impl FnOnce(Attempted<'_>) -> Option<ObservedConnection>,
+    ) {
+        let attempted =
+            Attempted { rule: &self.rule, sts: &self.sts, host, address, sender: self.request.sender_key() };
         if let Some(observer) = self.servers.observer.get()
             && let Destination::Domain(MailDomain::Name(domain)) = &self.request.destination
             && !reports::is_report_sender(&self.request.transaction.sender)
-            && let Some(observed) = observe(&self.rule, self.tested_policy.as_ref(), host, connected)
+            && let Some(observed) = result(attempted)
         {
             observer.connection(domain.as_str(), observed);
         }

@@ -78,6 +78,10 @@ impl Router {
         Ok(Self { resolver, rules: RouteRules::new(config)?, own_name, port: config.port })
     }
 
+    pub(crate) fn resolver(&self) -> &Resolver {
+        &self.resolver
+    }
+
     /// Returns the destination for recipients of a domain.
     pub fn destination(&self, domain: &MailDomain) -> Destination {
         let rule = self.rules.for_domain(domain);

@@ -25,6 +25,8 @@ pub(super) struct RouteRule {
     pub(super) login: Option<RelayLogin>,
     /// Why TLS is required, if the requirement does not come from the configuration.
     pub(super) required_by: Option<TlsRequirement>,
+    /// The host's TLSA records as text, for TLS reports.
+    pub(super) tlsa: Vec<String>,
 }
 
 /// Why a destination requires TLS.
@@ -64,7 +66,7 @@ impl RouteRule {
             TlsPolicy::Required | TlsPolicy::Implicit => Some(tls::verified(config.authority.as_deref())?),
         };
         let login = config.relay.as_ref().and_then(|relay| relay.login.clone()).map(RelayLogin::new);
-        Ok(Self { id, config, tls, login, required_by: None })
+        Ok(Self { id, config, tls, login, required_by: None, tlsa: Vec::new() })
     }
 
     /// Returns the rule for destinations with an MTA-STS policy that requires TLS. `tls` must verify
@@ -91,7 +93,14 @@ impl RouteRule {
 
     fn requiring(&self, tls: Arc<rustls::ClientConfig>, ids: usize, requirement: TlsRequirement) -> Self {
         let config = RouteConfig { tls: TlsPolicy::Required, ..self.config.clone() };
-        Self { id: self.id + ids, config, tls: Some(tls), login: None, required_by: Some(requirement) }
+        Self {
+            id: self.id + ids,
+            config,
+            tls: Some(tls),
+            login: None,
+            required_by: Some(requirement),
+            tlsa: Vec::new(),
+        }
     }
 
     /// Returns the addresses to connect from, in the order to try them. If there are none, the operating

@@ -21,7 +21,7 @@ use super::request::{DeliveryRequest, DeliveryResult};
 use super::required_tls::{PolicyRoute, RequiredTls};
 use super::route::{MailRoute, Router};
 use super::route_rules::{RouteRule, TlsRequirement};
-use super::sts_route::{StsRoute, StsRoutes};
+use super::sts_route::{StsRoute, StsRoutes, StsState};
 use super::time_limit::SlowDeliveries;
 use crate::mta_sts::StsPolicies;
 use crate::reports::{self, Observer};
@@ -199,11 +199,11 @@ impl Outbound {
         let is_verified = |found: &MailRoute| {
             found.hosts.iter().all(|host| host_rules.get(&host.name).is_some_and(verifies))
         };
-        let StsRoute { rule: strict, route, tested } = match inner.sts.get() {
+        let StsRoute { rule: strict, route, state } = match inner.sts.get() {
             Some(sts) if !route.as_ref().is_ok_and(is_verified) => {
                 sts.apply(&request.destination, rule.clone(), route).await
             }
-            _ => StsRoute { rule: rule.clone(), route, tested: None },
+            _ => StsRoute { rule: rule.clone(), route, state: StsState::None },
         };
         if strict.required_by == Some(TlsRequirement::MtaSts) {
             // A host with only unusable TLSA records gets the policy's certificate check instead.
@@ -215,7 +215,7 @@ impl Outbound {
         }
         let PolicyRoute { rule, host_rules, route } = followed;
         let attempt = DestinationAttempt::new(&inner.servers, &provider, rule, request)
-            .with_policies(host_rules, tested);
+            .with_policies(host_rules, state);
         attempt.run(route).await
     }
 }

@@ -11,7 +11,7 @@ use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_net::dns::RouteError;
 use sterna_gateway_smtp::codec::MailDomain;
 
-use super::route::{Destination, MailRoute};
+use super::route::{Destination, MailRoute, RouteHost};
 use super::route_config::TlsPolicy;
 use super::route_rules::RouteRule;
 use crate::mta_sts::{Mode, Policy, StsPolicies};
@@ -28,8 +28,30 @@ pub(super) struct StsRoutes {
 pub(super) struct StsRoute {
     pub(super) rule: Arc<RouteRule>,
     pub(super) route: Result<MailRoute, RouteError>,
-    /// Set if the policy is in testing mode.
-    pub(super) tested: Option<TestedPolicy>,
+    pub(super) state: StsState,
+}
+
+/// What TLS reports need to know about a destination's policy.
+pub(super) enum StsState {
+    /// No policy applies.
+    None,
+    /// The announced policy cannot be used, for this result type.
+    Faulty(&'static str),
+    Tested(TestedPolicy),
+    Enforced(Arc<Policy>),
+    /// The policy is enforced, and lists none of these mail hosts.
+    Unmatched(Arc<Policy>, Vec<RouteHost>),
+}
+
+impl StsState {
+    pub(super) fn policy(&self) -> Option<&Policy> {
+        match self {
+            Self::None | Self::Faulty(_) => None,
+            Self::Tested(TestedPolicy { policy, .. })
+            | Self::Enforced(policy)
+            | Self::Unmatched(policy, _) => Some(policy),
+        }
+    }
 }
 
 /// A policy in testing mode. Mail is delivered as if there were no policy, but TLS reports say whether the
@@ -63,10 +85,10 @@ impl StsRoutes {
         route: Result<MailRoute, RouteError>,
     ) -> StsRoute {
         let (Destination::Domain(MailDomain::Name(domain)), Ok(found)) = (destination, &route) else {
-            return StsRoute { rule, route, tested: None };
+            return StsRoute { rule, route, state: StsState::None };
         };
         if rule.config.tls != TlsPolicy::Opportunistic {
-            return StsRoute { rule, route, tested: None };
+            return StsRoute { rule, route, state: StsState::None };
         }
         let mut policy = self.policies.policy(domain).await;
         let allows = |policy: &Policy| found.hosts.iter().any(|host| policy.allows(&host.name));
@@ -78,13 +100,21 @@ impl StsRoutes {
             Some(policy) if policy.mode == Mode::Enforce => StsRoute {
                 rule: self.enforcing(&rule),
                 route: allowed(found, &policy, domain.as_str()),
-                tested: None,
+                state: if allows(&policy) {
+                    StsState::Enforced(policy)
+                } else {
+                    StsState::Unmatched(policy, found.hosts.clone())
+                },
             },
             Some(policy) if policy.mode == Mode::Testing => {
-                let tested = Some(TestedPolicy { policy, tls: self.policies.tls().clone() });
-                StsRoute { rule, route, tested }
+                let state = StsState::Tested(TestedPolicy { policy, tls: self.policies.tls().clone() });
+                StsRoute { rule, route, state }
             }
-            _ => StsRoute { rule, route, tested: None },
+            None => {
+                let state = self.policies.fetch_failure(domain).map_or(StsState::None, StsState::Faulty);
+                StsRoute { rule, route, state }
+            }
+            Some(_) => StsRoute { rule, route, state: StsState::None },
         }
     }
 

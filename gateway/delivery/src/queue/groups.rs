@@ -6,6 +6,9 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
+use futures::FutureExt as _;
+use sterna_gateway_checks::list_copy;
+use sterna_gateway_message::header;
 use sterna_gateway_message::mailing_list::{self, MailingList};
 use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
 use sterna_gateway_net::budget::{self, Payer, Reservation};
@@ -238,8 +241,16 @@ impl Worker {
             return Ok(Mailing { group, message, staged: None, list: None, routes, _memory: memory });
         };
         let list = MailingList { address: &group.address, name: &group.name, owners: &owners };
-        let header = list.fields();
-        let adapt = || list.adapted(&message, envelope.fails_dmarc_elsewhere);
+        let sender = ListSender {
+            owners: owners.clone(),
+            header: list.fields(),
+            secret: parts.directory.mail_secret().await?,
+        };
+        // The copies differ only in the values of their own fields, so one stands for all.
+        let own = sender.copy(group, &owners, parts.unsubscribe_url.as_deref()).header;
+        let front = format!("{own}{}{}", sender.header, envelope.added_header);
+        let is_author = envelope.fails_dmarc_elsewhere || self.copy_fails_dmarc(list, &front, &message).await;
+        let adapt = || list.adapted(&message, is_author);
         let adapted = if is_large { budget::compute(adapt).await } else { adapt() };
         let (message, staged) = match adapted {
             None => (message, None),
@@ -248,9 +259,19 @@ impl Worker {
                 (adapted.into(), Some(staged))
             }
         };
-        let secret = parts.directory.mail_secret().await?;
-        let list = Some(ListSender { owners, header, secret });
-        Ok(Mailing { group, message, staged, list, routes, _memory: memory })
+        Ok(Mailing { group, message, staged, list: Some(sender), routes, _memory: memory })
+    }
+
+    /// Returns whether the list's copy, with the fields in `front`, would fail DMARC if it kept its From.
+    async fn copy_fails_dmarc(&self, list: MailingList<'_>, front: &str, message: &[u8]) -> bool {
+        let compose = || {
+            let (section, body) = message.split_at(header::length(message));
+            [front.as_bytes(), list.adapted(section, false).as_deref().unwrap_or(section), body].concat()
+        };
+        let copy =
+            if message.len() >= OFFLOAD_FROM_OCTETS { budget::compute(compose).await } else { compose() };
+        let resolver = self.inner.parts.outbound.router().resolver();
+        list_copy::fails_dmarc(resolver, copy.into(), list.address.domain(), Timestamp::now()).boxed().await
     }
 
     /// Creates a queue entry for some members. Runs their scripts if `runs_scripts` is set, and otherwise

@@ -3,7 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
+use std::io::Write;
 
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use mail_auth::dmarc::Dmarc;
 use mail_auth::report::tlsrpt;
 use mail_auth::report::{
@@ -11,12 +14,13 @@ use mail_auth::report::{
     PolicyEvaluated, PolicyOverride, PolicyOverrideReason, PolicyPublished, Record, Report, ReportMetadata,
     Row, SPFAuthResult, SPFDomainScope, SpfResult,
 };
+use serde_json::Value;
 use sterna_gateway_checks::{Disposition, ObservedMessage};
 
 use super::observer::{AppliedTlsPolicy, ObservedConnection};
 
-/// Maximum number of rows that are stored per report. The rows with the most messages are kept.
-pub(super) const REPORT_ROWS: usize = 2000;
+/// Maximum number of rows in a report to another domain.
+const REPORT_ROWS: usize = 2000;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
@@ -154,11 +158,20 @@ fn dkim_result(name: &str) -> DkimResult {
 
 /// Composes a TLS report (RFC 8460 §4.4).
 pub(super) fn tls(context: &ReportContext<'_>, rows: Vec<(ObservedConnection, u64)>) -> tlsrpt::TlsReport {
-    let mut policies: BTreeMap<AppliedTlsPolicy, tlsrpt::Policy> = BTreeMap::new();
+    let mut policies: BTreeMap<(AppliedTlsPolicy, Vec<String>), tlsrpt::Policy> = BTreeMap::new();
     for (observed, count) in rows {
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        let policy = policies.entry(observed.policy).or_insert_with(|| tlsrpt::Policy {
-            policy: tlsrpt::PolicyDetails::new(policy_type(observed.policy), context.domain),
+        let key = (observed.policy, observed.details.policy_lines);
+        let policy = policies.entry(key).or_insert_with_key(|(kind, lines)| tlsrpt::Policy {
+            policy: tlsrpt::PolicyDetails {
+                policy_string: lines.clone(),
+                mx_host: lines
+                    .iter()
+                    .filter_map(|line| line.strip_prefix("mx: "))
+                    .map(str::to_owned)
+                    .collect(),
+                ..tlsrpt::PolicyDetails::new(policy_type(*kind), context.domain)
+            },
             summary: tlsrpt::Summary { total_success: 0, total_failure: 0 },
             failure_details: Vec::new(),
         });
@@ -172,6 +185,8 @@ pub(super) fn tls(context: &ReportContext<'_>, rows: Vec<(ObservedConnection, u6
         policy.failure_details.push(tlsrpt::FailureDetails {
             result_type,
             receiving_mx_hostname: Some(observed.host),
+            sending_mta_ip: observed.details.source,
+            receiving_ip: observed.details.destination,
             failed_session_count: count,
             ..tlsrpt::FailureDetails::default()
         });
@@ -183,6 +198,27 @@ pub(super) fn tls(context: &ReportContext<'_>, rows: Vec<(ObservedConnection, u6
         contact_info: Some(context.contact.to_owned()),
         report_id: context.id("tls"),
         policies: policies.into_values().collect(),
+    }
+}
+
+/// Returns the compressed file of a TLS report. The library writes absent fields as `null`, which the schema of
+/// RFC 8460 §4.4 does not allow.
+pub(super) fn tls_file(report: &tlsrpt::TlsReport) -> std::io::Result<Vec<u8>> {
+    let mut json = serde_json::to_value(report)?;
+    remove_nulls(&mut json);
+    let mut file = GzEncoder::new(Vec::new(), Compression::default());
+    file.write_all(json.to_string().as_bytes())?;
+    file.finish()
+}
+
+fn remove_nulls(json: &mut Value) {
+    match json {
+        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
+        Value::Object(fields) => {
+            fields.retain(|_, value| !value.is_null());
+            fields.values_mut().for_each(remove_nulls);
+        }
+        _ => {}
     }
 }
 

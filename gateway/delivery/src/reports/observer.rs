@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::hash::Hash;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -24,6 +25,20 @@ pub struct ObservedConnection {
     pub host: String,
     /// The result type of the failure (RFC 8460 §4.3); `None` if the connection had the required TLS.
     pub failure: Option<String>,
+    /// Stored apart from the other fields, where earlier releases ignore it.
+    #[serde(skip)]
+    pub details: ConnectionDetails,
+}
+
+/// The policy and the addresses of connections. This type is stored, so its fields must not change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ConnectionDetails {
+    /// The lines of the MTA-STS policy, or the TLSA records (RFC 8460 §4.5).
+    pub policy_lines: Vec<String>,
+    /// This server's address; only for failures.
+    pub source: Option<IpAddr>,
+    /// The mail host's address; only for failures.
+    pub destination: Option<IpAddr>,
 }
 
 /// The policy that required TLS. This type is stored, so new variants must be added at the end.
@@ -41,7 +56,39 @@ pub enum AppliedTlsPolicy {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Counted<T> {
     /// Each distinct observation with its count.
-    pub(super) rows: Vec<(T, u64)>,
+    rows: Vec<(T, u64)>,
+    /// The details of each row, if the rows are connections.
+    #[serde(default)]
+    details: Vec<ConnectionDetails>,
+}
+
+/// An observation that can be stored.
+pub(super) trait Row: Clone {
+    fn details(&mut self) -> Option<&mut ConnectionDetails> {
+        None
+    }
+}
+
+impl Row for ObservedMessage {}
+
+impl Row for ObservedConnection {
+    fn details(&mut self) -> Option<&mut ConnectionDetails> {
+        Some(&mut self.details)
+    }
+}
+
+impl<T: Row> Counted<T> {
+    pub(super) fn new(mut rows: Vec<(T, u64)>) -> Self {
+        let details = rows.iter_mut().filter_map(|(row, _)| row.details().map(std::mem::take)).collect();
+        Self { rows, details }
+    }
+
+    pub(super) fn into_rows(mut self) -> Vec<(T, u64)> {
+        for (own, stored) in self.rows.iter_mut().filter_map(|(row, _)| row.details()).zip(self.details) {
+            *own = stored;
+        }
+        self.rows
+    }
 }
 
 impl Record for Counted<ObservedMessage> {
@@ -138,6 +185,7 @@ mod tests {
             policy: AppliedTlsPolicy::None,
             host: host.to_string(),
             failure: None,
+            details: ConnectionDetails::default(),
         };
         for number in 0..=OBSERVED_ROWS {
             observer.connection("a.example", row(number));
@@ -148,5 +196,13 @@ mod tests {
         let first = rows.iter().find(|(observed, _)| *observed == row(0)).map(|(_, count)| *count);
         assert_eq!((domain.as_str(), rows.len(), first), ("a.example", OBSERVED_ROWS, Some(2)));
         assert!(observer.take_connections().is_empty());
+    }
+
+    #[test]
+    fn connections_of_earlier_release_are_read() {
+        let rows = Counted::<ObservedConnection>::decode(b"\x01\x01\x01\x02mx\x00\x07")
+            .expect("decodes")
+            .into_rows();
+        assert_eq!((rows[0].0.host.as_str(), rows[0].1), ("mx", 7));
     }
 }

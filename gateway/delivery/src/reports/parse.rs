@@ -1,138 +1,41 @@
 //! Parses reports: XML for DMARC (RFC 9990), JSON for TLS (RFC 8460).
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 
-use mail_auth::report::{self, ActionDisposition, DmarcResult};
-use serde::Deserialize;
-use sterna_gateway_checks::Disposition;
+use sterna_gateway_message::charset;
 
-use super::attachment;
-use super::compose::REPORT_ROWS;
-use super::records::{DmarcReport, DmarcRow, TlsFailure, TlsReport};
+use super::records::Report;
+use super::{attachment, dmarc_file, tls_file};
 
-/// Maximum records of a DMARC report.
-const REPORT_RECORDS: usize = 20_000;
-/// Maximum length of a name in a stored report.
-const REPORT_TEXT_OCTETS: usize = 100;
+/// Octets at the start of a file in which the XML declaration is looked for.
+const DECLARATION_OCTETS: usize = 100;
 
-/// A parsed report.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Report {
-    /// A DMARC report, with the id that the reporter gave it.
-    Dmarc(DmarcReport, String),
-    /// A TLS report, with the id that the reporter gave it.
-    Tls(TlsReport, String),
-}
-
-/// Returns the first report in a message. Returns `None` if there is none that can be read.
-pub fn parse(message: &[u8]) -> Option<Report> {
-    attachment::files(message).into_iter().find_map(|file| {
-        let text = file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&file);
-        if text.trim_ascii_start().starts_with(b"{") { tls(text) } else { dmarc(text) }
-    })
-}
-
-fn dmarc(text: &[u8]) -> Option<Report> {
-    // Count the records before parsing. The parser does not limit their number, and parsed records take more
-    // memory than their text.
-    if memchr::memmem::find_iter(text, b"<record").take(REPORT_RECORDS + 1).count() > REPORT_RECORDS {
-        return None;
+/// Returns the readable reports in a message; none if its files exceed the limits.
+pub fn parse(message: &[u8]) -> Vec<Report> {
+    let mut reports = Vec::new();
+    for file in attachment::files(message).unwrap_or_default() {
+        let text = decode(&file);
+        let text = text.trim_start_matches('\u{feff}').trim_start();
+        match text.starts_with('{') {
+            true => reports.extend(tls_file::read(text).unwrap_or_default()),
+            false => reports.extend(dmarc_file::read(text)),
+        }
     }
-    let parsed = report::Report::parse_xml(text).ok()?;
-    let mut rows = BTreeMap::new();
-    for report::Record { row, .. } in &parsed.record {
-        let Some(source) = row.source_ip else { continue };
-        let evaluated = &row.policy_evaluated;
-        let disposition = match evaluated.disposition {
-            ActionDisposition::Quarantine => Disposition::Quarantined,
-            ActionDisposition::Reject => Disposition::Rejected,
-            _ => Disposition::Delivered,
-        };
-        let passed = |result: DmarcResult| result == DmarcResult::Pass;
-        let key = (source.to_canonical(), passed(evaluated.dkim), passed(evaluated.spf), disposition);
-        *rows.entry(key).or_insert(0) += u64::from(row.count);
-    }
-    let row =
-        |((source, dkim, spf, disposition), messages)| DmarcRow { source, messages, dkim, spf, disposition };
-    let mut rows: Vec<DmarcRow> = rows.into_iter().map(row).collect();
-    rows.sort_by_key(|row| Reverse(row.messages));
-    rows.truncate(REPORT_ROWS);
-    let metadata = parsed.report_metadata;
-    Some(Report::Dmarc(DmarcReport { reporter: short(&metadata.org_name), rows }, metadata.report_id))
+    reports
 }
 
-/// The fields of a TLS report that are used here (RFC 8460 §4.4).
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct TlsFile {
-    #[serde(default)]
-    organization_name: String,
-    #[serde(default)]
-    report_id: String,
-    policies: Vec<TlsPolicy>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct TlsPolicy {
-    summary: TlsSummary,
-    #[serde(default)]
-    failure_details: Vec<TlsDetails>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "kebab-case", default)]
-struct TlsSummary {
-    total_successful_session_count: u64,
-    total_failure_session_count: u64,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "kebab-case", default)]
-struct TlsDetails {
-    result_type: String,
-    receiving_mx_hostname: Option<String>,
-    failed_session_count: u64,
-}
-
-fn tls(text: &[u8]) -> Option<Report> {
-    let parsed: TlsFile = serde_json::from_slice(text).ok()?;
-    let (mut successes, mut failures) = (0_u64, BTreeMap::<_, u64>::new());
-    let mut add = |result: &str, host: &str, sessions: u64| {
-        let sum = failures.entry((short(result), short(host))).or_default();
-        *sum = sum.saturating_add(sessions);
+/// Decodes a file. The declared charset is often wrong, so it counts only for text that is not UTF-8.
+fn decode(file: &[u8]) -> Cow<'_, str> {
+    let file = file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(file);
+    let start = String::from_utf8_lossy(&file[..file.len().min(DECLARATION_OCTETS)]).to_ascii_lowercase();
+    let declared = start.split_once("encoding").and_then(|(_, rest)| rest.split(['"', '\'']).nth(1));
+    let name = match file {
+        [0xff, 0xfe, ..] => "utf-16le",
+        [0xfe, 0xff, ..] => "utf-16be",
+        _ if let Ok(text) = str::from_utf8(file) => return text.into(),
+        _ => declared.filter(|name| !name.starts_with("utf")).unwrap_or("windows-1252"),
     };
-    for TlsPolicy { summary, failure_details } in parsed.policies {
-        successes = successes.saturating_add(summary.total_successful_session_count);
-        let mut unexplained = summary.total_failure_session_count;
-        for failure in failure_details {
-            unexplained = unexplained.saturating_sub(failure.failed_session_count);
-            let host = failure.receiving_mx_hostname.unwrap_or_default();
-            add(&failure.result_type, &host, failure.failed_session_count);
-        }
-        if unexplained > 0 {
-            add("not explained", "", unexplained);
-        }
-    }
-    let failure = |((result, host), sessions)| TlsFailure { result, host, sessions };
-    let mut failures: Vec<TlsFailure> = failures.into_iter().map(failure).collect();
-    failures.sort_by_key(|failure| Reverse(failure.sessions));
-    failures.truncate(REPORT_ROWS / 10);
-    let reporter = short(&parsed.organization_name);
-    Some(Report::Tls(TlsReport { reporter, successes, failures }, parsed.report_id))
-}
-
-/// Removes control characters from a text, and truncates it to `REPORT_TEXT_OCTETS`.
-fn short(text: &str) -> String {
-    let mut short = String::new();
-    for one in text.chars().filter(|one| !one.is_control()) {
-        if short.len() + one.len_utf8() > REPORT_TEXT_OCTETS {
-            break;
-        }
-        short.push(one);
-    }
-    short
+    charset::decode(name.as_bytes(), file)
 }
 
 #[cfg(test)]
@@ -142,9 +45,11 @@ mod tests {
     use base64::Engine;
     use flate2::Compression;
     use flate2::write::GzEncoder;
+    use sterna_gateway_checks::Disposition;
 
     use super::*;
     use crate::reports::attachment::REPORT_UNPACKED_OCTETS;
+    use crate::reports::records::{Content, DmarcRow, REPORT_RECORDS};
 
     const DMARC: &str = include_str!("../../tests/data/dmarc-report.xml");
     const TLS: &str = include_str!("../../tests/data/tls-report.json");
@@ -157,6 +62,7 @@ mod tests {
 
     fn zipped(octets: &[u8]) -> Vec<u8> {
         let mut writer = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+        writer.add_directory("reports", zip::write::SimpleFileOptions::default()).expect("in memory");
         writer.start_file("report.xml", zip::write::SimpleFileOptions::default()).expect("in memory");
         writer.write_all(octets).expect("in memory");
         writer.finish().expect("in memory").into_inner()
@@ -179,7 +85,10 @@ mod tests {
     #[test]
     fn reports_are_read_in_every_packing() {
         for file in [DMARC.as_bytes().to_vec(), gzip(DMARC.as_bytes()), zipped(DMARC.as_bytes())] {
-            let Some(Report::Dmarc(report, id)) = parse(&message(&file)) else { panic!("not read") };
+            let Some(Report { content: Content::Dmarc(report), id, .. }) = parse(&message(&file)).pop()
+            else {
+                panic!("not read")
+            };
             assert_eq!(
                 (report.reporter.as_str(), id.as_str()),
                 ("receiver.example", "3v98abbp8ya9n3va8yr8oa3ya")
@@ -196,7 +105,7 @@ mod tests {
             );
         }
         for file in [TLS.as_bytes().to_vec(), gzip(TLS.as_bytes())] {
-            let Some(Report::Tls(report, _)) = parse(&message(&file)) else { panic!("not read") };
+            let Content::Tls(report) = parse(&message(&file)).remove(0).content else { panic!("not read") };
             let failures: Vec<_> =
                 report.failures.iter().map(|one| (&*one.result, &*one.host, one.sessions)).collect();
             assert_eq!((report.reporter.as_str(), report.successes), ("Company-X", 5326));
@@ -214,19 +123,71 @@ mod tests {
     #[test]
     fn byte_order_mark_is_ignored() {
         for file in [DMARC, TLS] {
-            let expected = parse(&message(file.as_bytes())).expect("a report");
-            assert_eq!(parse(&message(format!("\u{feff}{file}").as_bytes())), Some(expected));
+            let expected = parse(&message(file.as_bytes())).remove(0);
+            assert_eq!(parse(&message(format!("\u{feff}{file}").as_bytes())), [expected]);
         }
     }
 
     #[test]
     fn oversized_or_foreign_files_are_no_reports() {
         let bomb = gzip(&vec![b' '; REPORT_UNPACKED_OCTETS + 2]);
-        let records = format!("<feedback>{}</feedback>", "<record></record>".repeat(REPORT_RECORDS + 1));
-        for file in
-            [&bomb[..], records.as_bytes(), b"{}", b"<html></html>", b"PK\x03\x04broken", b"plain", b""]
-        {
-            assert_eq!(parse(&message(file)), None);
+        let records = format!(
+            "<feedback>{}</feedback>",
+            "<row><source_ip>::1</source_ip></row>".repeat(REPORT_RECORDS + 1)
+        );
+        for file in [
+            &bomb[..],
+            records.as_bytes(),
+            &DMARC.as_bytes()[..1000],
+            b"{}",
+            b"<html></html>",
+            b"PK\x03\x04broken",
+            b"plain",
+            b"",
+        ] {
+            assert_eq!(parse(&message(file)), []);
+        }
+    }
+
+    #[test]
+    fn dmarc_reports_are_read_in_every_spelling() {
+        let text = DMARC.replace("<org_name>receiver", "<org_name>Müller &amp; Co");
+        let expected = parse(&message(text.as_bytes()));
+        assert!(format!("{expected:?}").contains("Müller & Co.example"), "{expected:?}");
+        let latin = |text: &str| text.chars().map(|one| one as u8).collect::<Vec<u8>>();
+        let prefixed = text.replace('<', "<d:").replace("<d:/", "</d:").replace("<d:?", "<?");
+        for (name, file) in [
+            ("case", text.replace(">pass<", "> Pass\n<").replace(">reject<", ">REJECT<").into_bytes()),
+            ("ISO-8859-1", latin(&text.replace("UTF-8", "ISO-8859-1"))),
+            ("wrong charset", latin(&text)),
+            ("UTF-16", format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()),
+            ("prefixes", prefixed.into_bytes()),
+            ("CDATA", text.replace(">123<", "><![CDATA[123]]><").replace('ü', "&#252;").into_bytes()),
+            ("bare ampersand", text.replace("&amp;", "&").into_bytes()),
+            (
+                "unclosed",
+                text.replace("<feedback", "<x><feedback").replace("<email>", "<email><a@b>").into_bytes(),
+            ),
+            ("padded gzip", [gzip(text.as_bytes()), b"\r\n".to_vec()].concat()),
+            ("two gzip members", [gzip(&text.as_bytes()[..50]), gzip(&text.as_bytes()[50..])].concat()),
+            ("packed twice", zipped(&gzip(text.as_bytes()))),
+        ] {
+            assert_eq!(parse(&message(&file)), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn null_in_tls_report_means_absent() {
+        let report = |rest: &str| {
+            let text = format!(r#"{{"policies": [{{"summary": {{"total-successful-session-count": {rest}}}"#);
+            parse(&message(text.as_bytes()))
+        };
+        assert!(format!("{:?}", report("7}}]")).contains("successes: 7"));
+        for rest in [
+            r#"7}, "failure-details": null, "policy": null}]"#,
+            r#""7", "total-failure-session-count": null}}], "organization-name": null, "report-id": null"#,
+        ] {
+            assert_eq!(report(rest), report("7}}]"), "{rest}");
         }
     }
 }

@@ -5,10 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mail_auth::common::parse::TxtRecordParser;
-use mail_auth::mta_sts::{ReportUri, TlsRpt};
 use sterna_gateway_checks::ObservedMessage;
-use sterna_gateway_checks::dmarc::report_addresses::{REPORT_ADDRESSES, report_target};
+use sterna_gateway_checks::dmarc::report_addresses::{mail_addresses, report_target};
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::dns::{LookupError, Resolver};
 use sterna_gateway_smtp::codec::SmtpAddress;
@@ -20,7 +18,7 @@ use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::address::{ADDRESS, is_report_address};
 use super::compose::{self, ReportContext};
-use super::observer::{Counted, ObservedConnection, Observer};
+use super::observer::{Counted, ObservedConnection, Observer, Row};
 use super::receive::receive;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
@@ -30,7 +28,7 @@ use crate::dkim::SignerCache;
 /// How often a node stores its observations, and looks for reports that are due. Observations are the results
 /// that go into DMARC and TLS reports to other domains.
 const OBSERVATIONS_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// Maximum number of observations in one stored record. An observation takes at most 1.6 kB.
+/// Maximum number of observations in one stored record. An observation takes at most 2 kB.
 const OBSERVATION_ROWS: usize = 40;
 /// Number of observation records that are stored in one transaction.
 const OBSERVATIONS_BATCH: usize = 50;
@@ -69,34 +67,40 @@ impl ReportSender {
                 () = drain.started() => true,
                 () = tokio::time::sleep(OBSERVATIONS_INTERVAL) => false,
             };
-            if let Err(error) = self.store_observations().await {
+            let today = Timestamp::now().day();
+            if let Err(error) = self.store_observations(today).await {
                 tracing::warn!(%error, "cannot store observations for reports to other domains, they are lost");
             }
             if is_last {
                 return;
             }
-            if let Err(error) = self.send_due(&drain).await {
+            if let Err(error) = self.send_due(today, &drain).await {
                 tracing::warn!(%error, "cannot send reports to other domains, retrying later");
             }
         }
     }
 
-    async fn store_observations(&self) -> Result<()> {
-        self.store(Observed::Messages, self.observer.take_messages()).await?;
-        self.store(Observed::Connections, self.observer.take_connections()).await
+    async fn store_observations(&self, today: u32) -> Result<()> {
+        self.store(Observed::Messages, today, self.observer.take_messages()).await?;
+        self.store(Observed::Connections, today, self.observer.take_connections()).await
     }
 
-    async fn store<T: Clone>(&self, kind: Observed, domains: Vec<(String, Vec<(T, u64)>)>) -> Result<()>
+    async fn store<T: Row>(
+        &self,
+        kind: Observed,
+        today: u32,
+        domains: Vec<(String, Vec<(T, u64)>)>,
+    ) -> Result<()>
     where
         Counted<T>: Record,
     {
         let mut records: Vec<(String, Bytes)> = Vec::new();
         for (domain, rows) in domains {
-            let parts = rows.chunks(OBSERVATION_ROWS).map(|rows| Counted { rows: rows.to_vec() }.encode());
+            let parts = rows.chunks(OBSERVATION_ROWS).map(|rows| Counted::new(rows.to_vec()).encode());
             records.extend(parts.map(|record| (domain.clone(), record)));
         }
         for batch in records.chunks(OBSERVATIONS_BATCH) {
-            self.observations().add(kind, batch).await?;
+            self.observations().add(kind, today, batch).await?;
         }
         Ok(())
     }
@@ -106,10 +110,10 @@ impl ReportSender {
     }
 
     /// Sends all reports about past days.
-    async fn send_due(&self, drain: &Drain) -> Result<()> {
+    async fn send_due(&self, today: u32, drain: &Drain) -> Result<()> {
         for kind in [Observed::Messages, Observed::Connections] {
             let mut last = None;
-            while let Some(due) = self.observations().next_due(kind, last.as_ref()).await? {
+            while let Some(due) = self.observations().next_due(kind, today, last.as_ref()).await? {
                 let Some(author) = self.author().await? else { return Ok(()) };
                 if drain.is_started() {
                     return Ok(());
@@ -156,13 +160,11 @@ impl ReportSender {
                 let rows = compose::add_up(self.take::<ObservedMessage>(kind, due).await?);
                 let Some(target) = target.filter(|_| !rows.is_empty()) else { return Ok(()) };
                 let report = compose::dmarc(&context, &target.record, rows);
-                for (to, max_octets) in target.addresses {
+                for to in target.addresses {
                     let mut message = Vec::new();
                     let address = to.to_string();
                     report.write_rfc5322(submitter, &*from, [&*address].into_iter(), &mut message)?;
-                    if max_octets == 0 || message.len() <= max_octets {
-                        self.queue(author, &from, to, message).await?;
-                    }
+                    self.queue(author, &from, to, message).await?;
                 }
             }
             Observed::Connections => {
@@ -172,11 +174,19 @@ impl ReportSender {
                     return Ok(());
                 }
                 let report = compose::tls(&context, rows);
+                let file = compose::tls_file(&report)?;
                 for to in addresses {
                     let mut message = Vec::new();
                     let address = to.to_string();
                     let to_all = [&*address].into_iter();
-                    report.write_rfc5322(domain, submitter, &*from, to_all, &mut message)?;
+                    report.write_rfc5322_from_bytes(
+                        domain,
+                        submitter,
+                        &*from,
+                        to_all,
+                        &file,
+                        &mut message,
+                    )?;
                     self.queue(author, &from, to, message).await?;
                 }
             }
@@ -184,14 +194,14 @@ impl ReportSender {
         Ok(())
     }
 
-    async fn take<T>(&self, kind: Observed, due: &DueReport) -> Result<Vec<(T, u64)>>
+    async fn take<T: Row>(&self, kind: Observed, due: &DueReport) -> Result<Vec<(T, u64)>>
     where
         Counted<T>: Record,
     {
         let records = self.observations().take(kind, due).await?;
         // A record that a newer release has written cannot be decoded, and is left out.
         let decoded = records.into_iter().filter_map(|record| Counted::<T>::decode(&record).ok());
-        Ok(decoded.flat_map(|counted| counted.rows).collect())
+        Ok(decoded.flat_map(Counted::into_rows).collect())
     }
 
     /// Returns the addresses that a domain names for TLS reports (RFC 8460 §3).
@@ -199,12 +209,7 @@ impl ReportSender {
         let mut records = self.resolver.txt(&format!("_smtp._tls.{domain}")).await?;
         records.retain(|text| text.starts_with(b"v=TLSRPTv1"));
         let [only] = records.as_slice() else { return Ok(Vec::new()) };
-        let named = TlsRpt::parse(only).map(|record| record.rua).unwrap_or_default();
-        let address = |uri: ReportUri| match uri {
-            ReportUri::Mail(address) => address.parse().ok(),
-            ReportUri::Http(_) => None,
-        };
-        Ok(named.into_iter().filter_map(address).take(REPORT_ADDRESSES).collect())
+        Ok(mail_addresses(only))
     }
 
     async fn queue(&self, author: &Arc<Domain>, from: &str, to: SmtpAddress, message: Vec<u8>) -> Result<()> {
@@ -228,7 +233,7 @@ impl ReportSender {
             Some(id) => tracing::info!(%id, to = address, "report to another domain queued"),
             // The report is addressed to the report address of a local domain, so it is stored directly.
             None if let Some(own) = own => {
-                if let Err(error) = receive(&self.database, own.id, message).await {
+                if let Err(error) = receive(&self.database, &self.directory, own.id, message).await {
                     tracing::info!(?error, to = address, "report not stored");
                 }
             }
@@ -240,8 +245,6 @@ impl ReportSender {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use sterna_gateway_checks::Disposition;
     use sterna_gateway_net::dns::test_names::TestNames;
     use sterna_storage_kv::MemoryEngine;
@@ -254,8 +257,16 @@ mod tests {
     use super::*;
     use crate::deliver::{DelivererParts, Envelope};
     use crate::dkim;
-    use crate::reports::{AppliedTlsPolicy, Report, parse};
+    use crate::reports::{AppliedTlsPolicy, ConnectionDetails, Content, attachment, parse};
     use crate::trace::Trace;
+
+    /// 2 January 1970, far from the store clock.
+    const DAY: u32 = 1;
+
+    fn assert_file_has(message: &[u8], texts: &[&str]) {
+        let file = String::from_utf8(attachment::files(message).expect("small").remove(0)).expect("text");
+        assert!(texts.iter().all(|text| file.contains(text)) && !file.contains("null"), "{file}");
+    }
 
     #[tokio::test]
     async fn observations_are_reported_once_after_their_day() {
@@ -306,17 +317,21 @@ mod tests {
                 policy: AppliedTlsPolicy::MtaSts,
                 host: "mx.far.example".into(),
                 failure: Some("certificate-expired".into()),
+                details: ConnectionDetails {
+                    policy_lines: vec!["mx: *.far.example".into()],
+                    source: Some([192, 0, 2, 1].into()),
+                    destination: None,
+                },
             };
             sender.observer.connection("far.example", observed);
             // Store after each observation, to simulate two nodes.
-            sender.store_observations().await.expect("stored");
+            sender.store_observations(DAY).await.expect("stored");
         }
         let drain = Drain::new();
-        sender.send_due(&drain).await.expect("nothing is due");
+        sender.send_due(DAY, &drain).await.expect("nothing is due");
         assert!(queue.list(None, 10).await.expect("lists").is_empty());
-        database.advance_clock(Duration::from_secs(24 * 60 * 60)).await.expect("set");
-        sender.send_due(&drain).await.expect("sent");
-        sender.send_due(&drain).await.expect("nothing is left");
+        sender.send_due(DAY + 1, &drain).await.expect("sent");
+        sender.send_due(DAY + 1, &drain).await.expect("nothing is left");
 
         let mut found = Vec::new();
         for listed in queue.list(None, 10).await.expect("lists") {
@@ -325,13 +340,18 @@ mod tests {
             assert!(envelope.added_header.contains("d=us.example"), "{}", envelope.added_header);
             let reader = bodies.open_body(listed.entry.body).await.expect("a body");
             let message = reader.read_all(0..reader.len()).await.expect("reads");
-            let report = match parse(&message).expect("a report") {
-                Report::Dmarc(report, _) => {
+            let report = match parse(&message).remove(0).content {
+                Content::Dmarc(report) => {
+                    assert_file_has(&message, &["<begin>86400</begin>", "<p>reject</p>"]);
                     let row = &report.rows[0];
                     assert_eq!((row.messages, row.disposition), (2, Disposition::Quarantined));
                     report.reporter
                 }
-                Report::Tls(report, _) => {
+                Content::Tls(report) => {
+                    assert_file_has(
+                        &message,
+                        &["1970-01-02T", "[\"mx: *.far.example", "[\"*.far.example", "192.0.2.1"],
+                    );
                     let failure = &report.failures[0];
                     assert_eq!((failure.result.as_str(), failure.sessions), ("certificate-expired", 2));
                     report.reporter

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use sterna_gateway_checks::Disposition;
@@ -17,6 +17,16 @@ use super::records::{DmarcReport, TlsReport};
 const REPORT_SOURCES: usize = 10_000;
 /// Maximum reporters that are named in each row of a summary.
 const REPORT_REPORTERS: usize = 20;
+/// The source of the row that adds up the sources beyond `REPORT_SOURCES`.
+const FURTHER_SOURCES: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
+
+/// The reports that a summary includes.
+pub struct Selection<F> {
+    /// Chooses the domains.
+    pub domains: F,
+    /// Whether to include what these domains have received about domains of other systems.
+    pub has_foreign: bool,
+}
 
 /// What other mail systems have reported about mail from one IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,19 +75,21 @@ pub struct TlsResult {
 }
 
 /// Returns the source addresses from all DMARC reports not older than `age`. The addresses with the most
-/// messages come first. `selects` chooses the domains to include.
+/// messages come first.
 pub async fn dmarc_sources(
     store: &ReportStore,
-    selects: impl Fn(DomainId) -> bool,
+    selection: Selection<impl Fn(DomainId) -> bool>,
     age: Duration,
 ) -> Result<Vec<DmarcSource>> {
     let mut sources: BTreeMap<IpAddr, DmarcSource> = BTreeMap::new();
-    for_each(store, ReportKind::Dmarc, selects, age, |report: DmarcReport| {
+    for_each(store, ReportKind::Dmarc, &selection.domains, age, |report: DmarcReport| {
+        if report.is_foreign && !selection.has_foreign {
+            return;
+        }
         for row in &report.rows {
-            if sources.len() >= REPORT_SOURCES && !sources.contains_key(&row.source) {
-                continue;
-            }
-            let sum = sources.entry(row.source).or_insert_with(|| DmarcSource::new(row.source));
+            let has_space = sources.len() < REPORT_SOURCES || sources.contains_key(&row.source);
+            let source = if has_space { row.source } else { FURTHER_SOURCES };
+            let sum = sources.entry(source).or_insert_with(|| DmarcSource::new(source));
             let add = |total: u64, counts: bool| total.saturating_add(if counts { row.messages } else { 0 });
             sum.messages = sum.messages.saturating_add(row.messages);
             sum.passed = add(sum.passed, row.dkim || row.spf);
@@ -97,11 +109,14 @@ pub async fn dmarc_sources(
 /// Returns the results from all TLS reports not older than `age`. The most frequent results come first.
 pub async fn tls_results(
     store: &ReportStore,
-    selects: impl Fn(DomainId) -> bool,
+    selection: Selection<impl Fn(DomainId) -> bool>,
     age: Duration,
 ) -> Result<Vec<TlsResult>> {
     let mut results: BTreeMap<(String, String), (u64, BTreeSet<String>)> = BTreeMap::new();
-    for_each(store, ReportKind::Tls, selects, age, |report: TlsReport| {
+    for_each(store, ReportKind::Tls, &selection.domains, age, |report: TlsReport| {
+        if report.is_foreign && !selection.has_foreign {
+            return;
+        }
         let successes =
             (report.successes > 0).then(|| ("success".to_owned(), String::new(), report.successes));
         let failures = report.failures.into_iter().map(|one| (one.result, one.host, one.sessions));
@@ -159,12 +174,18 @@ mod tests {
     #[tokio::test]
     async fn sums_of_reported_sessions_saturate() {
         let store = ReportStore::new(Database::new(MemoryEngine::new()));
-        let report = TlsReport { reporter: "x".into(), successes: u64::MAX, failures: Vec::new() };
+        let report =
+            TlsReport { reporter: "x".into(), successes: u64::MAX, failures: Vec::new(), is_foreign: false };
         for id in [OperationId([1; 16]), OperationId([2; 16])] {
             store.store(ReportKind::Tls, DomainId(1), id, report.encode()).await.expect("stored");
         }
-        let results =
-            tls_results(&store, |_| true, Duration::from_secs(2 * 24 * 60 * 60)).await.expect("read");
+        let results = tls_results(
+            &store,
+            Selection { domains: |_| true, has_foreign: false },
+            Duration::from_secs(2 * 24 * 60 * 60),
+        )
+        .await
+        .expect("read");
         assert_eq!(results.iter().map(|one| one.sessions).collect::<Vec<_>>(), [u64::MAX]);
     }
 }

@@ -1,5 +1,6 @@
 //! Stores this system's observations about the mail and mail hosts of other domains. Observations are grouped
-//! by day, and kept until they are reported to those domains. The caller defines the content.
+//! by day, and kept until they are reported to those domains. The caller defines the content. Reports state
+//! their day, so days are those of the wall clock, counted from 1970.
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
@@ -41,12 +42,11 @@ impl ObservationStore {
         Self { database }
     }
 
-    /// Adds observations about domains under the current day. Each content must be shorter than
+    /// Adds observations about domains under `day`. Each content must be shorter than
     /// `VALUE_OCTETS`, and the whole batch must fit into one transaction.
-    pub async fn add(&self, kind: Observed, batch: &[(String, Bytes)]) -> Result<()> {
+    pub async fn add(&self, kind: Observed, day: u32, batch: &[(String, Bytes)]) -> Result<()> {
         let ids: Vec<OperationId> = batch.iter().map(|_| OperationId::random()).collect();
         let add = async |tx: &mut Transaction| {
-            let day = tx.now().await?.day();
             for ((domain, content), id) in batch.iter().zip(&ids) {
                 tx.set(of_domain(kind, day, domain).fixed(&id.0).finish(), content.clone());
             }
@@ -57,8 +57,12 @@ impl ObservationStore {
 
     /// Returns the next domain with observations from a day that has ended. Pass the previous result as
     /// `last` to continue after it.
-    pub async fn next_due(&self, kind: Observed, last: Option<&DueReport>) -> Result<Option<DueReport>> {
-        let today = self.database.now().await?.day();
+    pub async fn next_due(
+        &self,
+        kind: Observed,
+        today: u32,
+        last: Option<&DueReport>,
+    ) -> Result<Option<DueReport>> {
         let begin = last.map_or_else(|| prefix(kind), |last| range_of(kind, last).end);
         let range = KeyRange::new(begin, writer(kind, today).finish());
         if range.is_empty() {
@@ -84,9 +88,9 @@ impl ObservationStore {
         self.database.run(take).await
     }
 
-    /// Deletes observations that are still unreported after `OBSERVATION_DAYS` days.
-    pub async fn delete_expired(&self) -> Result<()> {
-        let oldest = self.database.now().await?.day().saturating_sub(OBSERVATION_DAYS);
+    /// Deletes observations that are still unreported after `OBSERVATION_DAYS` days by both clocks.
+    pub async fn delete_expired(&self, today: u32) -> Result<()> {
+        let oldest = self.database.now().await?.day().min(today).saturating_sub(OBSERVATION_DAYS);
         for kind in [Observed::Messages, Observed::Connections] {
             let expired = KeyRange::new(prefix(kind), writer(kind, oldest).finish());
             self.database.clear_range_in_batches(expired).await?;
@@ -125,24 +129,26 @@ mod tests {
     async fn observations_are_due_after_their_day() {
         let database = Database::new(MemoryEngine::new());
         let store = ObservationStore::new(database.clone());
+        let today = database.now().await.expect("read").day();
         let batch = |names: &[&str]| -> Vec<(String, Bytes)> {
             names.iter().map(|name| ((*name).to_owned(), Bytes::from((*name).to_owned()))).collect()
         };
-        store.add(Observed::Messages, &batch(&["a.example", "a.example.org"])).await.expect("stored");
-        store.add(Observed::Messages, &batch(&["a.example"])).await.expect("stored");
-        assert_eq!(store.next_due(Observed::Messages, None).await.expect("read"), None);
+        store.add(Observed::Messages, today, &batch(&["a.example", "a.example.org"])).await.expect("stored");
+        store.add(Observed::Messages, today, &batch(&["a.example"])).await.expect("stored");
+        assert_eq!(store.next_due(Observed::Messages, today, None).await.expect("read"), None);
         let day = Duration::from_secs(24 * 60 * 60);
-        database.advance_clock(day).await.expect("set");
-        let first = store.next_due(Observed::Messages, None).await.expect("read").expect("due");
-        let second = store.next_due(Observed::Messages, Some(&first)).await.expect("read").expect("due");
+        let today = today + 1;
+        let first = store.next_due(Observed::Messages, today, None).await.expect("read").expect("due");
+        let second =
+            store.next_due(Observed::Messages, today, Some(&first)).await.expect("read").expect("due");
         assert_eq!((first.domain.as_str(), second.domain.as_str()), ("a.example", "a.example.org"));
-        assert_eq!(store.next_due(Observed::Messages, Some(&second)).await.expect("read"), None);
-        assert_eq!(store.next_due(Observed::Connections, None).await.expect("read"), None);
+        assert_eq!(store.next_due(Observed::Messages, today, Some(&second)).await.expect("read"), None);
+        assert_eq!(store.next_due(Observed::Connections, today, None).await.expect("read"), None);
         assert_eq!(store.take(Observed::Messages, &first).await.expect("taken").len(), 2);
         assert!(store.take(Observed::Messages, &first).await.expect("taken").is_empty());
-        assert_eq!(store.next_due(Observed::Messages, None).await.expect("read"), Some(second));
-        database.advance_clock(day * (OBSERVATION_DAYS + 1)).await.expect("set");
-        store.delete_expired().await.expect("deleted");
-        assert_eq!(store.next_due(Observed::Messages, None).await.expect("read"), None);
+        assert_eq!(store.next_due(Observed::Messages, today, None).await.expect("read"), Some(second));
+        database.advance_clock(day * (OBSERVATION_DAYS + 2)).await.expect("set");
+        store.delete_expired(today + OBSERVATION_DAYS).await.expect("deleted");
+        assert_eq!(store.next_due(Observed::Messages, today, None).await.expect("read"), None);
     }
 }

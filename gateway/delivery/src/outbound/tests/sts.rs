@@ -66,9 +66,15 @@ async fn enforced_policy_requires_verified_tls() {
         assert_eq!(run(&outbound, &["b@good.test"]).await, ["mx.test"]);
     }
     assert_eq!((count(&good, "(TLS)"), count(&good, "> ..body")), (1, 2), "the connection is reused");
+    let observer = Observer::new();
+    outbound.observe_connections(observer.clone());
     for recipient in ["b@forged.test", "b@plain.test", "b@moved.test"] {
         let status = run(&outbound, &[recipient]).await;
         assert!(status[0].starts_with("4."), "{recipient}: {status:?}");
+        let (row, _) = observer.take_connections().remove(0).1.remove(0);
+        assert!(row.failure.is_some() && row.details.destination.is_some(), "{row:?}");
+        assert_eq!(row.details.source, Some([127, 0, 0, 1].into()));
+        assert_eq!(row.details.policy_lines[..2], ["version: STSv1", "mode: enforce"]);
     }
     assert_eq!((count(&forged, "MAIL"), count(&bare, "MAIL")), (0, 0));
     // `free.test` uses the same host as `plain.test`, but has no policy.

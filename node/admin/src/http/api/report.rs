@@ -22,8 +22,9 @@ pub(in crate::http) async fn dmarc(
     query: ApiQuery<ReportQuery>,
 ) -> ApiResult<Json<Page<DmarcSourceView>>> {
     let domain = selected(&state, &caller, &query.0).await?;
-    let selects = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
-    let sources = reports::dmarc_sources(&state.reports, selects, age(&query.0)).await?;
+    let domains = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
+    let selection = reports::Selection { domains, has_foreign: domain.is_none() };
+    let sources = reports::dmarc_sources(&state.reports, selection, age(&query.0)).await?;
     Ok(Json(Page { items: sources.into_iter().map(Into::into).collect(), next: None }))
 }
 
@@ -33,8 +34,9 @@ pub(in crate::http) async fn tls(
     query: ApiQuery<ReportQuery>,
 ) -> ApiResult<Json<Page<TlsResultView>>> {
     let domain = selected(&state, &caller, &query.0).await?;
-    let selects = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
-    let results = reports::tls_results(&state.reports, selects, age(&query.0)).await?;
+    let domains = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
+    let selection = reports::Selection { domains, has_foreign: domain.is_none() };
+    let results = reports::tls_results(&state.reports, selection, age(&query.0)).await?;
     Ok(Json(Page { items: results.into_iter().map(Into::into).collect(), next: None }))
 }
 
