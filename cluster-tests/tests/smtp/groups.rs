@@ -7,10 +7,11 @@ use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
+use super::signer::Signer;
 use crate::support::mail;
 
 /// Sends a message to the MX. Returns the last reply.
-fn send(server: &TestServer, from: &str, to: &str, message: &str) -> String {
+pub(super) fn send(server: &TestServer, from: &str, to: &str, message: &str) -> String {
     let mut wire = mail::greet(server);
     wire.ask(&format!("MAIL FROM:<{from}>"), "250");
     wire.ask(&format!("RCPT TO:<{to}>"), "250");
@@ -20,7 +21,7 @@ fn send(server: &TestServer, from: &str, to: &str, message: &str) -> String {
 }
 
 /// Returns the value of a header field in a message that the remote server has received.
-fn value<'a>(message: &'a str, name: &str) -> &'a str {
+pub(super) fn value<'a>(message: &'a str, name: &str) -> &'a str {
     let found = message.split_once(&format!("\n{name}: ")).and_then(|(_, rest)| rest.lines().next());
     found.unwrap_or_else(|| panic!("{name}: {message}")).trim_end()
 }
@@ -62,7 +63,8 @@ fn mailing_list_reaches_members_and_counts_bounces() {
 
     let path = value(&there, "X-Mail-Args").trim_matches(['<', '>']).split('>').next().expect("a path");
     assert!(path.starts_with("dev-owner+"), "{path}");
-    let report = "Content-Type: multipart/report; boundary=b\r\nSubject: failed\r\n\r\n--b\r\n\r\nAction: failed\r\n--b--";
+    let report = "Auto-Submitted: auto-replied\r\nContent-Type: multipart/report; boundary=b\r\n\
+                  Subject: failed\r\n\r\n--b\r\n\r\nAction: failed\r\n--b--";
     let away = "Auto-Submitted: auto-replied\r\nSubject: away\r\n\r\nI am away.";
     assert!(send(&server, "", path, away).starts_with("550"), "owners must get no automatic replies");
     assert!(send(&server, "", path, report).starts_with("250"));
@@ -84,6 +86,62 @@ fn mailing_list_reaches_members_and_counts_bounces() {
     leave.args(["-sS", "--fail", "--cacert"]).arg(server.authority());
     run(leave.args(["-d", "List-Unsubscribe=One-Click", &link])).succeeded();
     assert!(!server.cli(&["group", "members", &list]).succeeded().stdout.contains(friend));
+}
+
+#[test]
+fn list_replaces_from_if_copy_fails_dmarc() {
+    let names = NameServer::start();
+    names.add_text("far.test", "v=spf1 ip4:127.0.0.1 -all");
+    names.add_text("_dmarc.far.test", "v=DMARC1; p=reject; adkim=s");
+    let [exact, below] = ["far.test", "mail.far.test"].map(|domain| Signer::publish(&names, domain, "email"));
+    let settings = "[policy]\nunchecked_networks = []\n".to_owned();
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
+    let list = address("dev");
+    server.cli(&["group", "add", &list, "--list", "--owner", "x@far.test", "--member", &address("ann")]);
+    let message = "From: x@far.test\r\nList-Help: <mailto:x@far.test>\r\n\r\nHi";
+    let cases = [
+        (&exact, "From"),
+        (&exact, "From:List-Id"),
+        (&exact, "From:List-Unsubscribe"),
+        (&exact, "From:List-Help"),
+        (&below, "From"),
+    ];
+    let mut keeps_from = Vec::new();
+    for (at, (signer, fields)) in cases.into_iter().enumerate() {
+        assert!(send(&server, "x@far.test", &list, &signer.sign(fields, message)).starts_with("250"));
+        keeps_from.push(value(&mail::wait_for_messages(&server, "ann", at + 1)[at], "From") == "x@far.test");
+    }
+    assert_eq!(keeps_from, [true, false, false, false, false]);
+}
+
+#[test]
+fn refused_content_counts_as_no_bounce() {
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
+    let _sink = Sink::rejecting(remote, port, ".");
+    names.add_address("away.test", remote);
+    let options =
+        Options { name_server: Some(names.address()), outbound_port: Some(port), ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
+    let list = address("dev");
+    server.cli(&[
+        "group",
+        "add",
+        &list,
+        "--list",
+        "--owner",
+        &address("ann"),
+        "--member",
+        "a@away.test,b@gone.test",
+    ]);
+    mail::submit(&server, "ann", &[&list], "\r\nHello.\r\n");
+    mail::wait_for_messages(&server, "ann", 1);
+    let listed = server.cli(&["group", "members", &list]).stdout;
+    let words: Vec<_> = listed.split_whitespace().collect();
+    assert!(words.ends_with(&["a@away.test", "0", "no", "b@gone.test", "1", "no"]), "{listed}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Mail by SMTP: incoming mail and its checks, forwarding, and delivery to other servers.
 
 mod dane;
+mod downtime;
 mod forwarding;
 mod groups;
 mod incoming_checks;
@@ -13,4 +14,5 @@ mod relay;
 mod relay_domain;
 mod remote_tls;
 mod reports;
+mod signer;
 mod smoke;

@@ -1,7 +1,10 @@
 //! DMARC and TLS reports from other mail systems arrive by mail, and `sterna report` prints them as tables.
 
-use sterna_cluster_tests::server::TestServer;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::server::{Options, TestServer, address};
 
+use super::groups::send;
+use super::signer::Signer;
 use crate::support::mail;
 
 #[test]
@@ -16,6 +19,7 @@ fn received_reports_appear_in_tables() {
         wire.line().expect("a reply")
     };
     let dmarc = include_str!("../../../gateway/delivery/tests/data/dmarc-report.xml").replace('\n', "\r\n");
+    let dmarc = dmarc.replace("example.com", "example.test");
     let tls = include_str!("../../../gateway/delivery/tests/data/tls-report.json").replace('\n', "\r\n");
     assert!(send(&format!("Content-Type: text/xml\r\n\r\n{dmarc}")).starts_with("250"));
     assert!(send(&format!("Content-Type: application/tlsrpt+json\r\n\r\n{tls}")).starts_with("250"));
@@ -28,4 +32,44 @@ fn received_reports_appear_in_tables() {
     let shown = server.cli(&["report", "tls"]).stdout;
     let row = shown.lines().find(|line| line.starts_with("certificate-expired")).expect("the result");
     assert!(row.contains("mx1.mail.company-y.example") && row.contains("100"), "{shown}");
+}
+
+#[test]
+fn whole_reports_count_for_domain_they_name() {
+    let server = TestServer::start(&[]);
+    server.cli(&["domain", "add", "b.test"]);
+    for (domain, sources) in
+        [("B.test", 0..2_300), ("news.b.test", 2_300..2_301), ("foreign.test", 2_301..2_302)]
+    {
+        let row = |number| {
+            format!(
+                "<record><row><source_ip>2001:db8::{number}</source_ip><count>1</count></row></record>\r\n"
+            )
+        };
+        let rows: String = sources.map(row).collect();
+        let report = format!(
+            "\r\n<feedback><report_metadata></report_metadata>\
+             <policy_published><domain>{domain}</domain></policy_published>{rows}</feedback>"
+        );
+        assert!(send(&server, "r@far.test", &address("sterna-reports"), &report).starts_with("250"));
+    }
+    let shown = |domain: &[&str]| {
+        server.cli(&[&["report", "dmarc"][..], domain].concat()).stdout.matches("2001:db8::").count()
+    };
+    assert_eq!([shown(&["example.test"]), shown(&["b.test"]), shown(&[])], [0, 2_301, 2_302]);
+}
+
+#[test]
+fn key_for_tls_reports_confirms_only_reports() {
+    let names = NameServer::start();
+    let settings = "[policy]\nunchecked_networks = []\n".to_owned();
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
+    let report = Signer::publish(&names, "far.test", "tlsrpt")
+        .sign("From", "From: r@far.test\r\n\r\n{\"policies\": []}");
+    for recipient in ["sterna-reports", "ann"] {
+        let reply = send(&server, "r@far.test", &address(recipient), &report);
+        assert!(reply.starts_with("250"), "{reply}");
+    }
+    assert!(mail::wait_for_messages(&server, "ann", 1)[0].contains("dkim=permerror"));
 }
