@@ -65,7 +65,7 @@ pub struct CountsView {
     pub claimed: u64,
     /// Held messages.
     pub held: u64,
-    /// When the oldest message was accepted.
+    /// When the oldest message was accepted. Held junk does not count.
     #[schemars(with = "Option<i64>")]
     pub oldest: Option<Timestamp>,
 }

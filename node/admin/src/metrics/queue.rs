@@ -17,7 +17,10 @@ const QUEUE_COUNT_SHARE: u32 = 20;
 pub(super) fn describe() {
     describe_gauge!("sterna_queue_messages", "Messages in the queue that all nodes share");
     describe_gauge!("sterna_queue_held_messages", "Messages on hold, by an administrator or after an error");
-    describe_gauge!("sterna_queue_oldest_age_seconds", "Age of the oldest message in the queue");
+    describe_gauge!(
+        "sterna_queue_oldest_age_seconds",
+        "Age of the oldest message in the queue, except held junk"
+    );
 }
 
 /// Counts the queue's entries periodically and never returns.
