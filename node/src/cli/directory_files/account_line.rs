@@ -75,7 +75,11 @@ impl Fields<'_> {
             Password::Hash(hash) => (Some(hash), None),
             Password::Plain(password) => (None, Some(password)),
         };
-        let name = value(name).to_owned();
+        // A cell can have line breaks, and exports with a fixed width pad with NUL.
+        let name = value(name.trim_end_matches('\0')).split_ascii_whitespace().collect::<Vec<_>>().join(" ");
+        if name.contains(char::is_control) {
+            return Err("the name contains a control character".to_owned());
+        }
         let enabled = enabled && !is_locked;
         let view = ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled };
         Ok(FileAccount { view, password, has_placeholder, aliases })
@@ -98,6 +102,9 @@ pub(super) fn complete(text: &str, domain: Option<&DomainName>) -> Result<TypedA
     }
     if text.starts_with('#') {
         return Err("the address begins with #: remove the line if it is a comment".to_owned());
+    }
+    if ["Total", "TOTAL", "Sum", "Summe", "Gesamt"].contains(&text) || !text.contains(char::is_alphanumeric) {
+        return Err(format!("{text:?} seems to be no user: remove the line, or write the whole address"));
     }
     if text.contains("#EXT#") {
         return Err(format!("{text} is a guest of Microsoft 365, and has no mailbox"));

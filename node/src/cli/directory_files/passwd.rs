@@ -11,6 +11,10 @@ use super::state::{StateField, is_enabled};
 /// Extra fields with which Dovecot refuses the login, whatever their value.
 const REFUSALS: [&str; 3] = ["nologin", "deny", "fail"];
 
+/// Users that the operating system has in `/etc/passwd` and `/etc/shadow`.
+const SYSTEM_USERS: &str = "daemon bin sys adm sync shutdown halt games man lp mail news uucp proxy www-data backup \
+    list irc gnats nobody messagebus dbus sshd postfix dovecot dovenull vmail mysql postgres _apt";
+
 /// Returns whether the line begins with a login name and a colon. A title such as `Date: 2027` does not.
 pub(super) fn is_passwd(line: &str) -> bool {
     line.split_once(':')
@@ -29,6 +33,10 @@ pub(super) fn of_line(line: &str, domain: Option<&DomainName>) -> Result<FileAcc
     // The error about the address would show the password.
     if field(0).contains([' ', '\t', ',', ';', '|']) {
         return Err("expected a login name and a colon".to_owned());
+    }
+    let is_system = SYSTEM_USERS.split(' ').any(|name| name == field(0)) || field(0).starts_with("systemd-");
+    if is_system && ["*", "x", "!", "!!", "!*"].contains(&field(1)) {
+        return Err(format!("{} is a system user: remove the line, or write the whole address", field(0)));
     }
     let mut account = Fields::at(complete(field(0), domain)?);
     account.password = password::parse(field(1), Expected::Lockable)?;
