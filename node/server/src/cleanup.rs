@@ -2,6 +2,7 @@
 //! old results of idempotent operations, and old entries of the message trace and the audit log. Also
 //! encrypts what earlier releases stored in plaintext.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -55,6 +56,8 @@ pub(crate) fn spawn(
     ))));
     tasks.spawn(async move {
         loop {
+            let settle = stores.mail.settle_accounts(&stores.directory);
+            warn_of("changed accounts", stop.run_until_cancelled(settle).await);
             warn_of("deleted accounts", stop.run_until_cancelled(remove_accounts(&stores)).await);
             let remove = async { remove_domains(&stores, stores.directory_db.now().await?).await };
             warn_of("deleted domains", stop.run_until_cancelled(remove).await);
@@ -164,6 +167,7 @@ async fn remove_aliases(stores: &Stores) -> Result<()> {
 
 /// Reports deleted accounts to the mail store. The store's workers then remove the mail of those accounts.
 async fn remove_accounts(stores: &Stores) -> Result<()> {
+    stores.directory.purge_expired_accounts(stores.directory_db.now().await?).await?;
     loop {
         let deleted = stores.directory.deleted_accounts(None, CLEANUP_BATCH).await?;
         for account in &deleted {
@@ -182,10 +186,14 @@ async fn remove_accounts(stores: &Stores) -> Result<()> {
 }
 
 /// Destroys the keys of deleted domains after `DOMAIN_KEY_RETENTION`. The delay is needed because
-/// the queue may still contain messages from the users of those domains.
+/// the queue may still contain messages from the users of those domains. A key stays while mail that has
+/// moved to another domain may need it.
 async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
-    for (domain, deleted) in stores.directory.deleted_domains().await? {
-        if now.since(deleted) >= DOMAIN_KEY_RETENTION {
+    let mut deleted = stores.directory.deleted_domains().await?;
+    deleted.retain(|(_, at)| now.since(*at) >= DOMAIN_KEY_RETENTION);
+    let expired: HashSet<_> = deleted.iter().map(|(domain, _)| *domain).collect();
+    for (domain, _) in deleted {
+        if !stores.directory.is_key_used_elsewhere(domain, &expired).await? {
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;
             tracing::info!(%domain, "encryption key of a deleted domain destroyed");

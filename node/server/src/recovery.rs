@@ -55,7 +55,7 @@ async fn mend_accounts(stores: &Stores) -> Result<()> {
 
 async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
     let mended = match stores.mail.remains_of(account.id).await? {
-        AccountAfterLoss::Intact => return Ok(()),
+        AccountAfterLoss::Intact => stores.mail.settle_after_loss(&stores.directory, account).await,
         AccountAfterLoss::Deleted => {
             tracing::warn!(account = %account.address, "account was deleted before the data loss, deleting it again");
             // The directory may also have lost the commit that released a legal hold. The stale hold would

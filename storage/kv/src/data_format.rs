@@ -47,6 +47,10 @@ impl DataFormat {
     pub const SIMPLIFIED_TEXT: Self = Self(8);
     /// Access control lists can name groups.
     pub const GROUP_SHARES: Self = Self(8);
+    /// The mail of an account can be closed, or move to another domain.
+    pub const ACCOUNT_MOVES: Self = Self(8);
+    /// Domains can receive the mail of their subdomains.
+    pub const SUBDOMAINS: Self = Self(8);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::SIMPLIFIED_TEXT;
 

@@ -31,6 +31,7 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_stores::auxiliary::doctor::CHECKS,
         directory::fuzzing::ALIAS_CHECKS,
         mailstore::fuzzing::RANGE_CHECKS,
+        directory::fuzzing::ACCOUNT_CHECKS,
     ]
     .concat()
 }

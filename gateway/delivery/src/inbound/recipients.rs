@@ -117,6 +117,10 @@ impl RecipientResolver {
                 (mailbox, self.directory.resolve_postmaster().await.map_err(lookup_failed)?)
             }
             ForwardPath::Mailbox(mailbox) => match mailbox.address() {
+                // A domain that receives the mail of its subdomains must not get that of the server's postmaster.
+                Some(_) if self.is_host_role_address(mailbox) && !self.is_host_a_domain().await => {
+                    (mailbox.clone(), Resolution::NotLocal { is_current: true })
+                }
                 Some(address) => {
                     (mailbox.clone(), self.directory.resolve(&address).await.map_err(lookup_failed)?)
                 }
@@ -148,7 +152,11 @@ impl RecipientResolver {
     /// Returns whether the domain is local. An address literal names a host, never a local domain.
     async fn is_local_domain(&self, mailbox: &SmtpAddress) -> Result<bool, Reply> {
         let MailDomain::Name(name) = mailbox.domain() else { return Ok(false) };
-        Ok(self.directory.domain(name).await.map_err(lookup_failed)?.is_some())
+        Ok(self.directory.receiving_domain(name).await.map_err(lookup_failed)?.is_some())
+    }
+
+    async fn is_host_a_domain(&self) -> bool {
+        matches!(self.directory.domain(&self.host).await, Ok(Some(_)))
     }
 
     /// Returns whether the address is postmaster, abuse or mailer-daemon at this server's host name. People
@@ -183,7 +191,9 @@ impl RecipientResolver {
             return Ok(account.domain);
         }
         let domain = match mailbox.address() {
-            Some(address) => self.directory.domain(address.domain()).await.map_err(lookup_failed)?,
+            Some(address) => {
+                self.directory.receiving_domain(address.domain()).await.map_err(lookup_failed)?
+            }
             None => None,
         };
         match domain {

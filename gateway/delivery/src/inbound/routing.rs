@@ -58,7 +58,7 @@ pub(super) async fn counted_recipients(
         counted.extend(one.remote_addresses.iter().filter(|address| **address == one.address).cloned());
         if let Some(address) = one.address.address().filter(|_| !one.external.addresses.is_empty())
             && directory
-                .domain(address.domain())
+                .receiving_domain(address.domain())
                 .await?
                 .is_some_and(|domain| Some(domain.id) == expanded_domain)
         {

@@ -136,7 +136,7 @@ impl Caller {
             return Ok(());
         }
         for target in targets.into_iter().filter(|target| !before.contains(target)) {
-            let domain = state.directory.domain(target.domain()).await?;
+            let domain = state.directory.receiving_domain(target.domain()).await?;
             if domain.is_some_and(|domain| !self.administers(domain.id)) {
                 let text = format!("{target} is in a local domain that you do not administer");
                 return Err(ApiError::forbidden(text));

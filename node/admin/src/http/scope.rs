@@ -66,7 +66,7 @@ impl<'a> CallerScope<'a> {
     /// Returns whether an address is outside all domains of this server.
     pub(super) async fn is_remote(&self, address: &str) -> Result<bool> {
         match address.rsplit_once('@').map(|(_, domain)| domain.parse::<DomainName>()) {
-            Some(Ok(domain)) => Ok(self.directory.domain(&domain).await?.is_none()),
+            Some(Ok(domain)) => Ok(self.directory.receiving_domain(&domain).await?.is_none()),
             // An address literal.
             Some(Err(_)) => Ok(true),
             None => Ok(false),

@@ -8,8 +8,8 @@ use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Resu
 
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
-use super::model::{Account, DeletedAccount, MailGroup, Page, ScramKeys};
-use super::records::{AccountRecord, AddressRecord, DeletedAccountRecord};
+use super::model::{Account, MailGroup, Page, ScramKeys};
+use super::records::{AccountRecord, AddressRecord};
 use super::second_factor::SecondFactor;
 use super::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 use super::{keys, revocation};
@@ -253,39 +253,6 @@ impl Directory {
         mark.await
     }
 
-    /// Deletes an account: it no longer accepts mail or logins, and its address is free. Its mail is removed
-    /// later. Until the mail is removed, [`Directory::deleted_accounts`] lists the account. Fails with
-    /// `Invalid` if the account is under a legal hold (see [`Directory::mark_held`]).
-    pub async fn delete_account(&self, id: AccountId) -> Result<()> {
-        self.change(async |tx| {
-            let missing = || Error::NotFound(format!("account {id}").into());
-            let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
-            let account: Account = AccountRecord::decode(&value)?.into();
-            self.precondition.check("the account", &account)?;
-            let domain = account.domain;
-            let address = account.address;
-            if tx.get(&keys::held(id)).await?.is_some() {
-                return Err(held_error(&address));
-            }
-            tx.clear(keys::account(id));
-            tx.clear(keys::address_of(domain, &address));
-            tx.clear(keys::member(domain, id));
-            tx.clear_range(keys::scripts(id.into()));
-            tx.clear(keys::active_script(id));
-            tx.clear(keys::admin_role(id));
-            tx.clear_range(keys::web_sessions(id));
-            tx.clear_range(keys::app_passwords(id));
-            tx.clear_range(keys::api_tokens(id));
-            tx.clear(keys::second_factor(id));
-            tx.clear_range(keys::former_addresses(id));
-            let touched = CacheKey::Address(domain, keys::folded(address.local_part()));
-            let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };
-            tx.set(keys::deleted_account(id), DeletedAccountRecord::from(&deleted).encode());
-            change_log::append(tx, vec![touched, CacheKey::Account(id), CacheKey::Members(domain)]).await
-        })
-        .await
-    }
-
     /// Lists the accounts of a domain, sorted by local part, starting after the case-folded local part
     /// `after`.
     pub async fn accounts(
@@ -304,15 +271,6 @@ impl Directory {
             Ok(Some((keys::read_local_part(entry)?, account)))
         })
         .await
-    }
-
-    /// Lists the deleted accounts whose mail has yet to be removed, lowest id first, starting after `after`.
-    pub async fn deleted_accounts(
-        &self,
-        after: Option<AccountId>,
-        limit: usize,
-    ) -> Result<Vec<DeletedAccount>> {
-        self.records::<DeletedAccountRecord, _>(keys::deleted_accounts(after), limit).await
     }
 
     /// Lists the accounts of all domains, lowest id first, starting after `after`.
@@ -341,29 +299,16 @@ impl Directory {
     }
 
     /// Returns the first records of a range.
-    async fn records<R: Record + Into<T>, T>(&self, range: KeyRange, limit: usize) -> Result<Vec<T>> {
+    pub(super) async fn records<R: Record + Into<T>, T>(
+        &self,
+        range: KeyRange,
+        limit: usize,
+    ) -> Result<Vec<T>> {
         let limit = Some(limit.clamp(1, DIRECTORY_PAGE_ITEMS));
         let mut tx = self.shared.database.begin();
         let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
         let entries = tx.range(range, options).collect().await?;
         entries.iter().map(|(_, value)| R::decode(value).map(Into::into)).collect()
-    }
-
-    /// Removes a deleted account's record and personal aliases. Call this once all of the account's mail has
-    /// been removed.
-    pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
-        self.delete_all_indexed(keys::owned_aliases(id)).await?;
-        self.shared
-            .database
-            .run(async |tx| {
-                tx.clear(keys::deleted_account(id));
-                tx.clear(keys::unfinished_restore(id));
-                // An older release leaves these keys behind when it deletes an account.
-                tx.clear(keys::held(id));
-                tx.clear_range(keys::former_addresses(id));
-                Ok(())
-            })
-            .await
     }
 }
 

@@ -75,6 +75,9 @@ impl Shared {
                 "cannot require a second factor until all nodes run this release".into(),
             ));
         }
+        if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
+            return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
+        }
         let mut record = DomainRecord::from(domain);
         if let Some(replaced) = replaced {
             record.keep_unknown_rules(DomainRecord::decode(replaced)?);

@@ -12,7 +12,7 @@ use super::change_log::{self, CacheKey};
 use super::keys;
 use super::model::{AliasDomain, DkimKey, Domain, DomainPolicy, DomainRelay, Page, ScriptStage};
 use super::records::{DomainRecord, NameRecord, SettingsRecord};
-use super::store::{DIRECTORY_PAGE_ITEMS, Directory, settings_in};
+use super::store::{Directory, settings_in};
 
 /// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
 pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
@@ -76,6 +76,7 @@ impl Directory {
             rules: Vec::new(),
             personal_aliases: 0,
             session_epoch: 0,
+            subdomains: false,
         };
         check(&domain)?;
         let id = domain.id;
@@ -255,9 +256,7 @@ impl Directory {
     /// Lists deleted domains with the time of their deletion. Their encryption keys may still be needed.
     pub async fn deleted_domains(&self) -> Result<Vec<(DomainId, Timestamp)>> {
         let mut tx = self.shared.database.begin();
-        let limit = Some(DIRECTORY_PAGE_ITEMS);
-        let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
-        let entries = tx.range(keys::deleted_domains(), options).collect().await?;
+        let entries = tx.range(keys::deleted_domains(), RangeOptions::SNAPSHOT).collect().await?;
         let read = |(entry, value): &(bytes::Bytes, bytes::Bytes)| {
             let since = value.as_ref().try_into().map(i64::from_be_bytes);
             let since = since.map_err(|_| Error::Corrupt("time of a deleted domain".into()))?;
@@ -273,6 +272,7 @@ impl Directory {
             .database
             .run(async |tx| {
                 tx.clear(keys::deleted_domain(id));
+                tx.clear_range(keys::key_users(id));
                 Ok(())
             })
             .await
@@ -319,6 +319,9 @@ pub fn check_personal_aliases(count: u32) -> Result<()> {
 }
 
 fn check(domain: &Domain) -> Result<()> {
+    if domain.subdomains && !domain.name.as_str().contains('.') {
+        return Err(Error::Invalid("a top-level domain cannot receive the mail of its subdomains".into()));
+    }
     domain.trash_days.map(check_trash_days).transpose()?;
     check_personal_aliases(domain.personal_aliases)?;
     if let Some(DomainRelay { host, port, .. }) = &domain.relay {

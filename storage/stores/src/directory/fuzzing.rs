@@ -9,9 +9,11 @@ use super::admin_role::AdminRoleRecord;
 use super::api_token::ApiToken;
 use super::app_password::AppPasswordRecord;
 use super::change_log::Change;
+use super::former_places::FormerPlace;
 use super::group::GroupRecord;
 use super::group_members::GroupMemberRecord;
 use super::keys;
+use super::password_link::PasswordLinkRecord;
 use super::personal_alias::PersonalAliasRecord;
 use super::records::{
     AccountRecord, AddressRecord, DeletedAccountRecord, DomainRecord, NameRecord, SettingsRecord,
@@ -45,6 +47,9 @@ pub const TOKEN_CHECKS: &[Check] = &[record::<ApiToken>];
 
 /// Fuzz check for the stored form of personal aliases.
 pub const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
+
+/// Fuzz checks for the stored forms of password links, and of what deleted accounts have lost.
+pub const ACCOUNT_CHECKS: &[Check] = &[record::<PasswordLinkRecord>, record::<FormerPlace>];
 
 fn name(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))

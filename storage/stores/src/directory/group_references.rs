@@ -35,7 +35,7 @@ impl<'d> Spellings<'d> {
             let is_exact = local_part == self.local_part;
             let has_detail = local_part.split_once('+').is_some_and(|(base, _)| base == self.local_part);
             if (is_exact || has_detail)
-                && lookup.domain_id(address.domain()).await? == Some(self.domain)
+                && lookup.receiving_domain_id(address.domain()).await? == Some(self.domain)
                 && (is_exact || lookup.address_record(self.domain, local_part).await?.is_none())
             {
                 found.push(address.clone());
@@ -62,6 +62,9 @@ impl<'d> Spellings<'d> {
 /// The places at which a group names an address, each with the spellings that it uses.
 pub(super) struct GroupPlaces {
     pub(super) group: Address,
+    pub(super) id: u64,
+    /// Whether the group has no other owner.
+    pub(super) is_only_owner: bool,
     pub(super) domain: DomainId,
     pub(super) owners: Vec<Address>,
     pub(super) senders: Vec<Address>,
@@ -86,6 +89,8 @@ impl Directory {
                 if !(owners.is_empty() && senders.is_empty() && members.is_empty()) {
                     found.push(GroupPlaces {
                         group: group.address,
+                        id: group.id,
+                        is_only_owner: owners.len() == group.owners.len(),
                         domain: group.domain,
                         owners,
                         senders,
@@ -97,15 +102,19 @@ impl Directory {
     }
 
     /// Replaces an address of `domain` in the groups of all domains, or removes it if `new` is `None`.
-    /// Returns where it was.
     pub(super) async fn replace_in_groups(
         &self,
         domain: DomainId,
         old: &Address,
         new: Option<&Address>,
-    ) -> Result<Vec<GroupPlaces>> {
+    ) -> Result<()> {
         let found = self.places_in_groups(&Spellings::new(self, domain, old)).await?;
-        for places in &found {
+        self.replace_places(&found, new).await
+    }
+
+    /// Puts `new` in these places, or vacates them if it is `None`.
+    pub(super) async fn replace_places(&self, found: &[GroupPlaces], new: Option<&Address>) -> Result<()> {
+        for places in found {
             let named = [&places.owners[..], &places.senders].concat();
             self.replace_named(&places.group, &named, new).await?;
             for member in &places.members {
@@ -119,7 +128,7 @@ impl Directory {
                 })?;
             }
         }
-        Ok(found)
+        Ok(())
     }
 
     /// Removes addresses that are about to become accounts from the owners and named senders of groups, where

@@ -41,6 +41,12 @@ const FORMER_ADDRESS: u8 = b'R';
 const PERSONAL_ALIAS: u8 = b'u';
 const OWNED_ALIAS: u8 = b'U';
 const ALIAS_EXPIRY: u8 = b'z';
+const RESTORABLE_ACCOUNT: u8 = b'X';
+const ACCOUNT_EXPIRY: u8 = b'Z';
+const FORMER_PLACE: u8 = b'Q';
+const UNSETTLED: u8 = b'W';
+const KEY_USER: u8 = b'Y';
+const PASSWORD_LINK: u8 = b'P';
 
 fn writer(kind: u8) -> KeyWriter {
     KeyWriter::new(SUBSPACE).u8(kind)
@@ -305,8 +311,9 @@ pub(super) fn unfinished_restore(account: AccountId) -> Bytes {
 
 /// An address that an account had before a rename. The value is non-empty while groups may still contain the
 /// old address, and becomes empty once the new address has replaced it in all groups.
-pub(super) fn former_address(account: AccountId, address: &Address) -> Bytes {
-    writer(FORMER_ADDRESS).u64(account.0).text(&folded(address.local_part())).finish()
+pub(super) fn former_address(account: AccountId, old: &Address, new: &Address) -> Bytes {
+    let name = if old.domain() == new.domain() { folded(old.local_part()) } else { canonical_address(old) };
+    writer(FORMER_ADDRESS).u64(account.0).text(&name).finish()
 }
 
 /// All former addresses of an account.
@@ -400,6 +407,100 @@ pub(super) fn deleted_account(id: AccountId) -> Bytes {
 /// The deleted accounts with ids after `after`.
 pub(super) fn deleted_accounts(after: Option<AccountId>) -> KeyRange {
     rest_of(writer(DELETED_ACCOUNT).finish(), after.map(deleted_account))
+}
+
+/// The record of a deleted account that can be restored until `due`.
+pub(super) fn restorable_account(
+    domain: DomainId,
+    address: &Address,
+    due: Timestamp,
+    id: AccountId,
+) -> Bytes {
+    restorable_writer(domain, address.local_part()).u64(due.as_millis().max(0) as u64).u64(id.0).finish()
+}
+
+fn restorable_writer(domain: DomainId, local_part: &str) -> KeyWriter {
+    writer(RESTORABLE_ACCOUNT).u64(domain.0).text(&folded(local_part))
+}
+
+/// The restorable accounts that had this address, in the order of their deletion.
+pub(super) fn restorable_at(domain: DomainId, address: &Address) -> KeyRange {
+    rest_of(restorable_writer(domain, address.local_part()).finish(), None)
+}
+
+/// The restorable accounts of a domain, starting after the key `after`.
+pub(super) fn restorable_accounts(domain: DomainId, after: Option<Bytes>) -> KeyRange {
+    rest_of(writer(RESTORABLE_ACCOUNT).u64(domain.0).finish(), after)
+}
+
+/// The restorable accounts of all domains.
+pub(super) fn all_restorable_accounts() -> KeyRange {
+    rest_of(writer(RESTORABLE_ACCOUNT).finish(), None)
+}
+
+/// Reads `due` from a key of [`restorable_account`].
+pub(super) fn read_restorable_due(key: &[u8]) -> Result<Timestamp> {
+    let mut reader = reader(key, RESTORABLE_ACCOUNT)?;
+    reader.u64()?;
+    reader.text()?;
+    Ok(Timestamp::from_millis(reader.u64()? as i64))
+}
+
+/// Entry in the index of restorable accounts by expiry time. Its value is the key of the account's record.
+pub(super) fn account_expiry(due: Timestamp, id: AccountId) -> Bytes {
+    writer(ACCOUNT_EXPIRY).u64(due.as_millis().max(0) as u64).u64(id.0).finish()
+}
+
+/// The index entries for the restorable accounts that expire at or before `now`.
+pub(super) fn accounts_expired_at(now: Timestamp) -> KeyRange {
+    KeyRange::new(writer(ACCOUNT_EXPIRY).finish(), account_expiry(now, AccountId(u64::MAX)))
+}
+
+/// What a deleted account was to the group or personal alias at `address`.
+pub(super) fn former_place(account: AccountId, address: &Address) -> Bytes {
+    writer(FORMER_PLACE).u64(account.0).text(&canonical_address(address)).finish()
+}
+
+/// All former places of a deleted account.
+pub(super) fn former_places(account: AccountId) -> KeyRange {
+    rest_of(writer(FORMER_PLACE).u64(account.0).finish(), None)
+}
+
+/// Marks an account whose latest deletion, restoration or change of domain the mail store may not know yet.
+pub(super) fn unsettled(account: AccountId) -> Bytes {
+    writer(UNSETTLED).u64(account.0).finish()
+}
+
+/// The marks of [`unsettled`] for the accounts with ids after `after`.
+pub(super) fn all_unsettled(after: Option<AccountId>) -> KeyRange {
+    rest_of(writer(UNSETTLED).finish(), after.map(unsettled))
+}
+
+/// Reads the account from a key of [`all_unsettled`].
+pub(super) fn read_unsettled(key: &[u8]) -> Result<AccountId> {
+    reader(key, UNSETTLED)?.u64().map(AccountId)
+}
+
+/// Marks that accounts of `user` may have bodies that are encrypted with the key of `domain`.
+pub(super) fn key_user(domain: DomainId, user: DomainId) -> Bytes {
+    writer(KEY_USER).u64(domain.0).u64(user.0).finish()
+}
+
+/// The other domains that use the key of a domain.
+pub(super) fn key_users(domain: DomainId) -> KeyRange {
+    rest_of(writer(KEY_USER).u64(domain.0).finish(), None)
+}
+
+/// Reads the other domain from a key of [`key_users`].
+pub(super) fn read_key_user(key: &[u8]) -> Result<DomainId> {
+    let mut reader = reader(key, KEY_USER)?;
+    reader.u64()?;
+    reader.u64().map(DomainId)
+}
+
+/// The link that sets an account's password.
+pub(super) fn password_link(account: AccountId) -> Bytes {
+    writer(PASSWORD_LINK).u64(account.0).finish()
 }
 
 /// A deleted domain.

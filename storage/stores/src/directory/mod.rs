@@ -6,6 +6,7 @@
 //! - lookups of single records, in the database or the local replica
 //! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
 //!   in relay domains
+//! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
 //! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
 //! - the new encryption of all secrets after a rotation of the cluster key
@@ -21,8 +22,11 @@ mod cache;
 mod cache_invalidator;
 mod change_log;
 mod create_accounts;
+mod deletion;
 mod dkim_keys;
 mod domain;
+mod domain_moves;
+mod former_places;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod group;
@@ -33,6 +37,7 @@ mod lookup;
 mod mail_rule;
 mod model;
 mod password_hint;
+mod password_link;
 mod personal_alias;
 mod records;
 mod references;
@@ -48,8 +53,10 @@ mod second_factor;
 mod secret;
 mod source;
 mod store;
+mod subdomains;
 #[cfg(test)]
 mod tests;
+mod unsettled;
 mod web_session;
 
 pub use account::{NewAccount, check_display_name, check_targets, held_error};
@@ -58,6 +65,7 @@ pub use api_token::ApiToken;
 pub use app_password::{AppPassword, Restrictions};
 pub use create_accounts::ACCOUNTS_BATCH;
 pub use create_accounts::AccountCreation;
+pub use deletion::{ACCOUNT_RETENTION, RestorableAccount};
 pub use domain::NEW_DOMAIN_TRASH_DAYS;
 pub use domain::{NewDomain, check_personal_aliases, check_trash_days};
 pub use group::{AddressGroup, GroupSenders, NewGroup, SendAs};

@@ -45,6 +45,8 @@ pub struct Domain {
     pub personal_aliases: u32,
     /// Incremented when the domain is disabled or enabled, which ends the sessions of all its accounts.
     pub session_epoch: u32,
+    /// Whether `ann@sales.example.org` is delivered like `ann@example.org`; see `Directory::receiving_domain`.
+    pub subdomains: bool,
 }
 
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or

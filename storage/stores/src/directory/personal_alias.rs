@@ -134,9 +134,13 @@ impl Directory {
 
     /// Deletes a personal alias of an account. Fails with `NotFound` for any other alias.
     pub async fn delete_personal_alias(&self, owner: &Account, address: &Address) -> Result<()> {
+        // The alias stays in its domain when its owner moves to another one.
+        let domain = self.domain(address.domain()).await?.filter(|domain| domain.name == *address.domain());
+        let key = domain.map(|domain| keys::personal_alias(domain.id, address));
         self.change(async |tx| {
-            let touched = match address.domain() == owner.address.domain() {
-                true => delete_indexed(tx, keys::owned_alias(owner.id, address)).await?,
+            let index = keys::owned_alias(owner.id, address);
+            let touched = match tx.get(&index).await? == key {
+                true => delete_indexed(tx, index).await?,
                 false => None,
             };
             let touched =
@@ -151,7 +155,7 @@ impl Directory {
         let mut tx = self.shared.database.begin();
         if let Some(alias) =
             PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, address)).await?
-            && tx.get(&keys::deleted_account(alias.owner)).await?.is_some()
+            && tx.get(&keys::account(alias.owner)).await?.is_none()
         {
             self.delete_all_indexed(keys::owned_aliases(alias.owner)).await?;
         }

@@ -68,6 +68,9 @@ pub(super) struct DomainRecord {
     personal_aliases: u32,
     #[serde(default)]
     session_epoch: u32,
+    /// Requires [`DataFormat::SUBDOMAINS`].
+    #[serde(default)]
+    subdomains: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -134,6 +137,7 @@ impl From<&Domain> for DomainRecord {
             rules: domain.rules.iter().map(ToString::to_string).collect(),
             personal_aliases: domain.personal_aliases,
             session_epoch: domain.session_epoch,
+            subdomains: domain.subdomains,
         }
     }
 }
@@ -170,6 +174,7 @@ impl From<DomainRecord> for Domain {
             rules: parse_rules(&record.rules),
             personal_aliases: record.personal_aliases,
             session_epoch: record.session_epoch,
+            subdomains: record.subdomains,
         }
     }
 }

@@ -67,7 +67,10 @@ impl Directory {
     /// Removes an account that has just been deleted from all groups, and deletes its personal aliases.
     /// Returns its former places in groups, and what still sends mail to its address.
     pub async fn end_references(&self, deleted: &Account) -> Result<Vec<Reference>> {
-        let in_groups = self.replace_in_groups(deleted.domain, &deleted.address, None).await?;
+        let in_groups =
+            self.places_in_groups(&Spellings::new(self, deleted.domain, &deleted.address)).await?;
+        self.remember_places(deleted.id, &in_groups).await?;
+        self.replace_places(&in_groups, None).await?;
         self.delete_all_indexed(keys::owned_aliases(deleted.id)).await?;
         self.with_other_references(in_groups, deleted.domain, &deleted.address).await
     }
@@ -80,7 +83,7 @@ impl Directory {
     ) -> Result<Vec<Reference>> {
         let spellings = Spellings::new(self, domain, address);
         let mut search = Search { directory: self, spellings, found: Vec::new() };
-        for GroupPlaces { group, domain, owners, senders, members } in in_groups {
+        for GroupPlaces { group, domain, owners, senders, members, .. } in in_groups {
             let places = [
                 (ReferenceKind::Owner, owners),
                 (ReferenceKind::Sender, senders),

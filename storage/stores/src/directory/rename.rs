@@ -1,17 +1,17 @@
-//! Changes an account's address within its domain. The old address becomes an alias, so that mail sent to it
-//! still arrives.
+//! Changes an account's address. The old address becomes an alias, so that mail sent to it still arrives.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
 
 use super::account::{check, check_exists, claim_address};
 use super::app_password::AppPasswordRecord;
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
+use super::domain_moves::change_domain;
 use super::keys;
 use super::model::{Account, Alias};
 use super::personal_alias::disown;
@@ -24,24 +24,23 @@ const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
     /// be an alias that has this account as its only target. Fails with `Exists` if the new address is in use
-    /// in any other way, and with `Invalid` if it is in a different domain than the old address. If the call
-    /// is interrupted, repeating it completes the rename.
+    /// in any other way. If the call is interrupted, repeating it completes the rename. After a change of the
+    /// domain, call `MailStore::settle_account`.
     pub async fn rename_account(&self, old: &Address, new: &Address) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {old}").into());
         let old = match self.account_by_address(old).await? {
             Some(account) => {
-                if self.domain(new.domain()).await?.is_some_and(|domain| domain.id == account.domain)
+                if let Some(domain) = self.domain(new.domain()).await?
                     && !self.is_assigned(new).await?
                 {
-                    self.withdraw_leftover_rights(&[(account.domain, new)]).await?;
+                    self.withdraw_leftover_rights(&[(domain.id, new)]).await?;
                 }
                 self.change_address(account.id, new).await?;
                 account.address.clone()
             }
             None => {
                 let alias = self.alias(old).await?;
-                let is_left =
-                    |alias: &Alias| alias.address.domain() == new.domain() && alias.targets == [new.clone()];
+                let is_left = |alias: &Alias| alias.targets == [new.clone()];
                 alias.filter(is_left).ok_or_else(missing)?.address
             }
         };
@@ -51,11 +50,12 @@ impl Directory {
         }
         // If the key `former` is missing, the old address is an ordinary alias and not the result of a
         // rename.
-        let former = keys::former_address(account.id, &old);
+        let former = keys::former_address(account.id, &old, new);
         let database = &self.shared.database;
         let progress = database.run(async |tx| tx.get(&former).await).await?;
         if progress.ok_or_else(missing)? == UNFINISHED {
-            self.replace_in_groups(account.domain, &old, Some(new)).await?;
+            let domain = self.domain(old.domain()).await?.ok_or_else(missing)?;
+            self.replace_in_groups(domain.id, &old, Some(new)).await?;
             let finish = database.run_idempotent(async |tx| {
                 check_exists(tx, account.id).await?;
                 tx.set(former.clone(), Bytes::new());
@@ -72,16 +72,15 @@ impl Directory {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let mut account: Account = AccountRecord::decode(&value)?.into();
             self.precondition.check("the account", &account)?;
-            let domain = account.domain;
-            // The account cannot move to another domain, because its message bodies are encrypted with the
-            // current domain's key.
-            if domain_in(tx, new.domain()).await? != domain {
-                return Err(Error::Invalid("the new address must be in the same domain".into()));
-            }
+            let old_domain = account.domain;
+            let domain = domain_in(tx, new.domain()).await?;
             let old = std::mem::replace(&mut account.address, new.clone());
             let mut touched = vec![CacheKey::Account(id)];
+            if domain != old_domain {
+                touched.extend(change_domain(tx, &mut account, domain)?);
+            }
             if old.lookup_key() != new.lookup_key() {
-                touched.extend(move_address(tx, &account, &old).await?);
+                touched.extend(move_address(tx, &account, old_domain, &old).await?);
                 drop_scram_keys(tx, &mut account).await?;
                 account.session_epoch += 1;
                 account.revocations += 1;
@@ -97,7 +96,12 @@ impl Directory {
 
 /// Assigns the new address to an account, and makes the old address an alias. Returns the affected cache
 /// keys.
-async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) -> Result<[CacheKey; 2]> {
+async fn move_address(
+    tx: &mut Transaction,
+    account: &Account,
+    old_domain: DomainId,
+    old: &Address,
+) -> Result<[CacheKey; 2]> {
     let domain = account.domain;
     let new = &account.address;
     let known = tx.get(&keys::address_of(domain, new)).await?;
@@ -110,10 +114,10 @@ async fn move_address(tx: &mut Transaction, account: &Account, old: &Address) ->
     }
     let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
     let alias = Alias { address: old.clone(), targets: vec![new.clone()] };
-    tx.set(keys::address_of(domain, old), encode_bounded(&AddressRecord::from(&alias))?);
-    tx.set(keys::former_address(account.id, old), UNFINISHED);
-    tx.clear(keys::former_address(account.id, new));
-    Ok([claimed, CacheKey::Address(domain, keys::folded(old.local_part()))])
+    tx.set(keys::address_of(old_domain, old), encode_bounded(&AddressRecord::from(&alias))?);
+    tx.set(keys::former_address(account.id, old, new), UNFINISHED);
+    tx.clear(keys::former_address(account.id, new, old));
+    Ok([claimed, CacheKey::Address(old_domain, keys::folded(old.local_part()))])
 }
 
 /// Removes the SCRAM keys of all passwords, because their salt depends on the address.

@@ -20,6 +20,7 @@ const RESEAL_BATCH: usize = 50;
 enum Kind {
     Domain,
     Account,
+    RestorableAccount,
     AppPassword,
     SecondFactor,
 }
@@ -31,7 +32,9 @@ impl Directory {
         let Some(cluster_key) = self.shared.cluster_key.get() else { return Ok(0) };
         let database = &self.shared.database;
         let mut changed = 0;
-        for kind in [Kind::Domain, Kind::Account, Kind::AppPassword, Kind::SecondFactor] {
+        for kind in
+            [Kind::Domain, Kind::Account, Kind::RestorableAccount, Kind::AppPassword, Kind::SecondFactor]
+        {
             let mut rest = kind.range();
             while let page = next_batch(&mut database.begin(), &mut rest).await?
                 && !page.is_empty()
@@ -52,6 +55,7 @@ impl Kind {
         match self {
             Self::Domain => keys::all_domains(),
             Self::Account => keys::accounts(None),
+            Self::RestorableAccount => keys::all_restorable_accounts(),
             Self::AppPassword => keys::all_app_passwords(None),
             Self::SecondFactor => keys::all_second_factors(),
         }
@@ -89,7 +93,7 @@ impl Kind {
                 let is_changed = dkim_keys::reseal(cluster_key, keys::read_domain(key)?, &mut record);
                 Ok(is_changed.then(|| record.encode()))
             }
-            Self::Account => {
+            Self::Account | Self::RestorableAccount => {
                 let mut record = AccountRecord::decode(value)?;
                 let mut is_changed = false;
                 for scram in &mut record.scram {

@@ -159,10 +159,11 @@ impl Directory {
 
     /// Returns whether the account may use the address as sender. An account may use its own address (also
     /// with a `+detail` or in an alias domain) and any alias that delivers to the account. It may not use an
-    /// address that reaches it only through a catch-all or another account's forward.
+    /// address that reaches it only through a catch-all, a subdomain or another account's forward.
     pub async fn may_send_as(&self, account: AccountId, address: &Address) -> Result<bool> {
         let lookup = self.lookup();
-        let found = lookup.delivers_to(account, address).await?.then_some(());
+        let is_local = lookup.domain_id(address.domain()).await?.is_some();
+        let found = (is_local && lookup.delivers_to(account, address).await?).then_some(());
         Ok(lookup.reject_stale_absence(found)?.is_some())
     }
 }
@@ -256,7 +257,7 @@ impl Lookup<'_> {
     }
 
     async fn place(&self, address: &Address) -> Result<ExpansionNode> {
-        Ok(match self.domain_id(address.domain()).await? {
+        Ok(match self.receiving_domain_id(address.domain()).await? {
             Some(domain) => ExpansionNode::Here(domain, keys::folded(address.local_part())),
             None => ExpansionNode::Elsewhere(address.clone()),
         })

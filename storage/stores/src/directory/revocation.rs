@@ -51,7 +51,7 @@ impl Directory {
     }
 
     /// Like [`Directory::end_sessions`], and in the same transaction deletes the account's app passwords, API
-    /// tokens and temporary password.
+    /// tokens, temporary password and password link.
     pub async fn revoke_credentials(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
         let revoke = |account: &mut Account| {
             account.temporary_password = None;
@@ -60,6 +60,7 @@ impl Directory {
         self.change(async |tx| {
             tx.clear_range(keys::app_passwords(account));
             tx.clear_range(keys::api_tokens(account));
+            tx.clear(keys::password_link(account));
             change_and_end_sessions(tx, account, kept, revoke).await
         })
         .await

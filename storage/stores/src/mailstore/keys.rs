@@ -310,6 +310,11 @@ pub(in crate::mailstore) fn grants_revision(domain: DomainId) -> Bytes {
     KeyWriter::new(subspace::GRANT).u8(4).u64(domain.0).finish()
 }
 
+/// The keys of [`domain_grants`] for the lists of one owner.
+pub(in crate::mailstore) fn domain_grants_of(domain: DomainId, owner: AccountId) -> KeyRange {
+    KeyRange::prefix(&KeyWriter::new(subspace::GRANT).u8(1).u64(domain.0).u64(owner.0).finish())
+}
+
 /// This key exists if the user has unsubscribed from the mailbox of another account.
 pub(in crate::mailstore) fn unsubscribed(user: AccountId, mailbox: MailboxKey) -> Bytes {
     let key = KeyWriter::new(subspace::GRANT).u8(2).u64(user.0);

@@ -124,10 +124,32 @@ pub(in crate::mailstore) fn add_usage(
 ) {
     if octets != 0 {
         tx.add(keys::usage_octets(account), octets);
-        let shard = (account.0 % u64::from(keys::USAGE_SHARDS)) as u8;
-        tx.add(keys::domain_usage(domain, shard), octets);
+        add_domain_usage(tx, account, domain, octets);
     }
     if messages != 0 {
         tx.add(keys::usage_messages(account), messages);
     }
+}
+
+/// Takes the account's octets out of the usage of one domain, and adds them to that of another.
+pub(in crate::mailstore) async fn move_domain_usage(
+    tx: &mut Transaction,
+    account: AccountId,
+    from: Option<DomainId>,
+    to: Option<DomainId>,
+) -> Result<()> {
+    // This read adds a conflict range. Otherwise the octets of a concurrent delivery could remain in the
+    // usage of `from`.
+    let octets = tx.get(&keys::usage_octets(account)).await?.map_or(0, |value| number(&value));
+    for (domain, octets) in [(from, -octets), (to, octets)] {
+        if let Some(domain) = domain.filter(|_| octets != 0) {
+            add_domain_usage(tx, account, domain, octets);
+        }
+    }
+    Ok(())
+}
+
+fn add_domain_usage(tx: &mut Transaction, account: AccountId, domain: DomainId, octets: i64) {
+    let shard = (account.0 % u64::from(keys::USAGE_SHARDS)) as u8;
+    tx.add(keys::domain_usage(domain, shard), octets);
 }

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use moka::sync::Cache;
-use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, DomainId, MailboxId, MailboxKey, Result};
+use sterna_storage_kv::{Database, Read, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
 use super::delivery_batches::DeliveryBatches;
 use super::locks::MailboxLocks;
@@ -80,8 +80,8 @@ pub(super) struct Inner {
     pub(super) has_outbox_reader: AtomicBool,
     pub(super) lanes: DeliveryBatches,
     pub(super) messages_stored: AtomicU64,
-    // These entries never become stale, because an account never changes its domain.
-    domains: Cache<AccountId, DomainId>,
+    // An entry may be out of date, since an account can move. It only says which keys to read ahead.
+    pub(super) domains: Cache<AccountId, DomainId>,
     // An entry may be out of date, so check it in the transaction that uses it.
     pub(super) inboxes: Cache<AccountId, MailboxId>,
     pub(super) word_tables: WordTableCache,
@@ -162,17 +162,24 @@ impl MailStore {
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
         let mut tx = self.inner.db.begin();
         tx.read_ahead(|| limits.account_octets.map(|_| keys::usage_octets(account)));
-        let domain = self.domain(&mut tx, account).await?;
+        let domain = match self.inner.domains.get(&account) {
+            Some(known) if limits.domain_octets.is_none() => known,
+            known => {
+                tx.read_ahead(|| known.map(|domain| Read::range(keys::domain_usages(domain))));
+                self.domain(&mut tx, account).await?
+            }
+        };
         QuotaHeadroom::read(&mut tx, account, domain, limits).await?.reserve(octets)
     }
 
-    /// Returns the account's domain. Fails with `NotFound` if the mail store does not have the account.
+    /// Returns the account's domain. Fails with `NotFound` if the account is missing or closed. The commit
+    /// conflicts with a change of the domain, which keeps the usage of domains exact.
     pub(super) async fn domain(&self, tx: &mut Transaction, account: AccountId) -> Result<DomainId> {
-        if let Some(domain) = self.inner.domains.get(&account) {
-            return Ok(domain);
+        let domain =
+            read_account(tx, account).await?.open_domain().ok_or(Error::NotFound("account".into()))?;
+        if self.inner.domains.get(&account) != Some(domain) {
+            self.inner.domains.insert(account, domain);
         }
-        let domain = read_account(tx, account).await?.domain;
-        self.inner.domains.insert(account, domain);
         Ok(domain)
     }
 }

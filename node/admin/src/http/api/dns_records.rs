@@ -165,6 +165,7 @@ mod tests {
             rules: Vec::new(),
             personal_aliases: 0,
             session_epoch: 0,
+            subdomains: false,
         };
         let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();
         let hosts = MailHosts {

@@ -75,7 +75,11 @@ struct Viewer<'a> {
 impl Viewer<'_> {
     /// Returns whether the caller administers the domain of an address, or `None` if the domain is not local.
     async fn administers(&self, address: &Address) -> Result<Option<bool>> {
-        Ok(self.directory.domain(address.domain()).await?.map(|domain| self.caller.administers(domain.id)))
+        Ok(self
+            .directory
+            .receiving_domain(address.domain())
+            .await?
+            .map(|domain| self.caller.administers(domain.id)))
     }
 
     /// Returns whether the caller administers the account that has submitted the message, or the mailing list

@@ -8,7 +8,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, 
 
 use super::mailboxes::insert_mailbox;
 use super::push::set_indexed;
-use crate::mailstore::quota::add_usage;
+use crate::mailstore::quota::move_domain_usage;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
 use crate::mailstore::{MailStore, MailboxName, SpecialUse, keys};
@@ -17,7 +17,13 @@ impl MailStore {
     /// Creates INBOX and the standard mailboxes of a new account, all subscribed, in the caller's
     /// transaction. The account id must never have been used before.
     pub fn init_account_in(&self, tx: &mut Transaction, account: AccountId, domain: DomainId) {
-        let mut record = MailAccountRecord { domain, next_mailbox: 1, last_uid_validity: 0, deleted: false };
+        let mut record = MailAccountRecord {
+            domain,
+            next_mailbox: 1,
+            last_uid_validity: 0,
+            deleted: false,
+            is_closed: false,
+        };
         let standard = SpecialUse::STANDARD.into_iter().map(|(name, special)| (name, Some(special)));
         for (name, special_use) in [("INBOX", None)].into_iter().chain(standard) {
             let name: MailboxName = name.parse().expect("a standard name is valid");
@@ -56,12 +62,8 @@ impl MailStore {
             record.deleted = true;
             let mailboxes = tx.range(keys::mailboxes(account), RangeOptions::default()).collect().await?;
             tx.set(keys::account(account), record.encode());
-            // This read adds a conflict range. Otherwise the octets of a concurrent delivery could remain in
-            // the domain's usage.
-            let usage = tx.get(&keys::usage_octets(account)).await?;
-            let octets =
-                usage.and_then(|value| value.first_chunk().map(|octets| i64::from_le_bytes(*octets)));
-            add_usage(tx, account, record.domain, -octets.unwrap_or(0), 0);
+            move_domain_usage(tx, account, record.open_domain(), None).await?;
+            tx.clear(keys::usage_octets(account));
             let mailboxes =
                 mailboxes.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()?;
             // The subspace can have more keys than one transaction may clear. The task clears the others.

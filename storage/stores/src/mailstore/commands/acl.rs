@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, RangeOptions, Transaction, Watch};
+use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
 use crate::directory::Directory;
@@ -32,7 +32,10 @@ impl MailStore {
         }
         let mut tx = self.inner.db.begin();
         tx.read_ahead(|| [keys::name(account, name)]);
-        let user = self.user(&mut tx, user, account).await?;
+        let user = match self.user(&mut tx, user, account).await {
+            Err(Error::NotFound(_)) => return Ok(Rights::NONE),
+            user => user?,
+        };
         Ok(effective_acl(&mut tx, account, name).await?.acl.rights_of(&user))
     }
 
@@ -220,6 +223,9 @@ impl MailStore {
         user: AccountId,
         account: AccountId,
     ) -> Result<User> {
+        tx.read_ahead(|| [keys::account(user)]);
+        let likely = self.inner.domains.get(&account);
+        tx.read_ahead(|| likely.map(|domain| Read::range(keys::group_grants(domain, Some(account)))));
         let domain = self.domain(tx, account).await?;
         let is_in_domain = self.domain(tx, user).await? == domain;
         let mut groups = BTreeSet::new();

@@ -114,6 +114,7 @@ impl MailStore {
     ) -> Result<(CopyUid, CommitDeltas)> {
         own_seen_transfer::read_ahead(tx, cursor.mailbox);
         let account = to.mailbox.account;
+        MailboxEdit::read_ahead(tx, to.mailbox);
         let domain = self.domain(tx, account).await?;
         let mut edit = MailboxEdit::begin(tx, to.mailbox).await?;
         let (load, rest) =
@@ -291,8 +292,14 @@ impl MailStore {
         cursor: MessageCursor<'a>,
         uid_validity: u32,
     ) -> Result<((CopyUid, Option<MessageCursor<'a>>), CommitDeltas)> {
-        let domain = self.domain(tx, to.mailbox.account).await?;
+        MailboxEdit::read_ahead(tx, cursor.mailbox);
         own_seen_transfer::read_ahead(tx, cursor.mailbox);
+        let domain = self.domain(tx, to.mailbox.account).await?;
+        if cursor.mailbox.account != to.mailbox.account
+            && self.domain(tx, cursor.mailbox.account).await? != domain
+        {
+            return Err(Error::Unavailable("an account has moved to another domain meanwhile".into()));
+        }
         let mut source = MailboxEdit::begin(tx, cursor.mailbox).await?;
         // A MOVE within one mailbox needs only one `MailboxEdit`.
         let mut target =

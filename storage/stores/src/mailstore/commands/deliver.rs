@@ -139,9 +139,11 @@ impl MailStore {
                 Ok(Some(results)) => return Ok(results),
                 // INBOX was renamed since it was looked up: look it up again.
                 Ok(None) => self.inner.inboxes.invalidate(&account),
-                // The mailbox was deleted after it was looked up, so find or create another mailbox.
-                // `resolve` fails if the account is gone.
-                Err(Error::NotFound(_)) if matches!(target, MailboxTarget::SpecialUse(_)) => {}
+                // The mailbox was deleted after it was looked up, so find or create another mailbox,
+                // unless the account is gone.
+                Err(Error::NotFound(_)) if matches!(target, MailboxTarget::SpecialUse(_)) => {
+                    self.domain(&mut self.inner.db.begin(), account).await?;
+                }
                 Err(error) => return Err(error),
             }
         }

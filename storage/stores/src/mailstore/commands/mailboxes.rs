@@ -289,7 +289,7 @@ impl MailStore {
         let known = MailboxKey { account, mailbox: self.mailbox(account, name).await?.id };
         let _turn = self.inner.locks.lock(known).await;
         let delete = async |tx: &mut Transaction| {
-            let domain = read_account(tx, account).await?.domain;
+            let domain = self.domain(tx, account).await?;
             let (mailbox, mut record) = find(tx, account, name).await?.ok_or_else(not_found)?;
             let key = keys::counters(mailbox);
             let counters = CountersRecord::decode(&tx.get(&key).await?.ok_or_else(not_found)?)?;

@@ -25,6 +25,7 @@ pub(in crate::mailstore) mod read_message;
 pub(in crate::mailstore) mod recent;
 pub(in crate::mailstore) mod replace;
 pub(crate) mod retain;
+mod settle;
 pub(in crate::mailstore) mod shared_mailboxes;
 pub(in crate::mailstore) mod store_flags;
 pub(crate) mod subscriptions;

@@ -30,9 +30,14 @@ impl MailStore {
     /// user directly, to one of its groups, or to everyone in the user's domain.
     pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
         let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [Read::range(keys::account_grants(user))]);
+        if let Some(domain) = self.inner.domains.get(&user) {
+            tx.read_ahead(|| {
+                [keys::domain_grants(domain), keys::group_grants(domain, None)].map(Read::range)
+            });
+        }
         let domain = self.domain(&mut tx, user).await?;
         let mut accounts = BTreeSet::new();
-        tx.read_ahead(|| [keys::domain_grants(domain), keys::group_grants(domain, None)].map(Read::range));
         for grants in [keys::account_grants(user), keys::domain_grants(domain)] {
             accounts.extend(granted(&mut tx, grants).await?.into_iter().map(|mailbox| mailbox.account));
         }

@@ -16,6 +16,17 @@ pub(in crate::mailstore) struct MailAccountRecord {
     // name gets a greater UIDVALIDITY.
     pub(in crate::mailstore) last_uid_validity: u32,
     pub(in crate::mailstore) deleted: bool,
+    // Set while the account is deleted but can be restored. Its messages then cannot change, and do not count
+    // in the usage of its domain.
+    #[serde(default)]
+    pub(in crate::mailstore) is_closed: bool,
+}
+
+impl MailAccountRecord {
+    /// Returns the account's domain, unless the account is closed.
+    pub(in crate::mailstore) fn open_domain(&self) -> Option<DomainId> {
+        (!self.is_closed).then_some(self.domain)
+    }
 }
 
 impl Record for MailAccountRecord {

@@ -167,7 +167,7 @@ impl MailStore {
         text_version: u8,
     ) -> Result<IndexPartWriter> {
         self.check_index_writable()?;
-        let domain = self.domain(&mut self.inner.db.begin(), mailbox.account).await?;
+        let domain = read_account(&mut self.inner.db.begin(), mailbox.account).await?.domain;
         let body = self.inner.bodies.writer_for(domain, Owner::SearchIndex { mailbox, uid: first });
         let table = WordTableBuilder::default();
         Ok(IndexPartWriter { store: self.clone(), mailbox, text_version, table, body })

@@ -125,6 +125,11 @@ impl Acl {
         Ok(())
     }
 
+    /// Removes the entries for everyone in the domain, and for its groups.
+    pub(in crate::mailstore) fn forget_domain(&mut self) {
+        self.0.retain(|entry| matches!(entry.grantee, Grantee::Account(_)));
+    }
+
     /// Removes all entries that name the account.
     pub(in crate::mailstore) fn forget(&mut self, account: AccountId) {
         self.0.retain(|entry| entry.grantee != Grantee::Account(account));
