@@ -141,7 +141,7 @@ fn todo_comments_name_their_issue() {
 
 /// Files that may read the wall clock, each with its reason. The list is checked because the expiry of stored
 /// data must depend on the store's own clock, not on the wall clock (`docs/develop/decisions/0014`).
-const WALL_CLOCK: [(&str, &str); 73] = [
+const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("node/src/cli/dispatch.rs", "the deadline of `--not-after`"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
@@ -172,6 +172,8 @@ const WALL_CLOCK: [(&str, &str); 73] = [
         "storage/stores/src/bodies/objects/capabilities.rs",
         "age of a bucket check's leftover objects, by the bucket's timestamps; never for mail",
     ),
+    ("storage/stores/src/directory/deletion.rs", "store times converted for display"),
+    ("storage/stores/src/directory/former_places.rs", "personal aliases that expire"),
     ("storage/stores/src/bodies/disk_cache.rs", "file times, for the order of eviction"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/transfer/src/backup/state.rs", "when a backup failed, for display"),
@@ -205,6 +207,7 @@ const WALL_CLOCK: [(&str, &str); 73] = [
     ("node/admin/src/http/session.rs", "logins in browsers, which expire"),
     ("node/admin/src/http/api/app_password.rs", "when a password was created, for display"),
     ("node/admin/src/http/api/account.rs", "temporary passwords"),
+    ("node/admin/src/http/api/password_link.rs", "when a link expires, for display"),
     ("gateway/net/src/dns/update.rs", "signatures of DNS updates, which contain the time"),
     ("node/admin/src/acme/", "certificates"),
     ("node/admin/src/http/api/cluster.rs", "tokens that expire; when a node was removed, for display"),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::directory::{Account, RestorableAccount};
 use sterna_storage_types::{Address, DomainName, Timestamp};
 
 use super::nullable;
@@ -171,6 +171,39 @@ pub struct PasswordChange {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AccountRename {
-    /// An address in the same domain.
+    /// The address. It may be in another domain that the caller administers.
     pub address: TypedAddress,
+}
+
+/// A deleted account that can still be restored.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DeletedAccountView {
+    /// Id of the account.
+    pub id: u64,
+    /// Its former address.
+    #[schemars(with = "String")]
+    pub address: Address,
+    /// The person's name.
+    pub name: String,
+    /// When it is deleted for good, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub expires: Timestamp,
+}
+
+impl From<RestorableAccount> for DeletedAccountView {
+    fn from(account: RestorableAccount) -> Self {
+        Self { id: account.id.0, address: account.address, name: account.name, expires: account.expires }
+    }
+}
+
+/// A link with which a user sets the account's password, once.
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct PasswordLinkView {
+    /// The link; `null` without the setting `public.https`.
+    pub url: Option<String>,
+    /// Its path, which the port of the admin API serves too.
+    pub path: String,
+    /// When it expires, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub expires: Timestamp,
 }

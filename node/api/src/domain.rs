@@ -83,6 +83,9 @@ pub struct DomainView {
     /// Number of personal aliases that each account of the domain may create. 0 in new domains.
     #[serde(default)]
     pub personal_aliases: u32,
+    /// Whether it also receives the mail of its subdomains.
+    #[serde(default)]
+    pub subdomains: bool,
 }
 
 /// A DKIM key, without its private part.
@@ -126,6 +129,7 @@ impl From<&Arc<Domain>> for DomainView {
             journal: domain.journal.clone(),
             rules: domain.rules.clone(),
             personal_aliases: domain.personal_aliases,
+            subdomains: domain.subdomains,
         }
     }
 }
@@ -215,6 +219,9 @@ pub struct DomainChange {
     /// Number of personal aliases that each account of the domain may create, up to 200.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub personal_aliases: Option<u32>,
+    /// Whether it also receives the mail of its subdomains.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subdomains: Option<bool>,
     /// The server that hosts the domain's mailboxes; `null` to host them in Sterna from now on.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<RelayText>")]

@@ -42,7 +42,8 @@ mod trace;
 mod typed_address;
 
 pub use account::{
-    AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, NewAccountView, PasswordChange,
+    AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, DeletedAccountView,
+    NewAccountView, PasswordChange, PasswordLinkView,
 };
 pub use alias::{
     AliasDetails, AliasView, NewPersonalAliasView, PersonalAliasView, PersonalAliasesView, ResolutionView,

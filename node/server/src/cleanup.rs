@@ -203,38 +203,4 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
 }
 
 #[cfg(test)]
-mod tests {
-    use sterna_storage_stores::directory::{NewAccount, NewDomain};
-
-    use super::*;
-
-    #[tokio::test]
-    async fn cleanup_removes_deleted_accounts_and_domains() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let stores = Stores::in_memory(folder.path()).await;
-        let name: sterna_storage_types::DomainName = "a.example".parse().expect("name");
-        stores.directory.create_domain(NewDomain::named(name.clone())).await.expect("made");
-        let new = NewAccount::at("ann@a.example".parse().expect("address"));
-        let mailboxes = |id, domain| stores.mail.init_account(id, domain);
-        let ann = stores.directory.create_account(new, mailboxes).await.expect("made");
-        assert!(!stores.mail.mailboxes(ann.id).await.expect("lists").is_empty());
-        stores.directory.delete_account(ann.id).await.expect("deleted");
-        stores.directory.delete_domain(&name).await.expect("deleted");
-        remove_accounts(&stores).await.expect("removed");
-        let inbox = "INBOX".parse().expect("a name");
-        assert!(stores.mail.mailbox(ann.id, &inbox).await.is_err(), "the mailboxes must be unreadable");
-        stores.mail.run_due_tasks(Timestamp::now()).await.expect("works");
-        let left = stores.mail.mailboxes(ann.id).await;
-        assert!(left.is_err() || left.is_ok_and(|left| left.is_empty()), "the mail must be removed");
-        assert!(stores.directory.deleted_accounts(None, 10).await.expect("lists").is_empty());
-        remove_domains(&stores, Timestamp::now()).await.expect("cleanup runs");
-        assert_eq!(
-            stores.directory.deleted_domains().await.expect("lists").len(),
-            1,
-            "the key must be kept during the retention period"
-        );
-        let later = Timestamp::now().plus(DOMAIN_KEY_RETENTION);
-        remove_domains(&stores, later).await.expect("removed");
-        assert!(stores.directory.deleted_domains().await.expect("lists").is_empty());
-    }
-}
+mod tests;

@@ -33,7 +33,7 @@ const LINE_OCTETS: u64 = 4096;
 
 pub(super) fn obtain(source: &PasswordSource) -> anyhow::Result<PasswordInput> {
     let given = |password| PasswordInput { password: Some(password), was_made: false };
-    if source.no_password {
+    if source.no_password || source.link {
         return Ok(PasswordInput { password: None, was_made: false });
     }
     if source.generate {
@@ -43,7 +43,9 @@ pub(super) fn obtain(source: &PasswordSource) -> anyhow::Result<PasswordInput> {
         return Ok(given(line(PASSWORD, io::stdin().lock())?));
     }
     if !io::stdin().is_terminal() {
-        bail!("no terminal to ask for the password: use --password-stdin, --generate or --no-password");
+        bail!(
+            "no terminal to ask for the password: use --password-stdin, --generate, --link or --no-password"
+        );
     }
     let first = ask("Password: ")?;
     let second = ask("Repeat password: ")?;

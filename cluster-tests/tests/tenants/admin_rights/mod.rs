@@ -2,8 +2,11 @@
 
 mod customers;
 
+mod account_changes;
 mod logs;
 mod mail_access;
+mod password_links;
 mod queue;
 mod references;
+mod subdomains;
 mod worst_cases;

@@ -64,6 +64,10 @@ impl ApiError {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", "internal error: see the server's log")
     }
 
+    pub(super) fn status(&self) -> StatusCode {
+        self.status
+    }
+
     /// Returns the JSON form, for the last line of a progress response.
     pub(super) fn into_view(self) -> ErrorView {
         self.view

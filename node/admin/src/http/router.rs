@@ -21,7 +21,7 @@ use super::metering::{self, ADMIN_REQUEST_OCTETS};
 use super::recorded_changes::{self, RecordedRoute};
 use super::state::{AdminToken, ApiState, Entrance, RegionState};
 use super::views::ObjectView;
-use super::{access, auth, health, metrics, openapi, problem, routes};
+use super::{access, auth, health, metrics, openapi, password_page, problem, routes};
 use crate::console;
 use crate::metrics::MetricsExporter;
 
@@ -33,6 +33,7 @@ pub(super) fn router(state: Arc<ApiState>) -> Router {
     Router::new()
         .merge(api(&state, Entrance::Private))
         .merge(console::routes())
+        .merge(password_page::routes(&state, Entrance::Private))
         .merge(health::routes(state.readiness.clone()))
         .fallback(async || ApiError::not_found("this path"))
         .layer(middleware::from_fn(request_timeout))
@@ -48,6 +49,11 @@ pub fn public_routes(state: &Arc<ApiState>) -> Router {
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
         .merge(jmap(state, Entrance::Public))
+}
+
+/// Returns the page behind password links, for the public HTTPS port.
+pub fn password_routes(state: &Arc<ApiState>) -> Router {
+    password_page::routes(state, Entrance::Public).layer(middleware::from_fn(request_timeout))
 }
 
 /// Returns the routes of JMAP, which have time limits of their own.

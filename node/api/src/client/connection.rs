@@ -39,6 +39,11 @@ impl Client {
         Self { base, token, pool: Pool::builder(TokioExecutor::new()).build_http() }
     }
 
+    /// Returns the URL of the server.
+    pub fn base(&self) -> &str {
+        &self.base
+    }
+
     /// Sends a request and returns the whole response.
     pub async fn send<T>(&self, request: &Request<T>) -> anyhow::Result<Reply<T>> {
         read_json(self.response(request).await?).await

@@ -12,18 +12,18 @@ use crate::{
     AcceptanceView, AccountChange, AccountDetails, AccountRename, AccountView, ActiveScriptChange,
     AddressGroupView, AdministratorView, AliasDetails, AliasDomainView, AliasView, ApiTokenView,
     AppPasswordView, AuditQuery, AuditView, BackupVerificationView, BackupsView, BodiesView,
-    BrowserSessionView, ClusterView, CountsView, DeletedMailView, DeletedMessageView, DeletedView,
-    DmarcSourceView, DnsRecord, DomainChange, DomainScriptsChange, DomainView, DrillView, Empty, GroupChange,
-    GroupMemberView, HoldView, IdentityView, ImportLookup, ImportOutcomesView, ImportTargetView, ImportView,
-    ImportedAccountView, ImportedView, IndexingView, KeyRotationView, LastRunView, MailboxIndexView,
-    MailboxView, MembersChange, MembersChanged, MergeView, MoveRequest, MoveView, NewAccountView,
-    NewApiTokenReply, NewApiTokenView, NewAppPasswordReply, NewAppPasswordView, NewDkimView, NewDomainView,
-    NewGroupView, NewHoldView, NewMailboxView, NewTokenView, Page, ProgressLine, QueueActionResult,
-    QueueQuery, QueueView, RecentLoginView, RecipientsChanged, RegionView, ReportQuery, ResolutionView,
-    RestoreQuery, RestoredView, RevokedTokensView, RoleView, ScriptEntryView, ScriptView, SecondFactorView,
-    SettingsChange, SettingsView, ShareChange, ShareView, SharesRepaired, StoredBackupView, SubjectView,
-    SwitchRequest, TlsResultView, TokenView, TraceQuery, TraceView, TypedAddress, UndeleteRequest,
-    UndeletedView, VerifyView, WithPropagation, WithReferences,
+    BrowserSessionView, ClusterView, CountsView, DeletedAccountView, DeletedMailView, DeletedMessageView,
+    DeletedView, DmarcSourceView, DnsRecord, DomainChange, DomainScriptsChange, DomainView, DrillView, Empty,
+    GroupChange, GroupMemberView, HoldView, IdentityView, ImportLookup, ImportOutcomesView, ImportTargetView,
+    ImportView, ImportedAccountView, ImportedView, IndexingView, KeyRotationView, LastRunView,
+    MailboxIndexView, MailboxView, MembersChange, MembersChanged, MergeView, MoveRequest, MoveView,
+    NewAccountView, NewApiTokenReply, NewApiTokenView, NewAppPasswordReply, NewAppPasswordView, NewDkimView,
+    NewDomainView, NewGroupView, NewHoldView, NewMailboxView, NewTokenView, Page, PasswordLinkView,
+    ProgressLine, QueueActionResult, QueueQuery, QueueView, RecentLoginView, RecipientsChanged, RegionView,
+    ReportQuery, ResolutionView, RestoreQuery, RestoredView, RevokedTokensView, RoleView, ScriptEntryView,
+    ScriptView, SecondFactorView, SettingsChange, SettingsView, ShareChange, ShareView, SharesRepaired,
+    StoredBackupView, SubjectView, SwitchRequest, TlsResultView, TokenView, TraceQuery, TraceView,
+    TypedAddress, UndeleteRequest, UndeletedView, VerifyView, WithPropagation, WithReferences,
 };
 
 type Changed<T> = WithPropagation<T>;
@@ -104,8 +104,13 @@ requests! {
     change_account(address: &Address) body(AccountChange) -> Changed<AccountView>
         = PATCH "/accounts/{address}";
     delete_account(address: &Address) -> Changed<WithReferences<Empty>> = DELETE "/accounts/{address}";
-    rename_account(address: &Address) body(AccountRename) -> Changed<AccountView>
+    rename_account(address: &Address) body(AccountRename) -> Changed<WithReferences<AccountView>>
         = POST "/accounts/{address}/rename";
+    create_password_link(address: &Address) -> PasswordLinkView = POST "/accounts/{address}/password-link";
+    deleted_accounts(name: &DomainName) -> Page<DeletedAccountView> = GET "/domains/{name}/deleted-accounts";
+    restore_account(address: &Address) query(id: Option<u64>) -> Changed<AccountView>
+        = POST "/deleted-accounts/{address}/restore";
+    purge_account(address: &Address) query(id: Option<u64>) -> Empty = DELETE "/deleted-accounts/{address}";
     administrators() -> Page<AdministratorView> = GET "/administrators";
     role(address: &Address) -> RoleView = GET "/accounts/{address}/role";
     set_role(address: &Address) body(RoleView) -> RoleView = PUT "/accounts/{address}/role";

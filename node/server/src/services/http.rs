@@ -44,6 +44,7 @@ pub(super) fn bind_public(
     let policies = PolicySource { directory: context.stores.directory.clone(), hosts };
     let mut secure_routes = client_setup::router(state.client_setup.clone())
         .merge(tls_policy::routes(policies))
+        .merge(http::password_routes(state))
         .merge(list_pages::routes(context.stores.directory.clone()));
     if public.console {
         secure_routes = secure_routes.merge(http::public_routes(state));

@@ -24,7 +24,7 @@ pub enum AccountCommand {
         #[arg(long)]
         quota: Option<Quota>,
         /// Create a shared mailbox for a team, without a password. `sterna account share` adds its members
-        #[arg(long, conflicts_with_all = ["password_stdin", "generate"])]
+        #[arg(long, conflicts_with_all = ["password_stdin", "generate", "link"])]
         shared: bool,
         /// Source of the password.
         #[command(flatten)]
@@ -38,6 +38,9 @@ pub enum AccountCommand {
     List {
         /// Domain name
         domain: Option<DomainName>,
+        /// List the deleted accounts that can still be restored
+        #[arg(long)]
+        deleted: bool,
     },
     /// Show an account and its storage use
     Show {
@@ -46,7 +49,7 @@ pub enum AccountCommand {
     },
     /// Change an account
     Set(AccountChanges),
-    /// Give an account another address in its domain. The old address becomes an alias
+    /// Give an account another address, in any domain. The old address becomes an alias
     Rename {
         /// Address of the account
         address: Address,
@@ -123,7 +126,7 @@ pub enum AccountCommand {
         #[arg(long, value_name = "NAME")]
         mailbox: Option<MailboxName>,
     },
-    /// Restore deleted messages and mailboxes, with their flags
+    /// Restore a deleted account. With --mailbox or --since, restore deleted messages and mailboxes
     Undelete(UndeleteArgs),
     /// Show, begin or release a legal hold. A hold keeps all mail that the account deletes, and prevents the
     /// deletion of the account
@@ -137,11 +140,22 @@ pub enum AccountCommand {
         #[arg(long)]
         release: bool,
     },
-    /// Delete an account and its mail
+    /// Delete an account and its mail. `sterna account undelete` restores it within 14 days
     #[command(alias = "remove")]
     Delete {
         /// Address of the account
         address: Address,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Remove a deleted account and its mail for good, before its 14 days are over
+    Purge {
+        /// Former address of the account
+        address: Address,
+        /// Id of the account, from `sterna account list --deleted`. Default: the one deleted last
+        #[arg(long)]
+        id: Option<u64>,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
@@ -207,11 +221,12 @@ pub struct SessionsArgs {
 
 /// `sterna account undelete`
 #[derive(Debug, Args)]
+#[command(group(clap::ArgGroup::new("messages").args(["mailbox", "since"]).multiple(true)))]
 pub struct UndeleteArgs {
     /// Address of the account
     pub address: Address,
     /// Restore the messages of this mailbox
-    #[arg(long, value_name = "NAME", required_unless_present = "since")]
+    #[arg(long, value_name = "NAME")]
     pub mailbox: Option<MailboxName>,
     /// Restore the messages deleted since this time: an age such as 2h, or a time in UTC such as
     /// 2027-01-31T14:00
@@ -221,8 +236,11 @@ pub struct UndeleteArgs {
     #[arg(long, requires = "mailbox", num_args = 1.., value_delimiter = ',')]
     pub uid: Vec<u32>,
     /// Mailbox that receives the messages. Default: the mailbox from which they were deleted
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", requires = "messages")]
     pub into: Option<MailboxName>,
+    /// Id of the deleted account, from `sterna account list --deleted`. Default: the one deleted last
+    #[arg(long, conflicts_with = "messages")]
+    pub id: Option<u64>,
 }
 
 /// `sterna account role`
@@ -261,6 +279,9 @@ pub struct PasswordSource {
     /// Set no password: logins are rejected
     #[arg(long)]
     pub no_password: bool,
+    /// Print a link with which the user sets the password. It works once, for 7 days
+    #[arg(long)]
+    pub link: bool,
 }
 
 /// `sterna account share`

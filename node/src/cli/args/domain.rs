@@ -211,6 +211,12 @@ pub struct DomainChanges {
     /// Let each account create this many aliases for itself, up to 200
     #[arg(long, value_name = "NUMBER")]
     pub personal_aliases: Option<u32>,
+    /// Also receive the mail of all subdomains: ann@sales.example.org then reaches ann@example.org
+    #[arg(long, conflicts_with = "no_subdomains")]
+    pub subdomains: bool,
+    /// Receive no mail for subdomains
+    #[arg(long)]
+    pub no_subdomains: bool,
     /// Address of an archive. It gets a copy of all mail that the domain's accounts send or receive
     #[arg(long, value_name = "ADDRESS", conflicts_with = "no_journal")]
     pub journal: Option<TypedAddress>,

@@ -1,12 +1,11 @@
 //! `sterna account`, except for its subcommand `import`.
 
-use std::io::{self, IsTerminal as _};
-
+use anyhow::Context as _;
 use serde_json::{Value, json};
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{
     AccountChange, AccountDetails, AccountRename, AccountView, AdministratorView, ApiTokenView,
-    NewAccountView, NewApiTokenView, RoleView, field,
+    NewAccountView, NewApiTokenView, RoleView, TypedAddress, field,
 };
 use sterna_node_config::Config;
 use sterna_storage_types::Address;
@@ -60,27 +59,27 @@ impl ApiCommands {
         match command {
             AccountCommand::Add { address, name, quota, shared, mut password } => {
                 password.no_password |= shared;
-                let obtained = password::obtain(&password)?;
+                let quota_octets = quota.map(|quota| quota.0);
                 let new = NewAccountView {
-                    address: address.clone(),
+                    address,
                     name,
-                    password: obtained.password.as_ref().map(|password| password.expose().clone()),
+                    password: None,
                     password_hash: None,
-                    quota_octets: quota.map(|quota| quota.0),
+                    quota_octets,
                     shared,
                 };
-                let made = self.client.send(&requests::create_account(&new)).await?;
-                self.warn_of_references(&address, &made)?;
-                self.with_password(&format!("Account {address} is created."), made.into_json(), &obtained)
+                self.add_account(new, &password).await
             }
             AccountCommand::Import(given) => self.import(&given, config.login.password_characters).await,
-            AccountCommand::List { domain } => self.list(domain, requests::accounts, ACCOUNT_COLUMNS).await,
+            AccountCommand::List { domain, deleted: true } => self.deleted_accounts(domain).await,
+            AccountCommand::List { domain, .. } => {
+                self.list(domain, requests::accounts, ACCOUNT_COLUMNS).await
+            }
             AccountCommand::Show { address } => self.show(&requests::account(&address)).await,
             AccountCommand::Set(changes) => self.change_account(changes).await,
-            AccountCommand::Rename { address, new } => {
-                let text = format!("The account is {new} now, and logs in with that address.");
-                let request = requests::rename_account(&address, &AccountRename { address: new });
-                self.changed(&text, &self.client.send(&request).await?)
+            AccountCommand::Rename { address, new } => self.rename_account(&address, new).await,
+            AccountCommand::Password { address, password, revoke_all } if password.link => {
+                self.replace_password_link(&address, revoke_all).await
             }
             AccountCommand::Password { address, password, revoke_all } => {
                 self.set_password(&address, &password).await?;
@@ -108,15 +107,64 @@ impl ApiCommands {
             AccountCommand::Deleted { address, mailbox } => self.deleted(&address, mailbox).await,
             AccountCommand::Undelete(arguments) => self.undelete(arguments).await,
             AccountCommand::Hold { address, reason, release } => self.hold(&address, reason, release).await,
-            AccountCommand::Delete { address, yes } => {
-                if !yes && !self.confirm_deletion(&address).await? {
-                    return Ok(self.output.say("Nothing is deleted.")?);
-                }
-                let result = self.client.send(&requests::delete_account(&address)).await?;
-                self.changed(&format!("Account {address} is deleted."), &result)?;
-                self.name_former_references(&address, &result)
-            }
+            AccountCommand::Delete { address, yes } => self.delete_account(&address, yes).await,
+            AccountCommand::Purge { address, id, yes } => self.purge_account(&address, id, yes).await,
         }
+    }
+
+    async fn add_account(&self, mut new: NewAccountView, source: &PasswordSource) -> anyhow::Result<()> {
+        let obtained = password::obtain(source)?;
+        new.password = obtained.password.as_ref().map(|password| password.expose().clone());
+        let made = self.client.send(&requests::create_account(&new)).await?;
+        self.warn_of_references(&new.address, &made)?;
+        let text = format!("Account {} is created.", new.address);
+        if !source.link {
+            return self.with_password(&text, made.into_json(), &obtained);
+        }
+        let shown = self.with_password_link(&text, made.into_json(), &new.address).await;
+        shown.context("the account is created, but has no link")
+    }
+
+    async fn rename_account(&self, old: &Address, new: TypedAddress) -> anyhow::Result<()> {
+        let text = format!("The account is {new} now, and logs in with that address.");
+        let renamed =
+            self.client.send(&requests::rename_account(old, &AccountRename { address: new })).await?;
+        self.changed(&text, &renamed)?;
+        for reference in field!(renamed, what.references).or_default() {
+            self.output.warn(format!("Warning: {old} is still {}.", reference.phrase()))?;
+        }
+        Ok(())
+    }
+
+    async fn replace_password_link(&self, address: &Address, revoke_all: bool) -> anyhow::Result<()> {
+        if !revoke_all {
+            return self.with_password_link("The password is unchanged for now.", json!({}), address).await;
+        }
+        // The old password must not create new credentials. Without any password, one in LDAP or SQL would apply.
+        let password = Some(Some(password::generate().expose().clone()));
+        let change = AccountChange { password, ..AccountChange::default() };
+        self.client.send(&requests::change_account(address, &change)).await?;
+        self.revoke_all(address).await?;
+        self.with_password_link("The old password no longer works.", json!({}), address).await
+    }
+
+    /// Like [`ApiCommands::changed`]; also creates and prints a link that sets the password.
+    async fn with_password_link(
+        &self,
+        text: &str,
+        mut value: Value,
+        address: &Address,
+    ) -> anyhow::Result<()> {
+        let reply = self.client.send(&requests::create_password_link(address)).await?;
+        let until = shown!(reply, expires);
+        let link = reply.parse()?;
+        if link.url.is_none() {
+            self.output
+                .warn("Warning: public.https is not set, so the link leads to the admin API's port.")?;
+        }
+        let url = link.url.unwrap_or_else(|| format!("{}{}", self.client.base(), link.path));
+        value["password_link"] = json!(url);
+        self.changed(&format!("{text} This link sets the password once, until {until}: {url}"), &value)
     }
 
     async fn role(&self, arguments: RoleArguments) -> anyhow::Result<()> {
@@ -156,20 +204,6 @@ impl ApiCommands {
         } else {
             self.show_all(&requests::tokens(&address), TOKEN_COLUMNS).await
         }
-    }
-
-    /// Asks whether to delete the account, if the command runs interactively.
-    async fn confirm_deletion(&self, address: &Address) -> anyhow::Result<bool> {
-        if !io::stdin().is_terminal() {
-            return Ok(true);
-        }
-        let account = self.client.send(&requests::account(address)).await?;
-        let question = format!(
-            "Delete {address} with {} messages ({})? This cannot be undone. [y/N] ",
-            shown!(account, messages),
-            shown!(account, used_octets)
-        );
-        password::confirm(&question)
     }
 
     async fn change_account(&self, changes: AccountChanges) -> anyhow::Result<()> {

@@ -62,7 +62,13 @@ impl ApiCommands {
     }
 
     pub(super) async fn undelete(&self, arguments: UndeleteArgs) -> anyhow::Result<()> {
-        let UndeleteArgs { address, mailbox, since, uid, into } = arguments;
+        let UndeleteArgs { address, mailbox, since, uid, into, id } = arguments;
+        if mailbox.is_none() && since.is_none() {
+            return self.undelete_account(&address, id).await;
+        }
+        if self.find_account(&address).await?.is_none() {
+            bail!("account {address} not found. To restore a deleted account, give no options");
+        }
         let uids = (!uid.is_empty()).then_some(uid);
         let since = since.map(|moment| moment.0);
         let mut request = UndeleteRequest { uids, since, into, after: None };

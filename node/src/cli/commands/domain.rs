@@ -119,6 +119,7 @@ impl ApiCommands {
             needs_second_factor: switch(changes.require_second_factor, changes.optional_second_factor),
             trash_days: changes.trash_days.map(Some).or(changes.keep_trash.then_some(None)),
             personal_aliases: changes.personal_aliases,
+            subdomains: switch(changes.subdomains, changes.no_subdomains),
             journal: changes.journal.map(Some).or(changes.no_journal.then_some(None)),
             relay_to: changes.relay_to.map(Some).or(changes.no_relay.then_some(None)),
             any_recipient: switch(changes.any_recipient, changes.listed_recipients),

@@ -9,6 +9,7 @@ pub(in crate::cli) mod bodies;
 pub(in crate::cli) mod check;
 pub(in crate::cli) mod cluster;
 mod deleted;
+mod deleted_accounts;
 mod devices;
 mod dns_publish;
 pub(in crate::cli) mod doctor;

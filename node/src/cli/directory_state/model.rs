@@ -52,6 +52,7 @@ pub(super) struct DomainState {
     pub(super) trash_days: Option<u32>,
     pub(super) journal: Option<TypedAddress>,
     pub(super) personal_aliases: u32,
+    pub(super) subdomains: bool,
     pub(super) relay_to: Option<RelayTarget>,
     pub(super) any_recipient: bool,
     /// Recipients of a domain that relays its mail.
@@ -75,6 +76,7 @@ impl Default for DomainState {
             trash_days: Some(NEW_DOMAIN_TRASH_DAYS),
             journal: None,
             personal_aliases: 0,
+            subdomains: false,
             relay_to: None,
             any_recipient: false,
             recipients: BTreeSet::new(),

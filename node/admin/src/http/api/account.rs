@@ -15,7 +15,7 @@ use sterna_storage_stores::directory::{
     Account, NewAccount, TemporaryPassword, check_display_name, check_targets, held_error,
 };
 use sterna_storage_stores::mailstore::Usage;
-use sterna_storage_types::{Address, DomainName, Result, Secret, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, Timestamp};
 
 use super::references;
 use crate::http::audit::changed_fields;
@@ -84,7 +84,7 @@ pub(in crate::http) fn check_password_hash(hash: Option<String>) -> ApiResult<Op
 }
 
 /// Checks that a new password is long enough, and returns the form in which it is stored.
-pub(super) async fn store(
+pub(in crate::http) async fn store(
     state: &ApiState,
     address: &Address,
     password: Secret<String>,
@@ -208,18 +208,50 @@ pub(in crate::http) async fn rename(
     address: ApiPath<Address>,
     if_match: IfMatch,
     given: ApiJson<AccountRename>,
-) -> ApiResult<Naming<Tagged<Json<WithPropagation<AccountView>>>>> {
-    // In LDAP or SQL, the address decides whose password applies.
+) -> ApiResult<Naming<Tagged<Json<WithPropagation<WithReferences<AccountView>>>>>> {
+    let new = given.0.address.into_inner();
+    caller.check_domain(&state, new.domain()).await.in_field("address")?;
     if let Some(account) = state.directory.account_by_address(&address.0).await? {
+        // In LDAP or SQL, the address decides whose password applies.
         caller.check_login_change(&state, &account).await?;
+        if new.domain() != account.address.domain() {
+            check_domain_quota(&state, account.id, new.domain()).await?;
+        }
     }
     let directory = state.directory.only_if(if_match.0);
-    let account = directory.rename_account(&address.0, &given.0.address).await.in_field("address")?;
+    let account = directory.rename_account(&address.0, &new).await.in_field("address")?;
     tracing::info!(account = %account.address, old = %address.0, "account renamed");
-    Ok(Naming::one(
-        &account.address,
-        Tagged::new(&*account, state.changed(AccountView::from(&account)).await),
-    ))
+    let found = match state.directory.domain(address.0.domain()).await? {
+        Some(left) if left.id != account.domain => {
+            settle(&state, &account).await;
+            state.directory.references_to(left.id, &address.0).await
+        }
+        _ => Ok(Vec::new()),
+    };
+    let renamed = references::with(AccountView::from(&account), &caller, found);
+    Ok(Naming::one(&account.address, Tagged::new(&*account, state.changed(renamed).await)))
+}
+
+/// Fails if the mail of an account that is about to join a domain exceeds the rest of that domain's quota.
+pub(super) async fn check_domain_quota(
+    state: &ApiState,
+    account: AccountId,
+    name: &DomainName,
+) -> Result<()> {
+    let Some(domain) = state.directory.domain(name).await? else { return Ok(()) };
+    let Some(quota) = domain.quota_octets else { return Ok(()) };
+    let free = quota.saturating_sub(state.mail.domain_usage(domain.id).await?);
+    match state.mail.usage(account).await?.octets > free {
+        true => Err(Error::OverQuota(format!("domain {name}").into())),
+        false => Ok(()),
+    }
+}
+
+/// Applies a change of the directory to the account's mail. After an error, the cleanup does so.
+pub(super) async fn settle(state: &ApiState, account: &Account) {
+    if let Err(error) = Box::pin(state.mail.settle_account(&state.directory, account.id)).await {
+        tracing::warn!(account = %account.address, %error, "cannot update the account's mail, will retry");
+    }
 }
 
 pub(in crate::http) async fn delete(
@@ -230,9 +262,10 @@ pub(in crate::http) async fn delete(
 ) -> ApiResult<Json<WithPropagation<WithReferences<Empty>>>> {
     let account = load_or_404(&state, &address.0).await?;
     check_not_held(&state, &account).await?;
-    state.directory.only_if(if_match.0).delete_account(account.id).await?;
+    state.directory.only_if(if_match.0).close_account(account.id).await?;
     tracing::info!(account = %account.address, "account deleted");
     let found = state.directory.end_references(&account).await;
+    settle(&state, &account).await;
     Ok(state.changed(references::with(Empty {}, &caller, found)).await)
 }
 

@@ -21,8 +21,13 @@ pub(in crate::http) async fn list(
     name: ApiPath<DomainName>,
     query: ApiQuery<DnsQuery>,
 ) -> ApiResult<Json<Vec<DnsRecord>>> {
+    let has_subdomains = load_or_404(&state, &name.0).await?.subdomains;
     let Json(mut records) = needed(state.clone(), name).await?;
     if query.0.all == Some(true) {
+        let exchanges = records.iter().filter(|one| has_subdomains && one.kind == "MX");
+        let wildcards: Vec<_> =
+            exchanges.map(|one| record(format!("*.{}", one.name), "MX", one.value.clone())).collect();
+        records.extend(wildcards);
         let certificates = state.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
         records.extend(state.host_records.with_certificates(&certificates).into_iter().map(|one| {
             let required = !["CAA", "TLSA"].contains(&one.kind);

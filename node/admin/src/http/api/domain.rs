@@ -168,6 +168,7 @@ pub(in crate::http) async fn update(
         domain.needs_second_factor = change.needs_second_factor.unwrap_or(domain.needs_second_factor);
         domain.trash_days = change.trash_days.unwrap_or(domain.trash_days);
         domain.personal_aliases = change.personal_aliases.unwrap_or(domain.personal_aliases);
+        domain.subdomains = change.subdomains.unwrap_or(domain.subdomains);
         let any_recipient = domain.relay.as_ref().is_some_and(|relay| relay.any_recipient);
         if let Some(relay) = &relay_to {
             domain.relay.clone_from(relay);
@@ -203,6 +204,7 @@ fn check_change(state: &ApiState, caller: &Caller, change: &DomainChange) -> Api
         ("relay_to", change.relay_to.is_some()),
         ("any_recipient", change.any_recipient.is_some()),
         ("journal", change.journal.is_some()),
+        ("subdomains", change.subdomains.is_some()),
     ];
     if let Some((field, _)) = for_server.into_iter().find(|(_, is_set)| *is_set && !caller.is_server_admin())
     {

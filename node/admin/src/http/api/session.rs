@@ -33,9 +33,7 @@ pub(in crate::http) async fn login(
     let LoginView { login, password, code } = given.0;
     let peer = client.peer.ip();
     let is_secure = is_secure(entrance, &headers);
-    if !is_secure && !may_log_in_without_tls(&state, peer) {
-        return Err(ApiError::forbidden("the password would travel without encryption: use HTTPS"));
-    }
+    check_encryption(&state, entrance, peer, &headers)?;
     let verified = state.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
     metrics::login_ended(
         "http",
@@ -90,6 +88,19 @@ fn refusal(error: LoginError) -> ApiError {
             ApiError::locked(text)
         }
         LoginError::Unavailable => ApiError::unavailable(error.to_string()),
+    }
+}
+
+/// Fails unless the client may send a password on this connection.
+pub(in crate::http) fn check_encryption(
+    state: &ApiState,
+    entrance: Entrance,
+    peer: IpAddr,
+    headers: &HeaderMap,
+) -> ApiResult<()> {
+    match is_secure(entrance, headers) || may_log_in_without_tls(state, peer) {
+        true => Ok(()),
+        false => Err(ApiError::forbidden("the password would travel without encryption: use HTTPS")),
     }
 }
 

@@ -2,7 +2,9 @@
 
 use super::route::{Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server};
-use crate::http::api::{account, account_list, import, password, role, share};
+use crate::http::api::{
+    account, account_list, deleted_account, import, password, password_link, role, share,
+};
 use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free, IfInUse};
 
 pub(super) fn accounts() -> Section {
@@ -28,10 +30,22 @@ pub(super) fn accounts() -> Section {
         )
         .errors("400 for a short password."),
         delete("/accounts/{address}", Address, ForOthers, "Deletes an account", account::delete)
-            .details("Deletes its mail too."),
+            .details("The account can be restored with its mail for 14 days."),
         // With its new address, one's own account can take over the subaddress of another.
         post("/accounts/{address}/rename", Address, Always, "Renames an account", account::rename)
-            .errors("400 if the new address is in another domain; 409 if it is in use."),
+            .details(
+                "After a move to another domain, `references` lists what still leads to the old address.",
+            )
+            .errors("409 if the new address is in use; 507 if the mail exceeds the new domain's quota."),
+        post(
+            "/accounts/{address}/password-link",
+            Address,
+            Always,
+            "Creates a link that sets the password",
+            password_link::create,
+        )
+        .details("The link works once, for 7 days, and replaces the account's former link.")
+        .errors("400 if the account cannot log in, or if LDAP or SQL checks its password."),
         put("/accounts/{address}/password", Own, ForOthers, "Changes one's own password", password::change)
             .details("Accounts, administrators too, change their own password only with this route.")
             .errors(
@@ -40,6 +54,35 @@ pub(super) fn accounts() -> Section {
             ),
     ];
     Section { title: "Accounts", introduction: "", routes }
+}
+
+pub(super) fn deleted_accounts() -> Section {
+    let routes = vec![
+        get(
+            "/domains/{name}/deleted-accounts",
+            Domain,
+            Free,
+            "Lists the deleted accounts of a domain",
+            deleted_account::list,
+        )
+        .errors("400 for a domain alias."),
+        post(
+            "/deleted-accounts/{address}/restore",
+            Address,
+            Always,
+            "Restores a deleted account",
+            deleted_account::restore,
+        )
+        .errors("409 if the address is in use; 507 if the mail exceeds the domain's quota."),
+        delete(
+            "/deleted-accounts/{address}",
+            Address,
+            Always,
+            "Removes a deleted account for good",
+            deleted_account::purge,
+        ),
+    ];
+    Section { title: "Deleted accounts", introduction: "", routes }
 }
 
 pub(super) fn roles() -> Section {

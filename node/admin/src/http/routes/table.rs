@@ -39,6 +39,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         domains::domains(),
         domains::domain_aliases(),
         accounts::accounts(),
+        accounts::deleted_accounts(),
         accounts::roles(),
         accounts::shares(),
         logins::app_passwords(),

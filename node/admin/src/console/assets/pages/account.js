@@ -3,7 +3,7 @@
 import { absence } from '../absence.js';
 import { aliasesOf } from '../aliases.js';
 import { appPasswords } from '../app_passwords.js';
-import { get, patch, path, put, remove } from '../api.js';
+import { get, patch, path, post, put, remove } from '../api.js';
 import { devices } from '../devices.js';
 import { h } from '../dom.js';
 import { date, number, readQuota, size } from '../format.js';
@@ -26,6 +26,7 @@ export async function showAccount(address, session) {
   const actions = [
     h('a', { class: 'button', href: `#/${path(['trace'], { recipient: address })}` }, t('Trace')),
     session.role.mail_access && address !== session.address && button(t('Set a password'), () => setPassword(address)),
+    session.role.mail_access && address !== session.address && !account.shared && button(t('Password link'), () => attempt(() => showPasswordLink(address))),
     button(account.enabled ? t('Suspend') : t('Enable'), suspend),
     button(t('Delete'), () => deleteAccount(account), 'danger'),
   ];
@@ -93,10 +94,15 @@ function setPassword(address) {
   dialog({ title: t('Set a password'), content, submit, label: t('Save') });
 }
 
+async function showPasswordLink(address) {
+  const link = await post(path(['accounts', address, 'password-link']));
+  showSecret(address, t('With this link the user sets a password. It works once, until {date}.', { date: date(link.expires) }), link.url ?? new URL(`.${link.path}`, location.href).href);
+}
+
 function deleteAccount({ address, messages, used_octets: used }) {
   confirm({
     title: t('Delete {name}?', { name: address }),
-    text: t('{count} messages ({size}) are deleted with it. This cannot be undone.', { count: number(messages), size: size(used) }),
+    text: t('{count} messages ({size}) are deleted with it. The operator can restore the account for 14 days.', { count: number(messages), size: size(used) }),
     label: t('Delete the account'),
     word: address,
     submit: async () => {

@@ -1,0 +1,103 @@
+//! Accounts that are deleted and restored, or move to another domain.
+
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::server::{DOMAIN, Service, TestServer, address};
+
+use super::customers::{self, ANN, BOSS, EVE, NONE, items};
+use crate::support::mail;
+
+const TEAM: &str = "/groups/team@example.test";
+
+fn sees(server: &TestServer, user: &str, owner: &str) -> bool {
+    mail::command(&mut mail::log_in(server, user), "LIST \"\" *").concat().contains(owner)
+}
+
+#[test]
+fn deleted_account_returns_with_mail_and_groups() {
+    let (mut server, token) = customers::start();
+    token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [ANN] }));
+    token.ok("PATCH", &format!("{TEAM}/members"), &json!({ "add": [ANN] }));
+    token.ok("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "personal_aliases": 1 }));
+    let own = |rest: &str| format!("/accounts/{ANN}/{rest}");
+    let alias = token.ok("POST", &own("personal-aliases"), &json!({}));
+    token.ok("PUT", &own("scripts/main"), &json!({ "text": "keep;" }));
+    token.ok("PUT", &own("role"), &json!({ "server": true }));
+    server.cli(&["account", "share", ANN, "--with", BOSS]);
+    mail::deliver(&server, "ann", "before");
+    let session = ApiCaller::log_in(&server, ANN);
+
+    server.cli(&["account", "delete", ANN, "--yes"]);
+    assert!(!sees(&server, "boss", "ann"));
+    assert!(
+        mail::send_text(server.port(Service::Mx), ANN, "a", "b").expect_err("refused").starts_with("550")
+    );
+    server.kill();
+    server.run();
+    server.cli(&["account", "undelete", ANN]);
+
+    mail::deliver(&server, "team", "after");
+    mail::wait_for_messages(&server, "ann", 2);
+    assert!(sees(&server, "boss", "ann"));
+    assert_eq!(token.get(TEAM)["owners"], json!([ANN]));
+    assert_eq!(token.get(&own("personal-aliases"))["items"][0]["address"], alias["address"]);
+    assert_eq!(token.get(&own("scripts/main"))["text"], "keep;");
+    assert_eq!(token.get(&own("role"))["server"], false);
+    assert_eq!(session.call("GET", "/session", NONE).0, 401);
+}
+
+#[test]
+fn reused_address_keeps_both_deleted_accounts() {
+    let (server, token) = customers::start();
+    let boss = ApiCaller::log_in(&server, BOSS);
+    token.ok("POST", "/groups", &json!({ "address": "board@other.test", "owners": [EVE, ANN] }));
+    let account = format!("/accounts/{ANN}");
+    let first = boss.get(&account)["id"].clone();
+    let restore = format!("/deleted-accounts/{ANN}/restore?id={first}");
+    boss.ok("DELETE", &account, NONE);
+    let second = boss.ok("POST", "/accounts", &json!({ "address": ANN }))["id"].clone();
+    assert_eq!(boss.call("POST", &restore, NONE).0, 409);
+    boss.ok("DELETE", &account, NONE);
+
+    let list = format!("/domains/{DOMAIN}/deleted-accounts?limit=1");
+    let page = boss.get(&list);
+    let next = boss.get(&format!("{list}&after={}", page["next"].as_str().expect("a cursor")));
+    assert_eq!([&items(&page)[0]["id"], &items(&next)[0]["id"]], [&first, &second]);
+    server.cli(&["account", "purge", ANN, "--yes"]);
+    assert_eq!(server.cli(&["account", "list", "--deleted"]).stdout.matches(ANN).count(), 1);
+    assert_eq!(boss.ok("POST", &restore, NONE)["id"], first);
+    assert_eq!(token.get("/groups/board@other.test")["owners"], json!([EVE]), "the group is not the boss's");
+}
+
+#[test]
+fn account_moves_between_administered_domains() {
+    let (server, token) = customers::start();
+    let boss = ApiCaller::log_in(&server, BOSS);
+    let eve = address("eve");
+    token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [EVE] }));
+    token.ok("PATCH", &format!("{TEAM}/members"), &json!({ "add": [EVE] }));
+    token.ok("POST", "/aliases", &json!({ "address": address("sales"), "targets": [EVE] }));
+    server.cli(&["account", "share", EVE, "--with", "anyone"]);
+    server.cli(&["account", "share", BOSS, "--with", "anyone"]);
+    mail::send_text(server.port(Service::Mx), EVE, "before", "old text").expect("accepted");
+    let rename = |caller: &ApiCaller, old: &str, new: &str| {
+        caller.call("POST", &format!("/accounts/{old}/rename"), &json!({ "address": new })).0
+    };
+    assert_eq!([rename(&boss, EVE, &eve), rename(&boss, ANN, "ann@other.test")], [403, 403]);
+    token.ok("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "quota_octets": 9 }));
+    assert_eq!(rename(&token, EVE, &eve), 507);
+    token.ok("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "quota_octets": null }));
+
+    let warnings = server.cli(&["account", "rename", EVE, &eve]).stderr;
+    assert!(warnings.contains("the alias sales@example.test"), "{warnings}");
+    assert_eq!(rename(&token, EVE, &eve), 200, "it can be repeated");
+    assert!(sees(&server, "eve", "boss") && !sees(&server, "ann", "eve"));
+    assert_eq!(token.get(TEAM)["owners"], json!([eve]));
+    mail::deliver(&server, "sales", "by the old address");
+    server.cli(&["domain", "delete", "other.test"]);
+    mail::deliver(&server, "team", "after");
+    mail::wait_for_messages(&server, "eve", 3);
+    let mut session = mail::log_in(&server, "eve");
+    mail::command(&mut session, "SELECT INBOX");
+    assert!(mail::command(&mut session, "FETCH 1 BODY[]").concat().contains("old text"));
+}

@@ -1,0 +1,63 @@
+//! Links with which users set their password.
+
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::server::{Service, TestServer, address};
+
+use super::customers::{self, ANN, BOSS, NONE};
+
+const FORM: &str = "password=gr%C3%BCn+%26+my+very+own&repeated=gr%C3%BCn+%26+my+very+own";
+
+/// Submits the form, and returns the status.
+fn submit(server: &TestServer, path: &str, form: &str) -> u16 {
+    let mut wire = LineClient::connect(server.port(Service::Http));
+    wire.send(format!("POST {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{form}", form.len()).as_bytes());
+    wire.expect("HTTP/").split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status")
+}
+
+#[test]
+fn link_sets_first_password_once() {
+    let server = TestServer::start(&[]);
+    let printed = server.cli(&["account", "add", &address("new"), "--link"]).stdout;
+    let path = printed[printed.find("/password/").expect("a link")..].trim();
+    let (status, page) = server.get(Service::Http, path).expect("a page");
+    assert!(status == 200 && page.contains(&address("new")), "{page}");
+    let (account, secret) = path.split_once('.').expect("a secret");
+    assert_eq!(submit(&server, &format!("{account}.{}", "A".repeat(43)), FORM), 404);
+    let forms = ["", "password=short&repeated=short", &format!("{FORM}x"), FORM, FORM];
+    assert_eq!(forms.map(|form| submit(&server, path, form)), [400, 400, 400, 200, 404]);
+    let audit =
+        ApiCaller::log_in_with(&server, &address("new"), "grün & my very own").get("/audit").to_string();
+    assert!(audit.contains("Sets the password with a link"), "{audit}");
+    assert!(!audit.contains(secret) && !server.log().contains(secret));
+}
+
+#[test]
+fn link_gives_no_lasting_access() {
+    let (server, token) = customers::start();
+    let boss = ApiCaller::log_in(&server, BOSS);
+    let ann = format!("/accounts/{ANN}");
+    let create = format!("{ann}/password-link");
+    for (method, path, body) in [
+        ("POST", create.clone(), json!(null)),
+        ("DELETE", format!("{ann}/credentials"), json!(null)),
+        ("PATCH", ann.clone(), json!({ "password": "another long password" })),
+        ("PATCH", ann.clone(), json!({ "enabled": false })),
+    ] {
+        let link = boss.ok("POST", &create, NONE);
+        token.ok(method, &path, &body);
+        token.ok("PATCH", &ann, &json!({ "enabled": true }));
+        assert_eq!(submit(&server, link["path"].as_str().expect("a path"), FORM), 404, "{path} {body}");
+    }
+
+    let own = format!("/accounts/{BOSS}");
+    token.ok("PATCH", &own, &json!({ "temporary_password": "for one day only" }));
+    let temporary = ApiCaller::log_in_with(&server, BOSS, "for one day only");
+    assert_eq!(temporary.call("POST", &create, NONE).0, 403);
+    let made = token.ok("POST", &format!("{own}/tokens"), &json!({ "name": "One", "mail_access": true }));
+    let bearer = format!("Authorization: Bearer {}\r\n", made["token"].as_str().expect("a token"));
+    for caller in [boss, temporary, ApiCaller::with_credentials(&server, bearer)] {
+        assert_eq!(caller.call("POST", &format!("{own}/password-link"), NONE).0, 403);
+    }
+}

@@ -1,0 +1,164 @@
+//! The page behind a password link. It needs no script and no login, so it works without the console.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{DefaultBodyLimit, Extension, Path, Query};
+use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use serde::Deserialize;
+use sterna_gateway_net::http_client::Client;
+use sterna_storage_stores::directory::Account;
+use sterna_storage_types::Secret;
+
+use super::api::session::check_encryption;
+use super::api::{account, password_link};
+use super::audit::client_name;
+use super::audit_log::{self, RecordedChange};
+use super::error::{ApiError, ApiResult};
+use super::session::enabled_account;
+use super::state::{ApiState, Context, Entrance};
+
+/// Longest form, in octets: twice the longest password, percent-encoded.
+const FORM_OCTETS: usize = 8 * 1024;
+
+const POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'";
+
+const STYLE: &str = ":root{color-scheme:light dark}body{font:1rem/1.5 system-ui;max-width:24rem;margin:3rem auto;\
+    padding:0 1rem}input,button{display:block;box-sizing:border-box;width:100%;margin-bottom:1rem;padding:.5rem;\
+    font:inherit}";
+
+#[derive(Deserialize)]
+struct Entered {
+    password: String,
+    repeated: String,
+}
+
+/// A valid link.
+struct Link {
+    account: Account,
+    secret: [u8; 32],
+}
+
+pub(super) fn routes(state: &Arc<ApiState>, entrance: Entrance) -> Router {
+    Router::new()
+        .route(&format!("{}/{{token}}", password_link::PATH), get(ask).post(submit))
+        .layer(Extension(entrance))
+        .layer(DefaultBodyLimit::max(FORM_OCTETS))
+        .with_state(state.clone())
+}
+
+/// Shows the form. A GET must not use up the link, because some programs fetch the links in messages.
+async fn ask(
+    state: Context,
+    (Extension(entrance), Extension(client)): (Extension<Entrance>, Extension<Client>),
+    Path(token): Path<String>,
+    headers: HeaderMap,
+) -> Response {
+    if let Err(error) = check_encryption(&state, entrance, client.peer.ip(), &headers) {
+        return refusal(error, "");
+    }
+    match find(&state, &token).await {
+        Ok(link) => {
+            let text = format!("Choose a password of at least {} characters.", state.password_characters);
+            page(StatusCode::OK, &text, &form(&link.account))
+        }
+        Err(error) => refusal(error, ""),
+    }
+}
+
+async fn submit(
+    state: Context,
+    (Extension(entrance), Extension(client)): (Extension<Entrance>, Extension<Client>),
+    Path(token): Path<String>,
+    headers: HeaderMap,
+    body: String,
+) -> Response {
+    let peer = client.peer.ip().to_canonical();
+    if let Err(error) = check_encryption(&state, entrance, peer, &headers) {
+        return refusal(error, "");
+    }
+    // The link is checked first, so that only its holder can make the server hash a password.
+    let link = match find(&state, &token).await {
+        Ok(link) => link,
+        Err(error) => return refusal(error, ""),
+    };
+    if let Err(error) = set_password(&state, &link, &body).await {
+        return refusal(error, &form(&link.account));
+    }
+    let address = link.account.address.to_string();
+    tracing::info!(%peer, account = %address, "password set with a link");
+    if let Some(audit) = &state.audit {
+        let change = RecordedChange {
+            actor: address.clone(),
+            objects: vec![address.clone()],
+            client: (peer.to_string(), client_name(&headers)),
+            action: format!("POST {}", password_link::PATH),
+            summary: "Sets the password with a link".into(),
+            ..RecordedChange::default()
+        };
+        audit_log::store(audit, change).await;
+    }
+    page(StatusCode::OK, &format!("Your password is set. Log in as {address}."), "")
+}
+
+async fn find(state: &ApiState, token: &str) -> ApiResult<Link> {
+    let missing = || ApiError::not_found("password link");
+    let (id, secret) = password_link::parse(token).ok_or_else(missing)?;
+    let account = state.directory.account_of_password_link(id, &secret).await?;
+    let is_usable =
+        enabled_account(state, id).await?.is_some() && !state.authenticator.has_external_password(&account);
+    is_usable.then_some(Link { account, secret }).ok_or_else(missing)
+}
+
+async fn set_password(state: &ApiState, link: &Link, body: &str) -> ApiResult<()> {
+    // A form is encoded like a query.
+    let entered = format!("/?{body}").parse().ok().and_then(|uri| Query::<Entered>::try_from_uri(&uri).ok());
+    let entered = entered.filter(|entered| entered.password == entered.repeated);
+    let Query(entered) = entered.ok_or_else(|| ApiError::invalid("enter the same password twice"))?;
+    let stored = account::store(state, &link.account.address, Secret::new(entered.password)).await?;
+    Ok(state.directory.use_password_link(link.account.id, &link.secret, stored.hash, stored.scram).await?)
+}
+
+fn form(account: &Account) -> String {
+    let address = escaped(&account.address.to_string());
+    let secret = "type=\"password\" autocomplete=\"new-password\" required";
+    format!(
+        "<form method=\"post\"><label>Address<input value=\"{address}\" autocomplete=\"username\" readonly>\
+         </label><label>New password<input name=\"password\" {secret} autofocus></label>\
+         <label>Repeat it<input name=\"repeated\" {secret}></label><button>Set the password</button></form>"
+    )
+}
+
+fn refusal(error: ApiError, form: &str) -> Response {
+    match error.status() {
+        status @ StatusCode::NOT_FOUND => {
+            page(status, "This link was used or has expired. Ask your administrator for a new one.", "")
+        }
+        status if status.is_server_error() => page(status, "Temporarily unavailable. Try again later.", form),
+        status => page(status, &format!("Error: {}.", error.into_view().message), form),
+    }
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+fn page(status: StatusCode, text: &str, form: &str) -> Response {
+    let headers = [
+        (CONTENT_TYPE, "text/html; charset=utf-8"),
+        (CONTENT_SECURITY_POLICY, POLICY),
+        (CACHE_CONTROL, "no-store"),
+        (REFERRER_POLICY, "no-referrer"),
+    ];
+    let document = format!(
+        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" \
+         content=\"width=device-width\"><title>Your password</title><style>{STYLE}</style>\
+         <main><h1>Your password</h1><p>{}</p>{form}</main></html>\n",
+        escaped(text)
+    );
+    (status, headers, document).into_response()
+}
