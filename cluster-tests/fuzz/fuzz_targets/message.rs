@@ -18,7 +18,7 @@ use sterna_gateway_message::address::{self, HEADER_ADDRESSES};
 use sterna_gateway_message::dsn::{self, Action, Report, ReportedRecipient, Returned};
 use sterna_gateway_message::parameter::{self, MIME_PARAMETERS};
 use sterna_gateway_message::search::{
-    Needle, PartText, RegionKind, TextMatch, TextNeedle, push_header, push_part_names, regions,
+    Needle, PartText, RawCharset, RegionKind, TextMatch, TextNeedle, push_header, push_part_names, regions,
 };
 use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
 use sterna_gateway_message::{
@@ -160,18 +160,18 @@ fn searched(message: &[u8], structure: &Structure<'_>, seed: u8, position: u8) {
         let octets = &message[region.range.start as usize..region.range.end as usize];
         let mut whole = String::new();
         if region.kind == RegionKind::Header {
-            push_header(octets, &mut whole);
+            push_header(octets, RawCharset::of(structure), &mut whole);
             continue;
         }
         let read = |cut: Cut| {
-            let mut part = PartText::new(&structure.parts()[region.part])?;
+            let mut part = PartText::new(&structure.parts()[region.part]);
             let mut text = String::new();
             cut.pieces(octets).for_each(|piece| part.push(piece, &mut text));
             part.finish(&mut text);
-            Some(text)
+            text
         };
-        let Some(whole) = read(Cut::Whole) else { continue };
-        assert_eq!(read(Cut::Pieces(seed)).as_ref(), Some(&whole));
+        let whole = read(Cut::Whole);
+        assert_eq!(read(Cut::Pieces(seed)), whole);
         let from = whole.floor_char_boundary(whole.len() * usize::from(position) / 256);
         let needle = TextNeedle::new(&whole[from..whole.ceil_char_boundary(whole.len().min(from + 12))]);
         let mut search = TextMatch::new(&needle);
@@ -180,7 +180,8 @@ fn searched(message: &[u8], structure: &Structure<'_>, seed: u8, position: u8) {
     }
     let mut names = String::new();
     push_part_names(structure, &mut names);
-    let _ = Needle::new("a").is_in_field(&message[..header::length(message)], "subject");
+    let section = &message[..header::length(message)];
+    let _ = Needle::new("a").is_in_field(section, "subject", RawCharset::of(structure));
 }
 
 /// Checks a message after the changes that a submission server makes: it has at least one Date and one

@@ -6,4 +6,5 @@ mod idle_memory;
 mod jmap;
 mod jmap_push;
 mod search_index;
+mod searchable_text;
 mod sharing;

@@ -8,10 +8,12 @@ use std::process::{Command, Stdio};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
-use sterna_cluster_tests::binary::sterna;
+use sterna_cluster_tests::binary::{self, sterna};
+use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{TestServer, address};
+use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::worst_cases::scripts::{slow_documents, with_documents};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
 
@@ -61,7 +63,7 @@ fn search(server: &TestServer) -> Vec<Vec<String>> {
     KEYS.iter().map(search).collect()
 }
 
-fn wait_for_index(server: &TestServer) {
+pub(super) fn wait_for_index(server: &TestServer) {
     let all = found(server, "ALL");
     let last: u64 = all.rsplit(' ').next().and_then(|uid| uid.parse().ok()).expect("a UID");
     wait_for("the index", || {
@@ -149,6 +151,33 @@ fn text_of_documents_is_found_once_indexed() {
     ] {
         assert_eq!(found(&server, key), expected, "{key}");
     }
+}
+
+#[test]
+fn documents_stay_searchable_during_rolling_upgrade() {
+    require!(needs::last_release());
+    let old = binary::last_release().expect("required");
+    let mut trio =
+        TestCluster::start_each(&["ann"], |_| Options { binary: Some(old.clone()), ..Options::default() });
+    let message = message_with_documents(&[("a.rtf", br"{\rtf1 J\'e9r\'f4me}".to_vec())]);
+    mail::command(&mut mail::log_in(&trio.nodes[0], "ann"), &format!("APPEND INBOX{message}"));
+    trio.nodes[0].cli(&["search", "rebuild", "--all"]);
+    wait_for_index(&trio.nodes[0]);
+    let assert_found =
+        |node: &TestServer| assert_eq!(found(node, "CHARSET UTF-8 BODY {8+}\r\nJérôme"), "* SEARCH 1");
+    for place in 0..3 {
+        trio.nodes[place].stop();
+        trio.nodes[place].install(sterna());
+        trio.nodes[place].run();
+        for node in &trio.nodes {
+            mail::wait_for_messages(node, "ann", 1);
+            assert_found(node);
+        }
+    }
+    wait_for("the new index", || {
+        assert_found(&trio.nodes[0]);
+        (found(&trio.nodes[0], "BODY jerome") == "* SEARCH 1").then_some(())
+    });
 }
 
 /// Returns an office document of a few hundred kilobytes that exceeds the size limit when it is unpacked.

@@ -27,6 +27,7 @@ pub mod charset;
 pub mod collation;
 pub mod encoded_word;
 pub mod search;
+mod transcoder;
 pub mod transfer_encoding;
 
 // CPU-bound work on large messages.

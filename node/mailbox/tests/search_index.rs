@@ -1,6 +1,8 @@
 //! Checks that random searches find the same messages in four situations: with the index, without the index,
 //! after index parts were merged, and after the index's objects were lost.
 
+mod renewal;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,8 +12,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use sterna_gateway_message::Summary;
-use sterna_gateway_message::search::{SEARCHED_TEXT_VERSIONS, TEXT_VERSION, TextMatch, TextNeedle};
-use sterna_node_mailbox::search::{Indexer, MessageText, TextSection};
+use sterna_gateway_message::search::{TEXT_VERSION, TextMatch, TextNeedle};
+use sterna_node_mailbox::search::{Indexer, MessageText, TextSection, has_documents};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::mailstore::{
@@ -59,7 +61,11 @@ async fn open(db: &Database, folder: &Path) -> (BodyStore, MailStore) {
     let objects = BodyStore::local_folder(folder).await.expect("a folder");
     let config = BodyStoreConfig { single_node: true, ..BodyStoreConfig::default() };
     let bodies = BodyStore::open(db.clone(), objects, Secret::new([7; 32]), config).await.expect("opens");
-    let store = MailStore::new(db.clone(), bodies.clone(), MailStoreConfig::default());
+    let store = MailStore::new(
+        db.clone(),
+        bodies.clone(),
+        MailStoreConfig { has_documents, ..MailStoreConfig::default() },
+    );
     (bodies, store)
 }
 
@@ -202,15 +208,13 @@ impl TestMailbox {
             .iter()
             .map(|(needle, with_header)| TextQuery {
                 pattern: SearchPattern::new(needle.folded()),
+                earlier_pattern: SearchPattern::new(needle.unsimplified()),
                 with_header: *with_header,
             })
             .collect();
         let present = self.store.uids(self.mailbox, Uid::MIN..=Uid::MAX).await.expect("reads");
-        let answer = self
-            .store
-            .search_index(self.mailbox, SEARCHED_TEXT_VERSIONS, &queries, &present)
-            .await
-            .expect("searches");
+        let answer =
+            self.store.search_index(self.mailbox, TEXT_VERSION, &queries, &present).await.expect("searches");
         let covered = answer.covered.intersection(&present);
         for ((needle, expected), found) in needles.iter().zip(&expected).zip(&answer.matches) {
             let expected = expected.intersection(&covered);

@@ -32,6 +32,7 @@ pub fn all_checks() -> Vec<Check> {
         directory::fuzzing::ALIAS_CHECKS,
         mailstore::fuzzing::RANGE_CHECKS,
         directory::fuzzing::ACCOUNT_CHECKS,
+        mailstore::fuzzing::ORIGIN_CHECKS,
     ]
     .concat()
 }

@@ -5,6 +5,7 @@
 //! `self_test` (tries the sandbox out), `child` (the process that reads a document), `converter` (starts that
 //! process).
 
+mod cell_numbers;
 mod child;
 mod converter;
 mod format;

@@ -7,6 +7,7 @@ use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
 use zip::ZipArchive;
 
+use super::cell_numbers::{NumberFormats, attribute};
 use super::output::{DocumentError, TextOutput, unreadable};
 
 /// Maximum number of octets that are unpacked from an office document.
@@ -18,27 +19,46 @@ struct Markup {
     text: &'static [&'static str],
     /// Elements that end a paragraph or a cell.
     ends: &'static [&'static str],
-    /// Elements that represent white space.
+    /// Elements that represent white space, or whose text does not continue the word before them.
     spaces: &'static [&'static str],
 }
 
 /// The markup of OOXML. The element `v` contains the value of a spreadsheet cell.
-const OOXML: Markup = Markup { text: &["t", "v"], ends: &["p", "si", "c"], spaces: &["tab", "br", "cr"] };
-const OPEN_DOCUMENT: Markup =
-    Markup { text: &["p", "h"], ends: &["p", "h"], spaces: &["s", "tab", "line-break"] };
+const OOXML: Markup = Markup {
+    text: &["t", "v", "text"],
+    ends: &["p", "si", "c", "v", "text"],
+    spaces: &["tab", "ptab", "br", "cr", "rPh", "txbxContent"],
+};
+const OPEN_DOCUMENT: Markup = Markup {
+    text: &["p", "h"],
+    ends: &["p", "h", "note-citation", "creator", "desc"],
+    spaces: &["s", "tab", "line-break", "p", "note", "annotation", "frame"],
+};
+/// The page headers and footers of a worksheet. Their text contains codes such as `&C`.
+const SHEET_MARGINS: [&str; 6] =
+    ["oddHeader", "oddFooter", "evenHeader", "evenFooter", "firstHeader", "firstFooter"];
 
 /// Path prefixes of the files that contain the text of an OOXML document. Styles and slide layouts are left
 /// out.
-const OOXML_FILES: [&str; 12] = [
+const OOXML_FILES: [&str; 21] = [
     "word/document",
     "word/header",
     "word/footer",
     "word/footnotes",
     "word/endnotes",
     "word/comments",
+    "word/charts/chart",
+    "word/diagrams/data",
+    "xl/workbook",
+    "xl/charts/chart",
+    "xl/diagrams/data",
+    "xl/drawings/",
+    "xl/threadedComments/",
     "xl/sharedStrings",
     "xl/worksheets/",
     "xl/comments",
+    "ppt/charts/chart",
+    "ppt/comments/",
     "ppt/slides/",
     "ppt/notesSlides/",
     "ppt/diagrams/data",
@@ -46,7 +66,9 @@ const OOXML_FILES: [&str; 12] = [
 
 fn markup(name: &str) -> Option<&'static Markup> {
     match name {
-        "content.xml" => Some(&OPEN_DOCUMENT),
+        // The master pages in `styles.xml` have the headers and footers. Embedded objects are in folders.
+        "content.xml" | "styles.xml" => Some(&OPEN_DOCUMENT),
+        _ if name.ends_with("/content.xml") => Some(&OPEN_DOCUMENT),
         _ if !name.ends_with(".xml") => None,
         _ => OOXML_FILES.iter().any(|start| name.starts_with(start)).then_some(&OOXML),
     }
@@ -56,6 +78,14 @@ fn markup(name: &str) -> Option<&'static Markup> {
 pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<(), DocumentError> {
     let mut archive = ZipArchive::new(Cursor::new(document)).map_err(unreadable)?;
     let mut left = DOCUMENT_UNPACKED_OCTETS;
+    let mut formats = NumberFormats::default();
+    for name in ["xl/workbook.xml", "xl/styles.xml"] {
+        let Ok(file) = archive.by_name(name) else { continue };
+        let mut file = BufReader::new(file.take(left));
+        formats.read(&mut file);
+        left = file.get_ref().limit();
+    }
+    let mut outcome = Ok(());
     let mut is_document = false;
     for index in 0..archive.len() {
         let name = archive.name_for_index(index).unwrap_or_default();
@@ -63,7 +93,8 @@ pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<()
         is_document = true;
         let file = archive.by_index(index).map_err(unreadable)?;
         let mut file = BufReader::new(file.take(left));
-        write_xml(&mut file, markup, out)?;
+        // A damaged file of the archive loses only its own text.
+        outcome = outcome.and(write_xml(&mut file, markup, &formats, out));
         left = file.get_ref().limit();
         if out.is_full() {
             return Ok(());
@@ -72,47 +103,71 @@ pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<()
             return Err(unreadable("too large when unpacked"));
         }
     }
-    if is_document { Ok(()) } else { Err(unreadable("the archive is not an office document")) }
+    if is_document { outcome } else { Err(unreadable("the archive is not an office document")) }
 }
 
-fn write_xml(xml: &mut impl BufRead, markup: &Markup, out: &mut TextOutput<'_>) -> Result<(), DocumentError> {
+/// What the value of the current cell is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CellValue {
+    Text,
+    /// An index into the shared strings, or a boolean.
+    Hidden,
+    Number {
+        style: usize,
+    },
+}
+
+impl CellValue {
+    fn of(cell: &BytesStart<'_>) -> Self {
+        match attribute(cell, "t").as_deref() {
+            Some("s" | "b") => Self::Hidden,
+            Some("n") | None => {
+                Self::Number { style: attribute(cell, "s").and_then(|it| it.parse().ok()).unwrap_or(0) }
+            }
+            Some(_) => Self::Text,
+        }
+    }
+}
+
+fn write_xml(
+    xml: &mut impl BufRead,
+    markup: &Markup,
+    formats: &NumberFormats,
+    out: &mut TextOutput<'_>,
+) -> Result<(), DocumentError> {
     let mut reader = Reader::from_reader(xml);
     let mut buffer = Vec::new();
     // Text elements can be nested, for example a comment within a paragraph.
     let mut depth = 0_u32;
-    let mut is_reference = false;
+    let mut value = CellValue::Text;
+    let is_text = |name: &str| markup.text.contains(&name) || SHEET_MARGINS.contains(&name);
     while !out.is_full() {
         buffer.clear();
         match reader.read_event_into(&mut buffer).map_err(unreadable)? {
             Event::Start(element) => {
                 let name = element.local_name();
-                let name = name.as_ref();
-                if name == "c" {
-                    is_reference = refers_to_text(&element);
-                } else if markup.text.contains(&name) && !(name == "v" && is_reference) {
-                    depth += 1;
+                if name.as_ref() == "c" {
+                    value = CellValue::of(&element);
                 }
-                if markup.spaces.contains(&name) {
-                    out.push(" ")?;
-                }
+                depth += u32::from(is_text(name.as_ref()));
+                write_tag(&element, markup, out)?;
             }
             Event::End(element) => {
                 let name = element.local_name();
                 let name = name.as_ref();
-                if markup.text.contains(&name) && !(name == "v" && is_reference) {
-                    depth = depth.saturating_sub(1);
-                }
-                if markup.ends.contains(&name) {
+                depth = depth.saturating_sub(u32::from(is_text(name)));
+                if markup.ends.contains(&name) || SHEET_MARGINS.contains(&name) {
+                    value = CellValue::Text;
                     out.push("\n")?;
                 }
             }
-            Event::Empty(element) => {
-                let name = element.local_name();
-                if markup.spaces.contains(&name.as_ref()) {
-                    out.push(" ")?;
-                }
-            }
-            Event::Text(text) if depth > 0 => out.push(&text)?,
+            Event::Empty(element) => write_tag(&element, markup, out)?,
+            Event::Text(text) if depth > 0 => match value {
+                // Excel escapes the CR of a line break within a cell.
+                CellValue::Text => out.push(&text.replace("_x000D_", " "))?,
+                CellValue::Number { style } => out.push(&formats.shown(&text, style))?,
+                CellValue::Hidden => {}
+            },
             Event::CData(text) if depth > 0 => out.push(&text)?,
             Event::GeneralRef(reference) if depth > 0 => {
                 let character = reference.resolve_char_ref().ok().flatten();
@@ -128,8 +183,15 @@ fn write_xml(xml: &mut impl BufRead, markup: &Markup, out: &mut TextOutput<'_>) 
     Ok(())
 }
 
-/// Returns whether the value of this cell is an index into the shared strings, or a boolean.
-fn refers_to_text(cell: &BytesStart<'_>) -> bool {
-    let kind = cell.try_get_attribute("t").ok().flatten();
-    kind.is_some_and(|kind| matches!(kind.value.as_ref(), "s" | "b"))
+/// Writes the text for which a start tag stands.
+fn write_tag(element: &BytesStart<'_>, markup: &Markup, out: &mut TextOutput<'_>) -> std::io::Result<()> {
+    match element.local_name().as_ref() {
+        "noBreakHyphen" => out.push("-"),
+        "sheet" => {
+            let name = attribute(element, "name").unwrap_or_default() + "\n";
+            out.push(&quick_xml::escape::unescape(&name).unwrap_or_default())
+        }
+        name if markup.spaces.contains(&name) => out.push(" "),
+        _ => Ok(()),
+    }
 }

@@ -1,12 +1,17 @@
 //! Extracts the text of an RTF document (Rich Text Format 1.9), skipping font tables, style sheets and
 //! pictures.
 
+use std::collections::HashMap;
+
 use encoding_rs::{Encoding, WINDOWS_1252};
 
 use super::output::{DocumentError, TextOutput};
+use crate::charset::code_page;
 
 /// Groups that contain no document text. Groups marked with `\*` are skipped as well.
-const HIDDEN: [&str; 10] = [
+const HIDDEN: [&str; 12] = [
+    "sp",
+    "shprslt",
     "fonttbl",
     "colortbl",
     "stylesheet",
@@ -19,10 +24,15 @@ const HIDDEN: [&str; 10] = [
     "filetbl",
 ];
 
+/// Groups that are marked with `\*`, but contain text: text boxes, notes and comments.
+const SHOWN: [&[u8]; 3] = [b"\\shpinst", b"\\footnote", b"\\annotation"];
+
 /// The state that an RTF group inherits from its enclosing group.
 #[derive(Clone, Copy)]
 struct Group {
     is_hidden: bool,
+    /// `None` stands for the default font.
+    font: Option<i32>,
     /// Number of fallback characters that follow each `\u`, for readers without Unicode support.
     replacements: usize,
 }
@@ -34,6 +44,9 @@ struct RtfReader<'d, 'o, 'w> {
     /// The groups that enclose the current group.
     around: Vec<Group>,
     encoding: &'static Encoding,
+    /// The fonts that have a charset of their own.
+    font_encodings: HashMap<i32, &'static Encoding>,
+    default_font: i32,
     /// Octets of text that are not decoded yet. They are buffered because a character may span several
     /// octets.
     octets: Vec<u8>,
@@ -48,9 +61,11 @@ pub(super) fn write_text(document: &[u8], out: &mut TextOutput<'_>) -> Result<()
     let mut reader = RtfReader {
         rest: document,
         out,
-        group: Group { is_hidden: false, replacements: 1 },
+        group: Group { is_hidden: false, font: None, replacements: 1 },
         around: Vec::new(),
         encoding: WINDOWS_1252,
+        font_encodings: HashMap::new(),
+        default_font: 0,
         octets: Vec::new(),
         skipped: 0,
         high_surrogate: None,
@@ -89,7 +104,8 @@ impl RtfReader<'_, '_, '_> {
 
     fn flush(&mut self) -> Result<(), DocumentError> {
         if !self.octets.is_empty() {
-            let (text, _) = self.encoding.decode_without_bom_handling(&self.octets);
+            let of_font = self.font_encodings.get(&self.group.font.unwrap_or(self.default_font));
+            let (text, _) = of_font.unwrap_or(&self.encoding).decode_without_bom_handling(&self.octets);
             self.out.push(&text)?;
             self.octets.clear();
         }
@@ -118,7 +134,11 @@ impl RtfReader<'_, '_, '_> {
         self.rest = rest.strip_prefix(b" ").unwrap_or(rest);
         let word = std::str::from_utf8(word).unwrap_or_default();
         match (word, number) {
-            ("par" | "line" | "sect" | "page" | "cell" | "row" | "nestcell", _) => self.show("\n"),
+            (
+                "par" | "line" | "sect" | "page" | "cell" | "row" | "nestcell" | "column" | "footnote"
+                | "shptxt",
+                _,
+            ) => self.show("\n"),
             ("tab" | "emspace" | "enspace", _) => self.show(" "),
             ("emdash", _) => self.show("—"),
             ("endash", _) => self.show("–"),
@@ -135,10 +155,7 @@ impl RtfReader<'_, '_, '_> {
                 // RTF writes the code unit as a signed 16-bit number.
                 self.utf16(unit as u16)
             }
-            ("ansicpg", Some(page)) => {
-                self.encoding = code_page(page).unwrap_or(self.encoding);
-                Ok(())
-            }
+            ("ansicpg" | "deff" | "f" | "plain" | "fcharset", _) => self.set_charset(word, number),
             ("bin", Some(octets)) => {
                 let octets = usize::try_from(octets).unwrap_or_default().min(self.rest.len());
                 self.rest = &self.rest[octets..];
@@ -149,6 +166,18 @@ impl RtfReader<'_, '_, '_> {
                 Ok(())
             }
         }
+    }
+
+    /// Reads a control word that affects the charset of the following text.
+    fn set_charset(&mut self, word: &str, number: Option<i32>) -> Result<(), DocumentError> {
+        self.flush()?;
+        match word {
+            "ansicpg" => self.encoding = number.and_then(code_page).unwrap_or(self.encoding),
+            "deff" => self.default_font = number.unwrap_or_default(),
+            "fcharset" => self.font_encodings.extend(self.group.font.zip(number.and_then(font_charset))),
+            _ => self.group.font = number,
+        }
+        Ok(())
     }
 
     /// Reads a control symbol: a single character that is not a letter.
@@ -164,7 +193,7 @@ impl RtfReader<'_, '_, '_> {
                     self.text(octet);
                 }
             }
-            b'*' => self.group.is_hidden = true,
+            b'*' => self.group.is_hidden |= !SHOWN.iter().any(|word| rest.starts_with(word)),
             b'\\' | b'{' | b'}' => self.text(symbol),
             b'~' => return self.show(" "),
             b'_' => return self.show("-"),
@@ -185,15 +214,23 @@ impl RtfReader<'_, '_, '_> {
     }
 }
 
-fn code_page(number: i32) -> Option<&'static Encoding> {
-    let label = match number {
-        932 => "shift_jis".into(),
-        936 => "gbk".into(),
-        949 => "euc-kr".into(),
-        950 => "big5".into(),
-        65001 => "utf-8".into(),
-        10000 => "macintosh".into(),
-        _ => format!("windows-{number}"),
-    };
-    Encoding::for_label(label.as_bytes())
+/// Returns the charset for the number of `\fcharset`.
+fn font_charset(number: i32) -> Option<&'static Encoding> {
+    code_page(match number {
+        77 => 10000,
+        128 => 932,
+        129 => 949,
+        134 => 936,
+        136 => 950,
+        161 => 1253,
+        162 => 1254,
+        163 => 1258,
+        177 => 1255,
+        178 => 1256,
+        186 => 1257,
+        204 => 1251,
+        222 => 874,
+        238 => 1250,
+        _ => return None,
+    })
 }

@@ -1,33 +1,31 @@
 //! Finds the attachments that need a converter to extract their text.
 
-use super::header_text::push_names;
+use super::attached_files::has_ending;
 use crate::structure::{Kind, Part, Structure};
 
-/// Media types of the documents that are indexed, with their file name extensions. The extension is checked
-/// too, because many programs send documents as `application/octet-stream`.
-const DOCUMENTS: [(&str, &str); 8] = [
-    ("pdf", ".pdf"),
-    ("rtf", ".rtf"),
-    ("vnd.openxmlformats-officedocument.wordprocessingml.document", ".docx"),
-    ("vnd.openxmlformats-officedocument.spreadsheetml.sheet", ".xlsx"),
-    ("vnd.openxmlformats-officedocument.presentationml.presentation", ".pptx"),
-    ("vnd.oasis.opendocument.text", ".odt"),
-    ("vnd.oasis.opendocument.spreadsheet", ".ods"),
-    ("vnd.oasis.opendocument.presentation", ".odp"),
+/// File name extensions of the documents that are indexed. Many programs send documents as
+/// `application/octet-stream`.
+const EXTENSIONS: [&str; 19] = [
+    "pdf", "rtf", "docx", "docm", "dotx", "xlsx", "xlsm", "xltx", "pptx", "pptm", "ppsx", "potx", "odt",
+    "ott", "ods", "ots", "odp", "otp", "odg",
 ];
+/// The starts of the media subtypes of office documents.
+const OFFICE_TYPES: [&[u8]; 2] = [b"vnd.openxmlformats-officedocument.", b"vnd.oasis.opendocument."];
 
 /// Returns the attachments that need a converter to extract their text: PDF, office documents and RTF.
 pub fn documents<'s, 'a>(structure: &'s Structure<'a>) -> impl Iterator<Item = &'s Part<'a>> {
-    structure.parts().iter().filter(|part| part.kind == Kind::Leaf && is_document(part))
+    structure.parts().iter().filter(|part| is_document(part))
 }
 
-fn is_document(part: &Part<'_>) -> bool {
-    if DOCUMENTS.iter().any(|(subtype, _)| part.is_type("application", subtype)) {
-        return true;
+pub(super) fn is_document(part: &Part<'_>) -> bool {
+    let has_start = |start: &&[u8]| {
+        part.media_subtype.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start))
+    };
+    match part.kind {
+        Kind::Leaf => OFFICE_TYPES.iter().any(has_start) || has_ending(part, &EXTENSIONS),
+        Kind::Text => part.is_type("text", "pdf") || has_ending(part, &["rtf"]),
+        Kind::Multipart | Kind::Message(_) => false,
     }
-    let mut names = String::new();
-    push_names(part, &mut names);
-    names.lines().any(|name| DOCUMENTS.iter().any(|(_, end)| name.ends_with(end)))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Folds text into the form in which it is compared: characters are converted to lower case and composed
+//! Folds text for comparison; searches then `simplify` it. Characters are converted to lower case and composed
 //! (NFC), each run of white space becomes one space, and zero-width characters are removed. The result does
 //! not depend on how the text is divided into pieces.
 

@@ -26,6 +26,7 @@ pub fn displayed_text(html: &str) -> String {
 #[derive(Debug, Default)]
 pub(super) struct HtmlText {
     state: State,
+    keeps_tags: bool,
     /// Input that cannot be interpreted until more input has arrived.
     rest: String,
 }
@@ -47,6 +48,11 @@ enum State {
 const TAG: State = State::Tag { quote: None, after_equals: false, hidden: None };
 
 impl HtmlText {
+    /// Creates a reader that only decodes entities. It suits XML, whose attributes contain data.
+    pub(super) fn keeping_tags() -> Self {
+        Self { keeps_tags: true, ..Self::default() }
+    }
+
     /// Reads the next piece, and passes the displayed text in it to `shown`.
     pub(super) fn push(&mut self, html: &str, is_last: bool, mut shown: impl FnMut(&str)) {
         let mut input = std::mem::take(&mut self.rest);
@@ -83,7 +89,8 @@ impl HtmlText {
     }
 
     fn text(&mut self, rest: &str, is_last: bool, shown: &mut impl FnMut(&str)) -> Option<usize> {
-        let Some(at) = memchr::memchr2(b'<', b'&', rest.as_bytes()) else {
+        let tag_start = if self.keeps_tags { b'&' } else { b'<' };
+        let Some(at) = memchr::memchr2(tag_start, b'&', rest.as_bytes()) else {
             shown(rest);
             return Some(rest.len());
         };

@@ -2,34 +2,42 @@
 //! program would display that text.
 //!
 //! - `needle`: searches individual header fields without copying them
-//! - `folding`: converts text to the form in which it is compared
+//! - `folding`, `simplify`: convert text to the form in which it is compared
 //! - `html_text`, `part_text`, `header_text`: extract a message's searchable text for TEXT and BODY.
 //!   Searches with and without the index both use this text, so that they find the same messages
+//! - `part_charset`, `flowed`: steps of `part_text`
+//! - `attached_files`, `encoded_message`: text in attachments of other types
 //! - `documents`: finds attached documents. Their text can be searched only through the index
 //! - `text_needle`: searches a message's searchable text piece by piece
 
+mod attached_files;
 pub mod documents;
+mod encoded_message;
+mod flowed;
 mod folding;
 mod header_text;
 mod html_text;
 mod needle;
+mod part_charset;
 mod part_text;
+mod simplify;
 mod text_needle;
 
+pub use attached_files::{FILE_START_OCTETS, FileContent, SEARCHED_FILE_OCTETS, tolerant_decoder};
 pub use documents::documents;
+pub use encoded_message::push_encoded_message;
 pub use folding::folded;
 pub(super) use folding::has_no_width;
 pub use header_text::push_names;
-pub use header_text::{push_header, push_part_names};
+pub use header_text::{RawCharset, push_header, push_part_names};
 pub use html_text::displayed_text;
 pub use needle::{Needle, push_address};
 pub use part_text::{PartText, Region, RegionKind, regions};
+pub use simplify::{Simplifier, comparable, comparable_needle, push_simplified};
 pub use text_needle::{TextMatch, TextNeedle};
 
 /// Version of the searchable text. Raise it whenever a code change alters the text extracted from a message.
-/// Index data of other versions is then rebuilt. In the meantime, searches use the old index data only if its
-/// version is in [`SEARCHED_TEXT_VERSIONS`].
-pub const TEXT_VERSION: u8 = 3;
-/// Text versions that are still searched while the index is rebuilt. Version 1 lacks the text of documents.
-/// Versions 1 and 2 have undecoded HTML between a bare `&` and a `;` that follows closely.
-pub const SEARCHED_TEXT_VERSIONS: std::ops::RangeInclusive<u8> = 1..=TEXT_VERSION;
+/// Index data of earlier versions is then replaced, and is searched until then.
+pub const TEXT_VERSION: u8 = 4;
+/// The last version whose text is folded, but not simplified. It is written while nodes of its release run.
+pub const UNSIMPLIFIED_TEXT_VERSION: u8 = 3;

@@ -1,16 +1,14 @@
-//! Finds substrings in individual header fields. Encoded words are decoded first. The comparison ignores
-//! case, and treats composed and decomposed characters as equal.
+//! Finds substrings in individual header fields. Encoded words are decoded first. Texts are compared
+//! in the same form as in bodies.
 
-use std::borrow::Cow;
-
-use icu_normalizer::ComposingNormalizerBorrowed;
 use memchr::memmem;
 
+use super::header_text::RawCharset;
+use super::simplify::{comparable, comparable_needle};
 use crate::address::HeaderAddress;
 use crate::{encoded_word, header};
 
-/// The text to find. An ASCII needle is compared ignoring ASCII case. Any other needle is compared in Unicode
-/// lower case.
+/// The text to find.
 #[derive(Debug, Clone)]
 pub struct Needle {
     folded: String,
@@ -27,21 +25,10 @@ const COMMON: &[u8] = b" etaoinsrhldcumfpgwyb.,\n\r-v01k2345678x9\"'=/:jqz";
 /// without a copy would cost up to the needle's length at every partial match.
 const LONG_OCTETS: usize = 64;
 
-/// Converts text to composed characters in lower case. The result does not depend on a letter's position: the
-/// final sigma of Greek words becomes an ordinary sigma.
-fn folded(text: &str) -> String {
-    let lower = text.to_lowercase();
-    let lower = if lower.contains('ς') { lower.replace('ς', "σ") } else { lower };
-    match ComposingNormalizerBorrowed::new_nfc().normalize(&lower) {
-        Cow::Borrowed(_) => lower,
-        Cow::Owned(composed) => composed,
-    }
-}
-
 impl Needle {
     /// Creates a needle from the text of a search key, already decoded from the command's charset.
     pub fn new(text: &str) -> Self {
-        let folded = folded(text);
+        let folded = comparable_needle(text);
         let finder = memmem::Finder::new(folded.as_bytes()).into_owned();
         let rarity = |octet: u8| COMMON.iter().position(|common| *common == octet).unwrap_or(COMMON.len());
         let rarest = folded.bytes().enumerate().max_by_key(|(_, octet)| rarity(*octet));
@@ -50,13 +37,21 @@ impl Needle {
 
     /// Returns whether the text contains the needle. Every text contains an empty needle.
     pub fn is_in(&self, text: &str) -> bool {
-        if self.folded.is_ascii() {
-            return self.is_in_octets(text.as_bytes());
+        let octets = text.as_bytes();
+        // Folding such a text would change only its case.
+        if octets.iter().all(|octet| (b' '..=b'~').contains(octet)) && !text.contains("  ") {
+            return self.is_in_octets(octets);
         }
-        self.finder.find(folded(text).as_bytes()).is_some()
+        self.finder.find(comparable(text).as_bytes()).is_some()
     }
 
-    /// Like [`Self::is_in`], for octets and ignoring ASCII case. The needle must be ASCII.
+    /// Returns whether the needle has syntax of an address field that [`push_address`] does not write.
+    pub fn has_address_syntax(&self) -> bool {
+        self.folded.contains(['"', '(', ')', ';'])
+            || self.folded.contains(',') && self.folded.contains(['@', '>'])
+    }
+
+    /// Like [`Self::is_in`], for octets and ignoring ASCII case.
     fn is_in_octets(&self, octets: &[u8]) -> bool {
         let needle = self.folded.as_bytes();
         let Some(rarest) = needle.get(self.rarest) else { return true };
@@ -69,24 +64,17 @@ impl Needle {
             .any(|at| octets[at..at + needle.len()].eq_ignore_ascii_case(needle))
     }
 
-    /// Returns whether an unfolded header value contains the needle, after decoding encoded words. Tabs are
-    /// treated as spaces, because many programs fold header lines with a tab and clients show it as a space.
+    /// Returns whether an unfolded header value contains the needle, after decoding encoded words.
     pub fn is_in_value(&self, value: &[u8]) -> bool {
-        if memchr::memchr(b'\t', value).is_some() && !self.folded.contains('\t') {
-            let spaced: Vec<u8> =
-                value.iter().map(|octet| if *octet == b'\t' { b' ' } else { *octet }).collect();
-            return self.is_in_value(&spaced);
-        }
-        if value.is_ascii() && memmem::find(value, b"=?").is_none() {
-            return self.folded.is_ascii() && self.is_in_octets(value);
-        }
         self.is_in(&encoded_word::decode(value))
     }
 
     /// Returns whether any field with that name contains the needle in its value. With an empty needle it is
     /// enough that the field exists.
-    pub fn is_in_field(&self, section: &[u8], name: &str) -> bool {
-        header::fields(section).filter(|field| field.is(name)).any(|field| self.is_in_value(&field.text()))
+    pub fn is_in_field(&self, section: &[u8], name: &str, charset: RawCharset) -> bool {
+        header::fields(section)
+            .filter(|field| field.is(name))
+            .any(|field| self.is_in_value(&charset.recode(&field.text())))
     }
 }
 
@@ -112,10 +100,10 @@ mod tests {
         let section = "Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?= aus\r\n K\u{f6}ln\r\nX-A:\r\n\r\n".as_bytes();
         for needle in ["grüße", "GRÜSSE".to_lowercase().replace("ss", "ß").as_str(), "aus köln", "AUS", ""]
         {
-            assert!(Needle::new(needle).is_in_field(section, "subject"), "{needle}");
+            assert!(Needle::new(needle).is_in_field(section, "subject", RawCharset::default()), "{needle}");
         }
-        assert!(Needle::new("").is_in_field(section, "x-a"));
-        assert!(!Needle::new("").is_in_field(section, "x-b"));
+        assert!(Needle::new("").is_in_field(section, "x-a", RawCharset::default()));
+        assert!(!Needle::new("").is_in_field(section, "x-b", RawCharset::default()));
         let envelope =
             Summary::from_message(b"From: =?utf-8?q?J=C3=BCrgen?= <j@x.org>\r\n\r\n").envelope.from;
         let mut line = Vec::new();
@@ -129,7 +117,7 @@ mod tests {
     fn search_matches_both_greek_sigma_forms() {
         let section = "Subject: ΠΡΟΣΦΟΡΑ ΜΑΣ\r\n\r\n".as_bytes();
         for needle in ["ΠΡΟΣ", "προσ", "προς", "μασ", "μας"] {
-            assert!(Needle::new(needle).is_in_field(section, "subject"), "{needle}");
+            assert!(Needle::new(needle).is_in_field(section, "subject", RawCharset::default()), "{needle}");
         }
     }
 
@@ -138,15 +126,15 @@ mod tests {
     fn repeated_partial_matches_search_in_linear_time() {
         let section = [b"X-A: ", &b"!".repeat(1_000_000)[..], b"a\r\n\r\n"].concat();
         let needle = |end: &str| Needle::new(&("!".repeat(31_999) + end));
-        assert!(!needle("b").is_in_field(&section, "x-a"));
-        assert!(needle("A").is_in_field(&section, "x-a"));
+        assert!(!needle("b").is_in_field(&section, "x-a", RawCharset::default()));
+        assert!(needle("A").is_in_field(&section, "x-a", RawCharset::default()));
     }
 
     proptest! {
         #[test]
         fn octet_search_agrees_with_text_search(text in "[aAbB.e ]{0,40}", needle in "[abe. ]{0,5}") {
-            let found = Needle::new(&needle).is_in_octets(text.as_bytes());
-            prop_assert_eq!(found, text.to_ascii_lowercase().contains(&needle));
+            let found = Needle::new(&needle).is_in(&text);
+            prop_assert_eq!(found, comparable(&text).contains(&comparable(&needle)));
         }
     }
 }

@@ -1,19 +1,17 @@
 //! Extracts the searchable text of one text part piece by piece. It decodes the transfer encoding, then the
-//! charset, then HTML.
+//! charset, then markup or flowed lines.
 
 use std::ops::Range;
 
-use encoding_rs::Encoding;
-
+use super::attached_files::{has_ending, may_be_text, tolerant_decoder};
+use super::documents::is_document;
+use super::flowed::FlowedText;
 use super::folding::Folding;
 use super::html_text::HtmlText;
-use crate::charset;
+use super::part_charset::PartCharset;
+use crate::charset::TextDecoder;
 use crate::structure::{Kind, Part, Structure};
 use crate::transfer_encoding::Decoder;
-
-/// Length of the sample from which a missing charset is guessed, in octets. The sample starts at the first
-/// non-ASCII octet.
-const SAMPLE_OCTETS: usize = 1024;
 
 /// A range of the message that a body search covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,12 +32,20 @@ pub enum RegionKind {
     Header,
     /// The body of a text part, which is read with [`PartText`].
     Text,
+    /// The body of an attachment that may be text. [`super::FileContent`] says how to read it.
+    File,
 }
 
-/// Returns whether the part's body is searched. Text parts are searched, and so are reports such as
-/// `message/delivery-status`.
-fn is_searched(part: &Part<'_>) -> bool {
-    part.kind == Kind::Text || part.kind == Kind::Leaf && part.media_type.eq_ignore_ascii_case(b"message")
+/// Returns how the part's body is searched. Reports such as `message/delivery-status` are text.
+fn body_kind(part: &Part<'_>) -> Option<RegionKind> {
+    match part.kind {
+        // The source of RTF shows most of its words before the converter has read it.
+        Kind::Text if is_document(part) => Some(RegionKind::File),
+        Kind::Text => Some(RegionKind::Text),
+        Kind::Leaf if part.media_type.eq_ignore_ascii_case(b"message") => Some(RegionKind::Text),
+        Kind::Leaf if may_be_text(part) && !is_document(part) => Some(RegionKind::File),
+        _ => None,
+    }
 }
 
 /// Returns the regions that a body search covers, in order. Attachments that are not text are excluded.
@@ -50,8 +56,8 @@ pub fn regions(structure: &Structure<'_>) -> Vec<Region> {
         if follows_message {
             regions.push(Region { part: index, range: part.header.clone(), kind: RegionKind::Header });
         }
-        if is_searched(part) {
-            regions.push(Region { part: index, range: part.body.clone(), kind: RegionKind::Text });
+        if let Some(kind) = body_kind(part) {
+            regions.push(Region { part: index, range: part.body.clone(), kind });
         }
     }
     regions
@@ -61,7 +67,8 @@ pub fn regions(structure: &Structure<'_>) -> Vec<Region> {
 /// split.
 pub struct PartText {
     transfer: Decoder,
-    charset: Charset,
+    charset: PartCharset,
+    flowed: Option<FlowedText>,
     html: Option<HtmlText>,
     folding: Folding,
     // Buffers for one piece.
@@ -69,42 +76,28 @@ pub struct PartText {
     text: String,
 }
 
-enum Charset {
-    /// The charset's name is missing or unknown, so the charset is guessed from `sample`. All octets before
-    /// `sample` were ASCII.
-    Guessed {
-        name: Vec<u8>,
-        sample: Vec<u8>,
-    },
-    Known(encoding_rs::Decoder),
-}
-
 impl PartText {
-    /// Creates a decoder for the part. Returns `None` if the part is not text or its encoding is unknown.
-    pub fn new(part: &Part<'_>) -> Option<Self> {
-        if !is_searched(part) {
-            return None;
+    /// Creates a decoder for the part.
+    pub fn new(part: &Part<'_>) -> Self {
+        let is_html = part.is_type("text", "html")
+            || part.is_type("application", "xhtml+xml")
+            || part.kind == Kind::Leaf && has_ending(part, &["html", "htm"]);
+        let xml = || has_ending(part, &["xml"]).then(HtmlText::keeping_tags);
+        Self {
+            transfer: tolerant_decoder(part),
+            charset: PartCharset::new(part.parameter("charset").unwrap_or_default()),
+            flowed: FlowedText::new(part),
+            html: is_html.then(HtmlText::default).or_else(xml),
+            ..Self::plain()
         }
-        let name = part.parameter("charset").unwrap_or_default();
-        let charset = match charset::declared(name) {
-            Some(known) => Charset::Known(known.new_decoder_without_bom_handling()),
-            None => Charset::Guessed { name: name.to_vec(), sample: Vec::new() },
-        };
-        Some(Self {
-            transfer: Decoder::new(&part.encoding)?,
-            charset,
-            html: part.is_type("text", "html").then(HtmlText::default),
-            folding: Folding::default(),
-            octets: Vec::new(),
-            text: String::new(),
-        })
     }
 
     /// Creates a decoder for UTF-8 text without a transfer encoding.
     pub fn plain() -> Self {
         Self {
             transfer: Decoder::identity(),
-            charset: Charset::Known(encoding_rs::UTF_8.new_decoder_without_bom_handling()),
+            charset: PartCharset::Known(TextDecoder::new(encoding_rs::UTF_8)),
+            flowed: None,
             html: None,
             folding: Folding::default(),
             octets: Vec::new(),
@@ -136,6 +129,9 @@ impl PartText {
     }
 
     fn show(&mut self, is_last: bool, out: &mut String) {
+        if let Some(flowed) = &mut self.flowed {
+            self.text = flowed.join(&self.text);
+        }
         match &mut self.html {
             Some(html) => html.push(&self.text, is_last, |text| self.folding.push(text, out)),
             None => self.folding.push(&self.text, out),
@@ -143,47 +139,14 @@ impl PartText {
     }
 }
 
-impl Charset {
-    /// Decodes the next octets, and appends their text to `out`.
-    fn decode(&mut self, octets: &[u8], is_last: bool, out: &mut String) {
-        let joined: Vec<u8>;
-        let mut octets = octets;
-        if let Self::Guessed { name, sample } = self {
-            if sample.is_empty() {
-                let ascii = Encoding::ascii_valid_up_to(octets);
-                out.extend(std::str::from_utf8(&octets[..ascii]));
-                octets = &octets[ascii..];
-            }
-            sample.extend_from_slice(octets);
-            if sample.len() < SAMPLE_OCTETS && !is_last || sample.is_empty() {
-                return;
-            }
-            joined = std::mem::take(sample);
-            octets = &joined;
-            let guessed = match joined.get(..SAMPLE_OCTETS) {
-                Some(sample) => charset::encoding(name, sample),
-                // The text ends here, so its last character must be complete. Append a space, so that an
-                // incomplete character at the end counts as invalid UTF-8.
-                None => charset::encoding(name, &[&joined, &b" "[..]].concat()),
-            };
-            *self = Self::Known(guessed.new_decoder_without_bom_handling());
-        }
-        if let Self::Known(decoder) = self {
-            // `None` means that the length overflows: such a text would not fit into memory.
-            let Some(most) = decoder.max_utf8_buffer_length(octets.len()) else { return };
-            out.reserve(most);
-            let _ = decoder.decode_to_string(octets, out, is_last);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use encoding_rs::Encoding;
     use proptest::prelude::*;
 
     use super::*;
     use crate::Summary;
-    use crate::search::header_text::push_header;
+    use crate::search::header_text::{RawCharset, push_header};
 
     /// Returns the searchable text of the body, read in pieces of this length.
     fn body_text(message: &[u8], piece: usize) -> String {
@@ -192,10 +155,9 @@ mod tests {
         for region in regions(&summary.structure) {
             let octets = &message[region.range.start as usize..region.range.end as usize];
             match region.kind {
-                RegionKind::Header => push_header(octets, &mut text),
-                RegionKind::Text => {
-                    let part = PartText::new(&summary.structure.parts()[region.part]);
-                    let mut part = part.expect("text in a known encoding");
+                RegionKind::Header => push_header(octets, RawCharset::default(), &mut text),
+                RegionKind::Text | RegionKind::File => {
+                    let mut part = PartText::new(&summary.structure.parts()[region.part]);
                     octets.chunks(piece).for_each(|piece| part.push(piece, &mut text));
                     part.finish(&mut text);
                 }
@@ -228,6 +190,8 @@ mod tests {
         fn part_text_does_not_depend_on_pieces(
             text in "[aAbBäÄß<&;> \u{308}]{0,40}", charset in 0..6usize, html: bool, cut in 1usize..7,
         ) {
+            // The padding lets the text begin around the end of the start that is collected.
+            let text = "x".repeat(if cut % 2 == 0 { 4090 } else { 0 }) + &text;
             let charset = ["utf-8", "iso-8859-1", "utf-16le", "gbk", "unknown", "us-ascii"][charset];
             let encoding = Encoding::for_label(charset.as_bytes()).unwrap_or(encoding_rs::UTF_8);
             let octets = match charset {

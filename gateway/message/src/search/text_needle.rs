@@ -1,22 +1,30 @@
-//! Searches text piece by piece. The text must already be folded for comparison (see `folding`).
+//! Searches text piece by piece. The text must already be folded and simplified.
 
 use memchr::memmem;
 
 use super::folding::folded;
+use super::simplify::comparable_needle;
 
 /// The search string of a TEXT or BODY key.
 #[derive(Debug, Clone)]
 pub struct TextNeedle {
     folded: String,
+    unsimplified: String,
     finder: memmem::Finder<'static>,
 }
 
 impl TextNeedle {
     /// Creates a needle from the text of a search key, already decoded from the command's charset.
     pub fn new(text: &str) -> Self {
-        let folded = folded(text);
+        let unsimplified = folded(text);
+        let folded = comparable_needle(text);
         let finder = memmem::Finder::new(folded.as_bytes()).into_owned();
-        Self { folded, finder }
+        Self { folded, unsimplified, finder }
+    }
+
+    /// Returns the text in the form that the index had up to [`super::UNSIMPLIFIED_TEXT_VERSION`].
+    pub fn unsimplified(&self) -> &str {
+        &self.unsimplified
     }
 
     /// Returns the text in the form in which it is compared. It contains no line break.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_gateway_message::search::displayed_text;
+use sterna_gateway_message::search::{comparable_needle, displayed_text, push_simplified};
 
 use super::filter::{Filter, TextScope};
 use super::get;
@@ -47,7 +47,12 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
             TextScope::Body => !in_subject,
             TextScope::Field(name) => in_subject && name == "subject",
         };
-        filter.texts().iter().filter(|(scope, _)| is_wanted(scope)).map(|(_, text)| folded(text)).collect()
+        filter
+            .texts()
+            .iter()
+            .filter(|(scope, _)| is_wanted(scope))
+            .map(|(_, text)| comparable_needle(text))
+            .collect()
     };
     let words = SearchWords { of_subject: words(true), of_body: words(false) };
     let mut known = Vec::new();
@@ -120,7 +125,7 @@ async fn snippet(
     let mut found = None;
     for value in object["bodyValues"].as_object().unwrap_or(&none).values() {
         let text = value["value"].as_str().unwrap_or_default();
-        let _copies = request.budget.hold(4 * text.len()).await?;
+        let _copies = request.budget.hold(16 * text.len()).await?;
         found = preview(text, of_body);
         if found.is_some() {
             break;
@@ -136,19 +141,19 @@ fn preview(text: &str, words: &[String]) -> Option<String> {
     let text = text
         .split_whitespace()
         .fold(String::new(), |line, word| if line.is_empty() { line + word } else { line + " " + word });
-    let first = matches(&folded(&text), words).next()?.start;
+    let first = located(&text, &folded(&text), words).next()?.start;
     let start = text[..first].char_indices().rev().nth(CHARACTERS_BEFORE - 1).map_or(0, |(at, _)| at);
     marked(&text[start..], words, PREVIEW_OCTETS)
 }
 
 /// Returns HTML in which the words are marked, or `None` if the text contains none of the words. The HTML is
-/// at most `max` octets long. The words must be [`folded`].
+/// at most `max` octets long. The words must come from [`comparable_needle`].
 fn marked(text: &str, words: &[String], max: usize) -> Option<String> {
     let mut out = String::new();
     let mut at = 0;
     let mut is_found = false;
     let folded = folded(text);
-    let mut matches = matches(&folded, words).peekable();
+    let mut matches = located(text, &folded, words).peekable();
     while let Some(character) = text[at..].chars().next() {
         let found = matches.next_if(|found| found.start == at);
         let end = found.as_ref().map_or(at + character.len_utf8(), |found| found.end);
@@ -168,13 +173,40 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// Returns the text in lower case, with each character at the same offset as before.
+/// Returns the text in the form in which searches compare it.
 fn folded(text: &str) -> String {
-    let fold = |character: char| {
-        let lower = character.to_lowercase().next();
-        lower.filter(|lower| lower.len_utf8() == character.len_utf8()).unwrap_or(character)
+    let mut out = String::with_capacity(text.len());
+    text.chars().for_each(|character| push_folded(character, &mut out));
+    out
+}
+
+fn push_folded(character: char, out: &mut String) {
+    let character = if character.is_whitespace() { ' ' } else { character.to_ascii_lowercase() };
+    push_simplified(character.encode_utf8(&mut [0; 4]), out);
+}
+
+/// Returns the ranges of `text` from which the matches in its folded form stem. Folds the text once more to
+/// find them.
+fn located<'t>(text: &'t str, folded: &'t str, words: &'t [String]) -> impl Iterator<Item = Range<usize>> {
+    let mut characters = text.char_indices();
+    let mut again = String::new();
+    let mut at = 0;
+    let mut source_of = move |offset: usize| {
+        // A space does not count if the next character removes it.
+        while again
+            .as_bytes()
+            .get(offset)
+            .is_none_or(|octet| *octet == b' ' && folded.as_bytes().get(offset) != Some(octet))
+        {
+            let Some((next, character)) = characters.next() else { return text.len() };
+            at = next;
+            push_folded(character, &mut again);
+        }
+        at
     };
-    text.chars().map(fold).collect()
+    matches(folded, words)
+        .map(move |found| source_of(found.start)..source_of(found.end))
+        .filter(|range| !range.is_empty())
 }
 
 /// Returns the matches of the words, in order and without overlaps. Of two matches that begin together, the
@@ -197,6 +229,13 @@ fn matches<'t>(text: &'t str, words: &'t [String]) -> impl Iterator<Item = Range
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn marks_cover_what_the_search_has_found() {
+        let words = ["jerome", "STRASSE", "会議室", "ガス"].map(comparable_needle);
+        let html = "<mark>Jérôme\u{301}</mark>, <mark>Straße</mark> 大 <mark>会議 室</mark><mark>ｶﾞｽ</mark>";
+        assert_eq!(marked(&displayed_text(html), &words, 255).as_deref(), Some(html));
+    }
 
     #[test]
     fn words_are_marked_in_escaped_text() {

@@ -1,11 +1,12 @@
 //! The kinds of columns, and how each encodes the value of a message.
 
+use std::cell::OnceCell;
 use std::hash::{BuildHasher as _, RandomState};
 
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::base_subject::BaseSubject;
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_gateway_message::search::push_address;
+use sterna_gateway_message::search::{RawCharset, push_address};
 use sterna_gateway_message::{Summary, date, encoded_word, references};
 use sterna_storage_stores::mailstore::MessageMetadata;
 use sterna_storage_types::{Timestamp, Uid};
@@ -103,8 +104,28 @@ pub(crate) fn number_of(value: &[u8]) -> i64 {
 }
 
 impl EnvelopeField {
+    pub(crate) const ALL: [Self; 7] =
+        [Self::From, Self::To, Self::Cc, Self::Bcc, Self::Subject, Self::MessageId, Self::InReplyTo];
+
+    /// Returns the field's name in lower case.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::From => "from",
+            Self::To => "to",
+            Self::Cc => "cc",
+            Self::Bcc => "bcc",
+            Self::Subject => "subject",
+            Self::MessageId => "message-id",
+            Self::InReplyTo => "in-reply-to",
+        }
+    }
+
+    pub(crate) fn has_addresses(self) -> bool {
+        matches!(self, Self::From | Self::To | Self::Cc | Self::Bcc)
+    }
+
     /// Appends the text of the field, or the text of each of its addresses. Each text is preceded by its
-    /// length.
+    /// length. An empty text behind the addresses says that the field may have more text than they show.
     pub(crate) fn write(self, summary: &Summary<'_>, out: &mut Vec<u8>) {
         let envelope = &summary.envelope;
         let (addresses, text): (&[HeaderAddress<'_>], _) = match self {
@@ -116,21 +137,36 @@ impl EnvelopeField {
             Self::MessageId => (&[], envelope.message_id.as_deref()),
             Self::InReplyTo => (&[], envelope.in_reply_to.as_deref()),
         };
+        let charset = OnceCell::new();
+        let mut push = |text: &[u8]| match RawCharset::is_needed(text) {
+            true => push_text(out, &charset.get_or_init(|| RawCharset::of(&summary.structure)).recode(text)),
+            false => push_text(out, text),
+        };
+        let mut line = Vec::new();
         for address in addresses {
-            push_text(out, |out| push_address(out, address));
+            line.clear();
+            push_address(&mut line, address);
+            push(&line);
         }
-        if let Some(text) = text {
-            push_text(out, |out| out.extend_from_slice(text));
+        if addresses.iter().any(is_irregular) {
+            push(b"");
         }
+        text.into_iter().for_each(push);
     }
 }
 
-fn push_text(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-    out.extend_from_slice(&[0; 4]);
-    let start = out.len();
-    write(out);
-    let length = (out.len() - start) as u32;
-    out[start - 4..start].copy_from_slice(&length.to_le_bytes());
+/// Returns whether the entry is of a kind that malformed fields result in: a group, text without a domain, or a
+/// name in a raw charset, whose octets may have been taken for syntax.
+fn is_irregular(address: &HeaderAddress<'_>) -> bool {
+    let group = address.mailbox.as_deref().filter(|_| address.host.is_none());
+    group.is_some_and(|name| !name.to_ascii_lowercase().starts_with(b"undisclosed"))
+        || address.is_without_domain()
+        || address.name.as_deref().is_some_and(RawCharset::is_needed)
+}
+
+fn push_text(out: &mut Vec<u8>, text: &[u8]) {
+    out.extend_from_slice(&(text.len() as u32).to_le_bytes());
+    out.extend_from_slice(text);
 }
 
 /// Returns the texts in the value of a field.

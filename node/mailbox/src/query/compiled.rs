@@ -19,7 +19,7 @@ use crate::object_id;
 
 /// Maximum octets that the envelope keys of a search compare in one step, which cannot yield: some
 /// milliseconds.
-const STEP_OCTETS: usize = 1 << 20;
+const STEP_OCTETS: usize = 1 << 18;
 
 /// A compiled [`Criterion`].
 #[derive(Debug)]
@@ -198,15 +198,8 @@ impl CompiledQuery {
     }
 
     fn header(&mut self, name: &str, needle: Needle) -> Key {
-        let field = match name {
-            "from" => EnvelopeField::From,
-            "to" => EnvelopeField::To,
-            "cc" => EnvelopeField::Cc,
-            "bcc" => EnvelopeField::Bcc,
-            "subject" => EnvelopeField::Subject,
-            "message-id" => EnvelopeField::MessageId,
-            "in-reply-to" => EnvelopeField::InReplyTo,
-            _ => return self.field(name, needle),
+        let Some(field) = EnvelopeField::ALL.into_iter().find(|field| field.name() == name) else {
+            return self.field(name, needle);
         };
         self.summaries = true;
         let needle = Arc::new(needle);
@@ -241,8 +234,8 @@ pub(super) struct KnownData<'e> {
     pub(super) summary: Option<&'e Summary<'e>>,
     /// The day of the Date field, if the message has a valid one.
     pub(super) sent: Option<Option<Day>>,
-    /// For each envelope key, whether its text was found in the message.
-    pub(super) envelopes: Option<&'e [bool]>,
+    /// For each envelope key, whether its text was found in the message; `None` if the header must be read.
+    pub(super) envelopes: Option<&'e [Option<bool>]>,
     pub(super) header: Option<&'e [u8]>,
     /// For each field key, whether its text was found in the message.
     pub(super) fields: Option<&'e [bool]>,
@@ -267,21 +260,28 @@ impl KnownData<'_> {
 
     fn field_contains(&self, field: EnvelopeField, needle: &Needle) -> Option<bool> {
         match self.value(ColumnKind::Field(field)) {
-            Some(value) => (value.len() <= self.longest_value_octets).then(|| is_in_value(needle, value)),
-            None => Some(is_in_envelope(needle, field, self.summary?)),
+            Some(value) => {
+                (value.len() <= self.longest_value_octets).then(|| is_in_value(needle, field, value))?
+            }
+            None => is_in_envelope(needle, field, self.summary?),
         }
     }
 }
 
-fn is_in_value(needle: &Needle, value: &[u8]) -> bool {
-    texts_of(value).any(|text| needle.is_in_value(text))
+/// Returns `None` if the needle may be in a part of the field that its parsed addresses lack.
+fn is_in_value(needle: &Needle, field: EnvelopeField, value: &[u8]) -> Option<bool> {
+    if texts_of(value).any(|text| needle.is_in_value(text)) {
+        return Some(true);
+    }
+    let may_lack = |text: &[u8]| text.is_empty() || needle.has_address_syntax();
+    (!field.has_addresses() || !texts_of(value).any(may_lack)).then_some(false)
 }
 
-/// Returns whether a field of the summary contains the needle.
-pub(super) fn is_in_envelope(needle: &Needle, field: EnvelopeField, summary: &Summary<'_>) -> bool {
+/// Returns whether a field of the summary contains the needle, or `None` if only the header shows that.
+pub(super) fn is_in_envelope(needle: &Needle, field: EnvelopeField, summary: &Summary<'_>) -> Option<bool> {
     let mut value = Vec::new();
     field.write(summary, &mut value);
-    is_in_value(needle, &value)
+    is_in_value(needle, field, &value)
 }
 
 impl Key {
@@ -319,7 +319,7 @@ impl Key {
             Self::Smaller(octets) => of.size_octets()? < *octets,
             Self::Sent(days) => of.sent?.is_some_and(|day| days.contain(day)),
             Self::Envelope(field, needle, number) => match of.envelopes {
-                Some(found) => found.get(*number).copied().unwrap_or(false),
+                Some(found) => found.get(*number).copied().flatten()?,
                 None => of.field_contains(*field, needle)?,
             },
             Self::Field(number) => of.fields?.get(*number).copied().unwrap_or(false),

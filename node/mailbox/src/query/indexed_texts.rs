@@ -1,10 +1,10 @@
 //! Looks up the strings of a search in the search index.
 
-use sterna_gateway_message::search::SEARCHED_TEXT_VERSIONS;
+use sterna_gateway_message::search::TEXT_VERSION;
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_stores::mailstore::{
-    INDEX_READS_CONCURRENCY, IndexAnswer, SearchPattern, Snapshot, TextQuery,
+    INDEX_READS_CONCURRENCY, IndexAnswer, MessageMetadata, SearchPattern, Snapshot, TextQuery,
 };
 use sterna_storage_types::{MailboxKey, Uid, UidSet};
 
@@ -17,9 +17,15 @@ use crate::pacer::Pacer;
 /// Estimated length of the text that the index has for one message, in octets.
 const TEXT_OCTETS: usize = 4 * 1024;
 
+/// Number of messages that a search reads although an index of an earlier text version covers them. That index
+/// finds only what its release has found, but reading all mail until it is rebuilt would overload the nodes.
+const RECHECKED_MESSAGES: usize = 1_000;
+
 /// Records which of the search strings each message contains, for the messages that the index covers.
 pub(super) struct IndexedTexts {
     answer: IndexAnswer,
+    /// The newest messages of an outdated index, for which only its matches are final.
+    rechecked: UidSet,
     _held: Option<Reservation>,
 }
 
@@ -33,37 +39,52 @@ impl IndexedTexts {
     ) -> MailboxResult<Self> {
         let MessageLoader { context, account, mailbox } = loader;
         if query.texts.is_empty() || !context.search_index {
-            return Ok(Self { answer: IndexAnswer::default(), _held: None });
+            return Ok(Self { answer: IndexAnswer::default(), rechecked: UidSet::new(), _held: None });
         }
         let queries: Vec<_> = query
             .texts
             .iter()
             .map(|text| TextQuery {
                 pattern: SearchPattern::new(text.needle.folded()),
+                earlier_pattern: SearchPattern::new(text.needle.unsimplified()),
                 with_header: text.with_header,
             })
             .collect();
         let mailbox = MailboxKey { account, mailbox };
         // Each answer is a set of UIDs. The texts that the index reads are needed only during the search.
-        let answers = wanted.len() as usize * (queries.len() + 1) * size_of::<Uid>();
+        let answers = wanted.len() as usize * (queries.len() + 2) * size_of::<Uid>();
         let texts = (wanted.len() as usize * TEXT_OCTETS)
             .min(INDEX_READS_CONCURRENCY * BODY_READ_AHEAD_OCTETS as usize);
         let mut held = memory::hold(context.budget, answers + texts).await?;
-        let answer = context.store.search_index(mailbox, SEARCHED_TEXT_VERSIONS, &queries, wanted).await?;
+        let answer = Box::pin(context.store.search_index(mailbox, TEXT_VERSION, &queries, wanted)).await?;
         held.shrink_to(answers);
-        Ok(Self { answer, _held: Some(held) })
+        let outdated = answer.outdated.intersection(wanted);
+        let rechecked =
+            outdated.iter().skip((outdated.len() as usize).saturating_sub(RECHECKED_MESSAGES)).collect();
+        Ok(Self { answer, rechecked, _held: Some(held) })
     }
 
     /// Returns for each search string whether the message contains that string, or `None` if the index does
-    /// not cover the message.
+    /// not decide that.
     pub(super) fn of(&self, uid: Uid) -> Option<Vec<bool>> {
         let contain = || self.answer.matches.iter().map(|matches| matches.contains(uid)).collect();
-        self.answer.covered.contains(uid).then(contain)
+        let is_final = |found: &Vec<bool>| !self.rechecked.contains(uid) || !found.contains(&false);
+        self.answer.covered.contains(uid).then(contain).filter(is_final)
+    }
+
+    /// Adds to the strings that reading a message has found those that only an index knows: the outdated one, or
+    /// that of the mailbox from which the message came.
+    pub(super) fn complete(&self, record: &MessageMetadata, found: &mut [bool]) {
+        let of_origin = self.answer.copies.get(&record.body);
+        for (number, (found, matches)) in found.iter_mut().zip(&self.answer.matches).enumerate() {
+            *found |= matches.contains(record.uid) || of_origin.is_some_and(|known| known[number]);
+        }
     }
 
     /// Returns whether the index covers all these messages.
     pub(super) fn covers(&self, uids: &UidSet) -> bool {
         self.answer.covered.intersection(uids).len() == uids.len()
+            && self.rechecked.intersection(uids).is_empty()
     }
 
     /// Evaluates the search with only the view and the index, and adds the matching messages to `found`.

@@ -2,7 +2,7 @@
 //! messages that neither of them covers.
 
 use futures::StreamExt as _;
-use sterna_gateway_message::search::TextMatch;
+use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTETS, TextMatch, regions};
 use sterna_gateway_message::{Section, Summary};
 use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_stores::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
@@ -89,7 +89,7 @@ impl MailboxSearch<'_> {
             for candidate in unsure {
                 pacer.step().await;
                 let Some(reader) = readers.next().await else { break };
-                if Box::pin(matches(loader, query, &candidate, &reader?)).await? {
+                if Box::pin(matches(loader, query, &indexed, &candidate, &reader?)).await? {
                     found.insert(candidate.records.uid);
                 }
             }
@@ -170,6 +170,7 @@ impl<'f> Candidate<'f> {
 async fn matches(
     loader: MessageLoader<'_>,
     query: &CompiledQuery,
+    indexed: &IndexedTexts,
     candidate: &Candidate<'_>,
     reader: &MessageReader,
 ) -> MailboxResult<bool> {
@@ -188,15 +189,24 @@ async fn matches(
         return Ok(answer);
     }
     let _held = memory::hold(loader.context.budget, reading_octets(summary, reader)).await?;
-    let (header, mut fields);
-    if query.headers {
+    let (header, mut fields, mut decided);
+    if query.headers || envelopes.contains(&None) {
         let range =
             Section::Header.range(&summary.structure, u64::from(record.local_header_octets)).unwrap_or(0..0);
         header = reader.read_all(0..range.end.min(READ_HEADER_OCTETS).min(reader.len())).await?;
         evidence.header = Some(&header);
+        let charset = RawCharset::of(&summary.structure);
+        decided = envelopes.clone();
+        for (found, (field, needle)) in decided.iter_mut().zip(&query.envelopes) {
+            if found.is_none() {
+                *found = Some(needle.is_in_field(&header, field.name(), charset));
+                pacer.spend(header.len()).await;
+            }
+        }
+        evidence.envelopes = Some(&decided);
         fields = Vec::with_capacity(query.fields.len());
         for field in &query.fields {
-            fields.push(field.needle.is_in_field(&header, &field.name));
+            fields.push(field.needle.is_in_field(&header, &field.name, charset));
             pacer.spend(header.len()).await;
         }
         evidence.fields = Some(&fields);
@@ -208,7 +218,8 @@ async fn matches(
         return Ok(false);
     }
     let local_header_octets = record.local_header_octets;
-    let texts = texts(query, MessageText { reader, summary, local_header_octets }).await?;
+    let mut texts = texts(query, MessageText { reader, summary, local_header_octets }).await?;
+    indexed.complete(record, &mut texts);
     evidence.texts = Some(&texts);
     Ok(query.matches(&evidence).unwrap_or(false))
 }
@@ -230,9 +241,12 @@ async fn texts(query: &CompiledQuery, message: MessageText<'_>) -> MailboxResult
     Ok(searches.iter().map(|(_, search)| search.is_found()).collect())
 }
 
-/// Returns the memory for searching a message: the read-ahead, and its longest header in up to six forms.
+/// Returns the memory for searching a message: the read-ahead, and its longest header or encoded message in up to
+/// six forms.
 fn reading_octets(summary: &Summary<'_>, reader: &MessageReader) -> usize {
     let headers = summary.structure.parts().iter().map(|part| part.header.end - part.header.start);
-    let longest = headers.max().unwrap_or(0).min(READ_HEADER_OCTETS);
+    let files = regions(&summary.structure).into_iter().filter(|region| region.kind == RegionKind::File);
+    let files = files.map(|file| (file.range.end - file.range.start).min(SEARCHED_FILE_OCTETS));
+    let longest = headers.chain(files).max().unwrap_or(0).min(READ_HEADER_OCTETS);
     (reader.len().min(BODY_READ_AHEAD_OCTETS) + 6 * longest) as usize
 }

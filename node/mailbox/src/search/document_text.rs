@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::documents::{Conversion, DOCUMENT_OCTETS, DocumentConverter};
-use sterna_gateway_message::search::{PartText, documents};
-use sterna_gateway_message::transfer_encoding::Decoder;
+use sterna_gateway_message::search::{PartText, documents, tolerant_decoder};
 use sterna_storage_types::Result;
 use tokio::time::Instant;
 
@@ -39,7 +38,7 @@ pub(super) async fn push_documents(
         if out.len() >= most {
             break;
         }
-        let Some(decoder) = Decoder::new(&part.encoding) else { continue };
+        let decoder = tolerant_decoder(part);
         let added = u64::from(message.local_header_octets);
         let range = part.body.start + added..(part.body.end + added).min(message.reader.len());
         // Base64 makes a document a third longer, and line endings add more.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::documents::{DocumentConverter, INDEXED_TEXT_OCTETS};
-use sterna_gateway_message::search::{TEXT_VERSION, documents};
+use sterna_gateway_message::search::{TEXT_VERSION, UNSIMPLIFIED_TEXT_VERSION, documents};
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_stores::bodies::BODY_LOADED_OCTETS;
 use sterna_storage_stores::mailstore::{
@@ -17,7 +17,7 @@ use sterna_storage_stores::mailstore::{
 use sterna_storage_types::{Error, MailboxKey, Result, Uid};
 
 use super::document_text::{has_documents, push_documents};
-use super::message_text::{MessageText, TextSection};
+use super::message_text::{MessageText, TextSection, simplified};
 use super::pace::paced;
 use super::time_slice::{DocumentTimes, TimeSlice};
 
@@ -29,8 +29,8 @@ const INDEXER_BATCH_OCTETS: u64 = INDEXER_BATCH_MESSAGES as u64 * BODY_LOADED_OC
 /// Number of index parts of similar size that are merged into one.
 const MERGED_PARTS: usize = 8;
 
-/// Why indexing has stopped before the mailbox was done. The messages that are left have no index part, so a
-/// search reads them directly.
+/// Why indexing has stopped before the mailbox was done. The messages that are left keep their outdated
+/// part, or are searched directly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Interruption {
     /// The time slice is over.
@@ -50,6 +50,15 @@ struct LoadedMessage {
     reader: Result<MessageReader>,
 }
 
+/// A range of UIDs that is being indexed.
+struct Job {
+    mailbox: MailboxKey,
+    uids: RangeInclusive<Uid>,
+    text_version: u8,
+    /// The outdated part that covers the range so far.
+    replaced: Option<IndexPart>,
+}
+
 /// Writes the search index.
 #[derive(Clone)]
 pub struct Indexer {
@@ -62,6 +71,11 @@ impl Indexer {
     /// and office documents.
     pub fn new(store: MailStore, documents: Option<DocumentConverter>) -> Self {
         Self { store, documents }
+    }
+
+    /// Returns the text version of new parts. Nodes of the former release would remove parts of the current one.
+    pub(super) fn text_version(&self) -> u8 {
+        if self.store.may_renew_index() { TEXT_VERSION } else { UNSIMPLIFIED_TEXT_VERSION }
     }
 
     /// Indexes a mailbox, and removes it from the list of due mailboxes. After an error that concerns only
@@ -104,13 +118,9 @@ impl Indexer {
     /// Like [`Self::index_mailbox`], but stops once the slice is over and something has been written.
     async fn index_within(&self, mailbox: MailboxKey, reason: IndexReason, slice: &TimeSlice) -> Sliced<u32> {
         let uid_next = self.store.status(mailbox.account, mailbox.mailbox).await?.uid_next;
+        let text_version = self.text_version();
         for part in self.store.index_parts(mailbox).await? {
-            if part.text_version() != TEXT_VERSION {
-                self.store.remove_index_part(&part).await?;
-            } else if reason == IndexReason::ExpungedText
-                && self.remove_expunged(&part).await?
-                && slice.is_over()
-            {
+            if reason == IndexReason::ExpungedText && self.remove_expunged(&part).await? && slice.is_over() {
                 return Ok(Err(Interruption::Slice));
             }
         }
@@ -123,8 +133,21 @@ impl Indexer {
             // `Documents`, because postponing a mailbox changes its reason to `ExpungedText`.
             let is_due = first.len() == least
                 || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
-            if is_due && let Err(interruption) = self.index_gap(mailbox, gap, slice).await? {
+            let job = Job { mailbox, uids: gap, text_version, replaced: None };
+            if is_due && let Err(interruption) = self.index_range(job, slice).await? {
                 return Ok(Err(interruption));
+            }
+        }
+        // New mail comes first, because outdated parts still answer searches.
+        while text_version == TEXT_VERSION
+            && let Some(part) = first_outdated(&self.store.index_parts(mailbox).await?)
+        {
+            let job = Job { mailbox, uids: part.first()..=part.last(), text_version, replaced: Some(part) };
+            if let Err(interruption) = self.index_range(job, slice).await? {
+                return Ok(Err(interruption));
+            }
+            if slice.is_over() {
+                return Ok(Err(Interruption::Slice));
             }
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
@@ -147,17 +170,15 @@ impl Indexer {
         Ok(found)
     }
 
-    /// Writes index parts for a range of UIDs that no part covers.
-    async fn index_gap(
-        &self,
-        mailbox: MailboxKey,
-        gap: RangeInclusive<Uid>,
-        slice: &TimeSlice,
-    ) -> Sliced<()> {
-        let mut first = *gap.start();
-        let last = *gap.end();
-        let mut writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
-        let records = self.store.records(mailbox.account, mailbox.mailbox, gap);
+    /// Writes index parts for a range of UIDs. In place of an outdated part it writes only one, which may cover
+    /// just the start of the range.
+    async fn index_range(&self, job: Job, slice: &TimeSlice) -> Sliced<()> {
+        let mailbox = job.mailbox;
+        let replaced = job.replaced.as_slice();
+        let mut first = *job.uids.start();
+        let last = *job.uids.end();
+        let mut writer = self.store.write_index_part(mailbox, first, job.text_version).await?;
+        let records = self.store.records(mailbox.account, mailbox.mailbox, job.uids.clone());
         let mut batches = std::pin::pin!(records.try_chunks(INDEXER_BATCH_MESSAGES));
         // The last message that `writer` covers.
         let mut end = None;
@@ -166,23 +187,27 @@ impl Indexer {
                 batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
             // Waiting for the stores takes no processor time, so it earns no pause.
             let batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?;
-            let add = Box::pin(self.add(batch, &mut writer, slice, &mut end));
+            let add = Box::pin(self.add(&job, batch, &mut writer, slice, &mut end));
             let added = paced(|| self.store.messages_stored(), add).await?;
             if let Err(interruption) = added
                 && end != Some(last)
             {
                 if let Some(end) = end {
-                    writer.commit(first..=end, &[]).await?;
+                    writer.commit(first..=end, replaced).await?;
                 }
                 return Ok(Err(interruption));
             }
             if let Some(end) = end.take_if(|end| writer.is_full() && *end < last) {
-                paced(|| self.store.messages_stored(), Box::pin(writer.commit(first..=end, &[]))).await?;
+                paced(|| self.store.messages_stored(), Box::pin(writer.commit(first..=end, replaced)))
+                    .await?;
+                if job.replaced.is_some() {
+                    return Ok(Ok(()));
+                }
                 first = Uid::new(end.get() + 1).unwrap_or(last);
-                writer = self.store.write_index_part(mailbox, first, TEXT_VERSION).await?;
+                writer = self.store.write_index_part(mailbox, first, job.text_version).await?;
             }
         }
-        writer.commit(first..=last, &[]).await.map(Ok)
+        writer.commit(first..=last, replaced).await.map(Ok)
     }
 
     /// Opens messages, and reads their summaries.
@@ -203,6 +228,7 @@ impl Indexer {
     /// Adds messages to a part, and sets `end` to the last one that is done.
     async fn add(
         &self,
+        job: &Job,
         batch: Vec<LoadedMessage>,
         writer: &mut IndexPartWriter,
         slice: &TimeSlice,
@@ -210,6 +236,9 @@ impl Indexer {
     ) -> Sliced<()> {
         for LoadedMessage { record, summary, reader } in batch {
             tokio::task::coop::consume_budget().await;
+            if job.replaced.is_some() && !slice.may_renew_documents() && has_documents(&summary) {
+                return Ok(Err(Interruption::Documents));
+            }
             // A message that cannot be read now is left out of the index. A search then has to read the
             // message itself.
             let text = match reader {
@@ -217,6 +246,9 @@ impl Indexer {
                 Err(error) => Err(error),
             };
             match text {
+                Ok(Ok(Some((header, body)))) if job.text_version > UNSIMPLIFIED_TEXT_VERSION => {
+                    writer.push(record.uid, simplified(header).await, simplified(body).await).await?
+                }
                 Ok(Ok(Some((header, body)))) => writer.push(record.uid, header, body).await?,
                 Ok(Ok(None)) => {}
                 Ok(Err(interruption)) => return Ok(Err(interruption)),
@@ -234,7 +266,7 @@ impl Indexer {
         Ok(Ok(()))
     }
 
-    /// Returns header text and body text of a message, or `None` if they are too long for the index.
+    /// Returns the folded header and body text of a message, or `None` if they are too long for the index.
     async fn text(
         &self,
         record: &MessageMetadata,
@@ -262,7 +294,7 @@ impl Indexer {
             header.len() + body.len() <= INDEXED_TEXT_OCTETS
         };
         let message = MessageText { reader, summary: &summary, local_header_octets };
-        message.read(true, collect).await?;
+        message.read_folded(true, collect).await?;
         if header.len() + body.len() > INDEXED_TEXT_OCTETS {
             return Ok(Ok(None));
         }
@@ -291,6 +323,10 @@ impl Indexer {
     }
 }
 
+fn first_outdated(parts: &[IndexPart]) -> Option<IndexPart> {
+    parts.iter().find(|part| part.is_outdated(TEXT_VERSION)).copied()
+}
+
 /// Returns the ranges of UIDs below `uid_next` that no part covers.
 fn gaps(parts: &[IndexPart], uid_next: u32) -> Vec<RangeInclusive<Uid>> {
     let mut gaps = Vec::new();
@@ -317,7 +353,8 @@ fn to_merge(parts: &[IndexPart]) -> Option<&[IndexPart]> {
         2_048..8_192 => 3,
         _ => 4,
     };
-    parts.chunk_by(|one, other| size(one) == size(other)).filter(|alike| size(&alike[0]) < 4).find_map(
+    let class = |part: &IndexPart| (size(part), part.text_version());
+    parts.chunk_by(|one, other| class(one) == class(other)).filter(|alike| size(&alike[0]) < 4).find_map(
         |alike| {
             let alike = alike.get(..MERGED_PARTS)?;
             let messages: u32 = alike.iter().map(IndexPart::messages).sum();

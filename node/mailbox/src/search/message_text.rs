@@ -1,10 +1,16 @@
 //! Reads the searchable text of a stored message, piece by piece. The indexer uses this code, and so do
 //! searches that bypass the index. A search therefore finds the same messages with or without the index.
 
+use std::ops::Range;
+
 use futures::StreamExt as _;
 use sterna_gateway_message::header::HEADER_OCTETS;
-use sterna_gateway_message::search::{PartText, RegionKind, push_header, push_part_names, regions};
-use sterna_gateway_message::{Section, Summary};
+use sterna_gateway_message::search::{
+    FILE_START_OCTETS, FileContent, PartText, RawCharset, RegionKind, SEARCHED_FILE_OCTETS, Simplifier,
+    push_encoded_message, push_header, push_part_names, regions,
+};
+use sterna_gateway_message::{Part, Section, Summary};
+use sterna_gateway_net::budget;
 use sterna_storage_stores::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
@@ -33,67 +39,136 @@ pub struct MessageText<'m> {
 
 impl MessageText<'_> {
     /// Passes the text to `each`, starting with the header, until `each` returns `false`. The text is
-    /// normalized for searching (`message::search::folding`). Line breaks separate fields and parts, so a
+    /// folded and simplified for searching. Line breaks separate fields and parts, so a
     /// match cannot span two fields or parts.
     pub async fn read(
         &self,
         with_header: bool,
         mut each: impl FnMut(TextSection, &str) -> bool + Send,
     ) -> Result<()> {
+        let mut simplifier = Simplifier::default();
+        self.read_folded(with_header, |section, text| each(section, simplifier.push(text))).await
+    }
+
+    /// Like [`Self::read`], but does not simplify the text.
+    pub(super) async fn read_folded(
+        &self,
+        with_header: bool,
+        mut each: impl FnMut(TextSection, &str) -> bool + Send,
+    ) -> Result<()> {
         let structure = &self.summary.structure;
         let added = u64::from(self.local_header_octets);
+        let charset = RawCharset::of(structure);
         let mut text = String::new();
         if with_header {
             let range = Section::Header.range(structure, added).unwrap_or(0..0);
             let header = self.header(range).await?;
-            push_header(&header, &mut text);
+            push_header(&header, charset, &mut text);
             push_part_names(structure, &mut text);
             pause_after(header.len()).await;
-            if !each(TextSection::Header, &text) {
+            if !pass_on(&text, |piece| each(TextSection::Header, piece)).await {
                 return Ok(());
             }
         }
+        let mut each = |piece: &str| each(TextSection::Body, piece);
+        let mut file_octets_left = SEARCHED_FILE_OCTETS;
         for region in regions(structure) {
-            let range = region.range.start + added..(region.range.end + added).min(self.reader.len());
-            if range.is_empty() {
+            let part = &structure.parts()[region.part];
+            let mut range = region.range.start + added..(region.range.end + added).min(self.reader.len());
+            let mut content = FileContent::Text;
+            if region.kind == RegionKind::File {
+                range.end = range.end.min(range.start + file_octets_left);
+                content = Box::pin(self.file_content(part, range.clone())).await?;
+                file_octets_left -= if content == FileContent::Binary { 0 } else { range.end - range.start };
+            }
+            if range.is_empty() || content == FileContent::Binary {
                 continue;
             }
             text.clear();
-            match region.kind {
-                RegionKind::Header => {
-                    let header = self.header(range).await?;
-                    push_header(&header, &mut text);
-                    pause_after(header.len()).await;
-                }
-                RegionKind::Text => {
-                    let Some(mut part) = PartText::new(&structure.parts()[region.part]) else { continue };
-                    let mut pieces = self.reader.read(range);
-                    while let Some(piece) = pieces.next().await {
-                        // A body in memory arrives as a single piece, so split it.
-                        for piece in piece?.chunks(SEARCH_PIECE_OCTETS) {
-                            part.push(piece, &mut text);
-                            pause_after(piece.len()).await;
-                            if !each(TextSection::Body, &text) {
-                                return Ok(());
-                            }
-                            text.clear();
-                        }
-                    }
-                    part.finish(&mut text);
-                }
+            if region.kind == RegionKind::Header {
+                let header = self.header(range).await?;
+                push_header(&header, charset, &mut text);
+                pause_after(header.len()).await;
+            } else if content == FileContent::Message {
+                let body = self.reader.read_all(range).await?;
+                budget::compute(|| push_encoded_message(part, &body, &mut text)).await;
+            } else if !Box::pin(self.read_part(part, range, &mut each)).await? {
+                return Ok(());
             }
             text.push('\n');
-            if !each(TextSection::Body, &text) {
+            if !pass_on(&text, &mut each).await {
                 return Ok(());
             }
         }
         Ok(())
     }
 
-    async fn header(&self, range: std::ops::Range<u64>) -> Result<bytes::Bytes> {
+    /// Passes the text of a part to `each`. Returns `false` as soon as `each` does.
+    async fn read_part(
+        &self,
+        part: &Part<'_>,
+        range: Range<u64>,
+        each: &mut (dyn FnMut(&str) -> bool + Send),
+    ) -> Result<bool> {
+        let mut part = PartText::new(part);
+        let mut text = String::new();
+        let mut pieces = self.reader.read(range);
+        while let Some(piece) = pieces.next().await {
+            // A body in memory arrives as a single piece, so split it.
+            for piece in piece?.chunks(SEARCH_PIECE_OCTETS) {
+                part.push(piece, &mut text);
+                pause_after(piece.len()).await;
+                if !each(&text) {
+                    return Ok(false);
+                }
+                text.clear();
+            }
+        }
+        part.finish(&mut text);
+        Ok(each(&text))
+    }
+
+    async fn file_content(&self, part: &Part<'_>, range: Range<u64>) -> Result<FileContent> {
+        if range.is_empty() {
+            return Ok(FileContent::Binary);
+        }
+        let start = self.reader.read_all(range.start..range.end.min(range.start + FILE_START_OCTETS)).await?;
+        pause_after(start.len()).await;
+        Ok(FileContent::of(part, &start))
+    }
+
+    async fn header(&self, range: Range<u64>) -> Result<bytes::Bytes> {
         let end = range.end.min(range.start + HEADER_OCTETS as u64).min(self.reader.len());
         self.reader.read_all(range.start..end).await
     }
+}
+
+/// Simplifies a folded text that ends with a line break.
+pub(super) async fn simplified(folded: String) -> String {
+    if folded.is_ascii() {
+        return folded;
+    }
+    let mut simplifier = Simplifier::default();
+    let mut text = String::with_capacity(folded.len());
+    let collect = |piece: &str| {
+        text.push_str(simplifier.push(piece));
+        true
+    };
+    pass_on(&folded, collect).await;
+    text
+}
+
+/// Passes a text to `each` in pieces, and yields between them. Returns `false` as soon as `each` does.
+async fn pass_on(mut text: &str, mut each: impl FnMut(&str) -> bool + Send) -> bool {
+    while text.len() > SEARCH_PIECE_OCTETS {
+        let (piece, rest) = text.split_at(text.floor_char_boundary(SEARCH_PIECE_OCTETS));
+        if !each(piece) {
+            return false;
+        }
+        text = rest;
+        tokio::task::yield_now().await;
+    }
+    each(text)
 }
 
 /// Yields to other tasks if `octets`, the amount just decoded, is large. Decoding a long text takes

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use sterna_gateway_message::search::TEXT_VERSION;
 use sterna_gateway_net::budget::{Budget, Payer};
 use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Shard, Shards};
@@ -104,7 +103,7 @@ impl Scheduler {
         store.check_index_writable()?;
         let begun = Instant::now();
         if lane == Lane::Quick && self.shards.owned().contains(Shard::of_job("index existing mail")) {
-            store.schedule_existing_mail(TEXT_VERSION).await?;
+            store.schedule_existing_mail(self.indexer.text_version()).await?;
         }
         // The accounts of the slow lane that have not used up their slice in this walk.
         let mut served: HashSet<_> =

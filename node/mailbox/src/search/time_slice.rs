@@ -53,6 +53,12 @@ impl TimeSlice {
         self.ends.is_some_and(|ends| Instant::now() >= ends)
     }
 
+    /// Returns whether documents that are in the index may be read again. The last fifth of the daily time is
+    /// left to new mail.
+    pub(super) fn may_renew_documents(&self) -> bool {
+        self.documents.add(self.account, self.day, Duration::ZERO) < DAILY_DOCUMENTS_TIME * 4 / 5
+    }
+
     /// Runs `read`, which reads the documents of a message. Returns `None` instead if the account has used
     /// up today's time.
     pub(super) async fn read_documents<T>(&self, read: impl Future<Output = T>) -> Option<T> {

@@ -11,7 +11,7 @@ pub enum SearchCommand {
         /// Address of the account
         account: Option<Address>,
     },
-    /// Rebuild the index. Searches find the same messages meanwhile, but take longer
+    /// Rebuild the index. Searches find the same messages meanwhile
     Rebuild {
         /// Address of the account
         #[arg(required_unless_present = "all")]

@@ -18,7 +18,7 @@ use super::records::mailbox::{CountersRecord, MailAccountRecord, MailboxRecord, 
 use super::records::message::{self, ExpungedMessage, StoredMessage};
 use super::records::metadata::MetadataRecord;
 use super::records::own_seen::{OwnSeenState, SeenBlock};
-use super::search_index::records::{PartRecord, ScheduledRecord};
+use super::search_index::records::{OriginRecord, PartRecord, ScheduledRecord};
 use super::sharing::acl::AclRecord;
 use super::snapshots::chunk::Columns;
 use super::snapshots::flag_sets::FlagSetTable;
@@ -51,6 +51,9 @@ pub const CHECKS: &[Check] = &[
 
 /// Checks of the search index.
 pub const INDEX_CHECKS: &[Check] = &[record::<PartRecord>, record::<ScheduledRecord>, word_table];
+
+/// Check of the origins of copies.
+pub const ORIGIN_CHECKS: &[Check] = &[record::<OriginRecord>];
 
 /// Check of the legal hold.
 pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];

@@ -41,6 +41,8 @@ pub struct MailStoreConfig {
     /// Returns whether a message with this summary has attached documents, which can be searched only through
     /// the search index.
     pub has_documents: fn(&[u8]) -> bool,
+    /// Whether the search index is switched on.
+    pub has_index: bool,
     /// Whether rights can be granted to accounts of other domains than the owner's.
     pub shares_across_domains: bool,
 }
@@ -55,6 +57,7 @@ impl Default for MailStoreConfig {
             task_interval: Duration::from_secs(10),
             index_cache_octets: 64 << 20,
             has_documents: |_| false,
+            has_index: true,
             shares_across_domains: false,
         }
     }

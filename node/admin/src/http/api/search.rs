@@ -27,7 +27,8 @@ pub(in crate::http) async fn list(
     let account = load_or_404(&state, &address.0).await?.id;
     let mut items = Vec::new();
     for mailbox in state.mail.mailboxes(account).await? {
-        let parts = state.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
+        let mut parts = state.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
+        parts.retain(|part| !part.is_stale());
         items.push(MailboxIndexView {
             mailbox: mailbox.name,
             messages: state.mail.status(account, mailbox.id).await?.messages,
@@ -40,14 +41,14 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next: None }))
 }
 
-/// Removes the index of an account, which causes the index to be rebuilt.
+/// Starts a rebuild of the index of an account.
 pub(in crate::http) async fn rebuild(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&state, &address.0).await?;
     state.mail.rebuild_index(Some(account.id)).await?;
     Ok(Json(Empty {}))
 }
 
-/// Removes the indexes of all accounts, which causes them to be rebuilt.
+/// Starts a rebuild of the indexes of all accounts.
 pub(in crate::http) async fn rebuild_all(state: Context) -> ApiResult<Json<Empty>> {
     state.mail.rebuild_index(None).await?;
     Ok(Json(Empty {}))

@@ -186,7 +186,7 @@ pub(super) fn search_index() -> Section {
             "Rebuilds the search index of an account",
             search::rebuild,
         )
-        .details("Removes the index, which is then written anew."),
+        .details("The present index is searched until the new one has replaced it."),
         get("/search", Server, Free, "Shows how many mailboxes wait for the search index", search::status),
         post(
             "/search/rebuild",

@@ -11,7 +11,7 @@ use sterna_storage_types::{
 use crate::bodies::Owner;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::message::{StoredMessage, decode_summary};
-use crate::mailstore::search_index::schedule::schedule_documents;
+use crate::mailstore::search_index::schedule::schedule_copied_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load;
 use crate::mailstore::write::bulk_insert::{BATCH_MESSAGES, BulkInsert};
@@ -124,6 +124,8 @@ impl MailStore {
         }
         let octets = load.messages.iter().map(|(_, message)| message.size_octets).sum();
         QuotaHeadroom::read(tx, account, domain, to.limits).await?.reserve(octets)?;
+        let documents = self.copied_documents(&load.messages, &load.summaries)?;
+        self.record_origins(tx, cursor.mailbox, to.mailbox, &documents).await?;
         let mut copied = CopyUid { uid_validity: edit.counters.uid_validity, ..CopyUid::default() };
         let now = Timestamp::now();
         for ((uid, message), summary) in load.messages.iter().zip(&load.summaries) {
@@ -148,7 +150,7 @@ impl MailStore {
         let owner = Owner::Message { mailbox: edit.mailbox, uid: edit.next_uid()? };
         self.inner.bodies.add_reference(tx, message.body, owner);
         if (self.inner.config.has_documents)(&decode_summary(summary)?.1) {
-            schedule_documents(tx, edit.mailbox);
+            schedule_copied_documents(tx, edit.mailbox);
         }
         edit.insert(tx, StoredMessage { flags, save_date, ..message.clone() }, summary.clone())
     }
@@ -199,6 +201,8 @@ impl MailStore {
                 let mut batch = part.batch(tx).await?;
                 let (load, rest) = MessageBatch::read(tx, next, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
                 let mailbox = part.mailbox_key();
+                let documents = self.copied_documents(&load.messages, &load.summaries)?;
+                self.record_origins(tx, next.mailbox, mailbox, &documents).await?;
                 for ((_, message), summary) in load.messages.iter().zip(&load.summaries) {
                     let flags = batch.store_flags(tx, &kept.restrict(&load.flags(&message.flags))).await?;
                     let owner = Owner::Message { mailbox, uid: batch.next_uid() };
@@ -310,6 +314,8 @@ impl MailStore {
         }
         let (load, rest) = MessageBatch::read(tx, cursor, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
         let mut copied = CopyUid::default();
+        let documents = self.copied_documents(&load.messages, &load.summaries)?;
+        self.record_origins(tx, cursor.mailbox, to.mailbox, &documents).await?;
         let moved = cursor.mailbox.account == to.mailbox.account;
         let now = Timestamp::now();
         let gone = ExpungeInfo { at: tx.now().await?, moved };

@@ -9,6 +9,7 @@ use crate::bodies::StagedBody;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::message::decode_summary;
+use crate::mailstore::search_index::origins::CopiedMessage;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
@@ -140,6 +141,7 @@ impl MailStore {
         let (batch, mut rest) =
             MessageBatch::read(&mut tx, cursor, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
         let mut resealed = Vec::new();
+        let mut documents = Vec::new();
         let mut written = 0;
         for ((uid, stored), summary) in batch.messages.iter().zip(&batch.summaries) {
             if written >= self.inner.db.batch_limit(BATCH_OCTETS) {
@@ -147,8 +149,12 @@ impl MailStore {
                 break;
             }
             let (local_header, summary) = decode_summary(summary)?;
+            let body = self.reseal(stored.body, domain).await?;
+            if (self.inner.config.has_documents)(&summary) {
+                documents.push(CopiedMessage { uid: *uid, body: stored.body, new_body: body.id });
+            }
             let message = NewMessage {
-                body: self.reseal(stored.body, domain).await?.into(),
+                body: body.into(),
                 local_header,
                 summary,
                 flags: to.flags.restrict(&batch.flags(&stored.flags)),
@@ -156,6 +162,12 @@ impl MailStore {
             };
             written += message.held_octets();
             resealed.push(Resealed { uid: *uid, old_body: stored.body, message });
+        }
+        if !documents.is_empty() {
+            let record = async |tx: &mut Transaction| {
+                self.record_origins(tx, cursor.mailbox, to.mailbox, &documents).await
+            };
+            self.inner.db.run_idempotent(record).await?;
         }
         Ok((resealed, rest))
     }

@@ -115,6 +115,7 @@ impl MailStore {
         now: Timestamp,
     ) -> Result<bool> {
         self.remove_index(records::parts_of_mailbox(mailbox)).await?;
+        self.inner.db.clear_range_in_batches(records::origins_of_mailbox(mailbox)).await?;
         // The mailbox is deleted, so its change log and checkpoint are neither read nor written any more.
         for space in [subspace::CHANGE, subspace::OUTLINE] {
             self.inner.db.clear_range_in_batches(keys::all_of_mailbox(space, mailbox)).await?;
@@ -162,6 +163,7 @@ impl MailStore {
     // Deletes all data of a deleted account, starting with the records that refer to bodies.
     pub(super) async fn purge_account(&self, work: DeferredTask, account: AccountId) -> Result<bool> {
         self.remove_index(records::parts_of_account(account)).await?;
+        self.inner.db.clear_range_in_batches(records::origins_of_account(account)).await?;
         self.erase_grants(account).await?;
         for space in [subspace::MESSAGE, subspace::EXPUNGED] {
             while !self.erase_batch(space, account).await? {}

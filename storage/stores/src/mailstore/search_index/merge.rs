@@ -13,6 +13,7 @@ pub(super) const INDEX_EXPUNGED_DAYS: u32 = 30;
 
 impl MailStore {
     /// Rewrites neighbouring parts of a mailbox as a single part, without the messages that were expunged.
+    /// The parts must have the same text version.
     /// Fails with the same errors as [`IndexPartWriter::commit`]. If a part is damaged or missing, it is
     /// removed and the error is returned.
     pub async fn merge_index_parts(&self, parts: &[IndexPart]) -> Result<()> {
@@ -20,6 +21,7 @@ impl MailStore {
         let uids = first.first..=last.last();
         let present = self.uids(first.mailbox, uids.clone()).await?;
         let mut writer = self.write_index_part(first.mailbox, first.first, first.record.text_version).await?;
+        writer.is_stale = parts.iter().any(IndexPart::is_stale);
         for part in parts {
             let copied = self.copy_texts(part, &present, &mut writer).await;
             if let Err(Error::Corrupt(_) | Error::NotFound(_)) = copied {
@@ -59,7 +61,7 @@ impl MailStore {
                 let piece = pieces.next().await.ok_or_else(too_short)?;
                 octets.extend_from_slice(&piece?);
             }
-            if present.contains(message.uid) {
+            if message.uid >= part.first && present.contains(message.uid) {
                 let (header, body) = texts(message, &octets[..length])?;
                 writer.push(message.uid, header.to_owned(), body.to_owned()).await?;
                 tokio::task::yield_now().await;

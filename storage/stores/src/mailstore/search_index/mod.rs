@@ -5,9 +5,11 @@
 //! part makes a search slower, never incomplete.
 //!
 //! The tables of words are in `word_tables`. Reading order: `records` (stored records), `write`, `merge`,
-//! `search`, and `schedule` (lists the mailboxes that are due for indexing).
+//! `origins` (where the text of copied messages is), `search`, and `schedule` (lists the mailboxes that are due
+//! for indexing).
 
 mod merge;
+pub(in crate::mailstore) mod origins;
 pub(in crate::mailstore) mod records;
 pub(crate) mod schedule;
 pub(crate) mod search;

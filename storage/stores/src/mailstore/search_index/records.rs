@@ -14,6 +14,7 @@ const PART: u8 = b'p';
 const DUE: u8 = b'd';
 const DOCUMENTS: u8 = b'n';
 const SCHEDULED: u8 = b's';
+const ORIGIN: u8 = b'o';
 const LEASE: u8 = b'l';
 
 /// `x p account mailbox first-UID`: a part, and the range of UIDs that it covers.
@@ -29,6 +30,9 @@ pub(in crate::mailstore) struct PartRecord {
     /// Version of the function that extracted the texts from the messages.
     pub(in crate::mailstore) text_version: u8,
     pub(in crate::mailstore) written_at: Timestamp,
+    /// Whether an operator has asked for a rebuild. The part is searched until it is replaced.
+    #[serde(default)]
+    pub(in crate::mailstore) is_stale: bool,
 }
 
 impl Record for PartRecord {
@@ -39,9 +43,24 @@ impl Record for PartRecord {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ScheduledRecord {
     pub(in crate::mailstore) text_version: u8,
+    /// The version for which the scheduling has begun. A mailbox stays due while it has earlier parts.
+    #[serde(default)]
+    pub(in crate::mailstore) wanted_version: u8,
 }
 
 impl Record for ScheduledRecord {
+    const VERSION: u8 = 1;
+}
+
+/// `x o account mailbox body`: the message from which this body was copied into the mailbox.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct OriginRecord {
+    pub(in crate::mailstore) account: u64,
+    pub(in crate::mailstore) mailbox: u64,
+    pub(in crate::mailstore) uid: u32,
+}
+
+impl Record for OriginRecord {
     const VERSION: u8 = 1;
 }
 
@@ -77,6 +96,16 @@ impl IndexPart {
     /// Returns the version of the text extraction with which the part was written.
     pub fn text_version(&self) -> u8 {
         self.record.text_version
+    }
+
+    /// Returns whether an operator has asked for the part to be written again.
+    pub fn is_stale(&self) -> bool {
+        self.record.is_stale
+    }
+
+    /// Returns whether the part must be replaced by one of this version of the text extraction.
+    pub fn is_outdated(&self, text_version: u8) -> bool {
+        self.record.is_stale || self.record.text_version < text_version
     }
 
     pub(in crate::mailstore) fn owner(&self) -> Owner {
@@ -129,8 +158,8 @@ pub(in crate::mailstore) fn due_until(day: u32) -> KeyRange {
 }
 
 /// `x n is_later account mailbox`: the mailbox may have attached documents that are not indexed. `is_later`
-/// is 0 if the mailbox's index is being rebuilt, and 1 if the mailbox has new documents. Rebuilds therefore
-/// sort first, and are processed first.
+/// is 0 if the mailbox's index is being rebuilt or documents were copied to it, and 1 if the mailbox has new
+/// documents. The urgent cases therefore sort first, and are processed first.
 pub(in crate::mailstore) fn documents(is_later: bool, mailbox: MailboxKey) -> Bytes {
     of_kind(DOCUMENTS).u8(u8::from(is_later)).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }
@@ -158,6 +187,18 @@ pub(in crate::mailstore) fn read_due(key: &[u8]) -> Result<(u32, MailboxKey)> {
     key.u8()?;
     let day = key.u32()?;
     Ok((day, MailboxKey { account: AccountId(key.u64()?), mailbox: MailboxId(key.u64()?) }))
+}
+
+pub(in crate::mailstore) fn origin(mailbox: MailboxKey, body: BodyId) -> Bytes {
+    of_kind(ORIGIN).u64(mailbox.account.0).u64(mailbox.mailbox.0).fixed(&body.0).finish()
+}
+
+pub(in crate::mailstore) fn origins_of_mailbox(mailbox: MailboxKey) -> KeyRange {
+    KeyRange::prefix(&of_kind(ORIGIN).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish())
+}
+
+pub(in crate::mailstore) fn origins_of_account(account: AccountId) -> KeyRange {
+    KeyRange::prefix(&of_kind(ORIGIN).u64(account.0).finish())
 }
 
 pub(in crate::mailstore) fn scheduled() -> Bytes {

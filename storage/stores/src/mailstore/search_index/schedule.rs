@@ -12,7 +12,7 @@ use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
 
 use super::merge::INDEX_EXPUNGED_DAYS;
 use super::records::{self, ScheduledRecord};
-use super::write::DEFERRED_STEP_MESSAGES;
+use super::write::{DEFERRED_STEP_MESSAGES, read_parts};
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::views::load::read_counters;
 use crate::mailstore::{MailStore, keys};
@@ -63,6 +63,11 @@ pub(in crate::mailstore) fn schedule_after_commit(
 /// Adds the mailbox to the list of mailboxes with new documents. The documents are indexed later.
 pub(in crate::mailstore) fn schedule_documents(tx: &mut Transaction, mailbox: MailboxKey) {
     tx.set(records::documents(true, mailbox), Bytes::new());
+}
+
+/// Lists the mailbox as due at once, because the documents could be found before they were copied to it.
+pub(in crate::mailstore) fn schedule_copied_documents(tx: &mut Transaction, mailbox: MailboxKey) {
+    tx.set(records::documents(false, mailbox), Bytes::new());
 }
 
 /// Schedules the removal of purged messages' text from the index: the mailbox becomes due in
@@ -127,21 +132,34 @@ impl MailStore {
 
     /// Removes a mailbox from the list of due mailboxes. The caller has indexed all its messages below
     /// `uid_next`. The mailbox stays in the list if it has meanwhile received enough new messages to be due
-    /// again.
+    /// again, or if parts of its index are outdated. `uid_next` is 0 if the mailbox no longer exists.
     pub async fn indexing_finished(&self, due: &DueMailbox, uid_next: u32) -> Result<()> {
-        let finish = self.inner.db.run_idempotent(async |tx| {
+        let finish = async |tx: &mut Transaction| {
             let now = match read_counters(tx, due.mailbox).await {
                 Ok(counters) => counters.uid_next,
                 Err(sterna_storage_types::Error::NotFound(_)) => uid_next,
                 Err(error) => return Err(error),
             };
             let enough = if due.reason == IndexReason::Documents { 1 } else { INDEX_DUE_MESSAGES };
-            if now / enough == uid_next / enough {
-                tx.clear(due.key.clone());
+            if now / enough != uid_next / enough
+                || uid_next > 0 && has_outdated_parts(tx, due.mailbox).await?
+            {
+                return Ok(true);
             }
-            Ok(())
-        });
-        finish.await
+            if now == uid_next && due.reason != IndexReason::NewMessages {
+                let options =
+                    RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: true };
+                let origins = tx.range(records::origins_of_mailbox(due.mailbox), options).collect().await?;
+                origins.iter().for_each(|(key, _)| tx.clear(key.clone()));
+                if origins.len() == DEFERRED_STEP_MESSAGES {
+                    return Ok(false);
+                }
+            }
+            tx.clear(due.key.clone());
+            Ok(true)
+        };
+        while !self.inner.db.run_idempotent(finish).await? {}
+        Ok(())
     }
 
     /// Postpones the indexing of a mailbox to the next day. Its reason becomes
@@ -158,23 +176,27 @@ impl MailStore {
 
     /// Lists all mailboxes as due, unless that was already done for `text_version`, the version of the text
     /// extraction. The call is needed after an upgrade, when existing mail either has no index or was indexed
-    /// with another version of the text extraction.
+    /// with an earlier version of the text extraction.
     pub async fn schedule_existing_mail(&self, text_version: u8) -> Result<()> {
-        let done = self.inner.db.begin().get_snapshot(&records::scheduled()).await?;
-        let done = done.map(|value| ScheduledRecord::decode(&value)).transpose()?;
-        if done.is_some_and(|done| done.text_version == text_version) {
+        let done = read_scheduled(&mut self.inner.db.begin()).await?.text_version;
+        if done >= text_version {
             return Ok(());
         }
+        self.set_scheduled(ScheduledRecord { text_version: done, wanted_version: text_version }).await?;
         self.schedule_range(KeyRange::prefix(&[subspace::COUNTERS])).await?;
-        let finish = self.inner.db.run_idempotent(async |tx| {
-            tx.set(records::scheduled(), ScheduledRecord { text_version }.encode());
-            Ok(())
-        });
-        finish.await
+        self.set_scheduled(ScheduledRecord { text_version, wanted_version: text_version }).await
     }
 
-    /// Removes the search index of an account, or of all accounts, and lists the mailboxes as due for
-    /// indexing. Until they are indexed again, their messages are searched directly.
+    async fn set_scheduled(&self, record: ScheduledRecord) -> Result<()> {
+        let set = self.inner.db.run_idempotent(async |tx| {
+            tx.set(records::scheduled(), record.encode());
+            Ok(())
+        });
+        set.await
+    }
+
+    /// Has the search index of an account, or of all accounts, written again. The present index is searched until
+    /// then. While nodes of an earlier release run, it is removed instead.
     pub async fn rebuild_index(&self, account: Option<AccountId>) -> Result<()> {
         let (parts, counters) = match account {
             Some(account) => {
@@ -182,7 +204,11 @@ impl MailStore {
             }
             None => (records::all_parts(), KeyRange::prefix(&[subspace::COUNTERS])),
         };
-        self.remove_index(parts).await?;
+        if self.may_renew_index() {
+            self.mark_index_stale(parts).await?;
+        } else {
+            self.remove_index(parts).await?;
+        }
         self.schedule_range(counters).await
     }
 
@@ -212,6 +238,21 @@ impl MailStore {
             }
         }
     }
+}
+
+async fn read_scheduled(tx: &mut Transaction) -> Result<ScheduledRecord> {
+    let value = tx.get(&records::scheduled()).await?;
+    value.map_or(Ok(ScheduledRecord { text_version: 0, wanted_version: 0 }), |value| {
+        ScheduledRecord::decode(&value)
+    })
+}
+
+/// Returns whether parts remain to be replaced. A rebuild may have begun while the mailbox was being indexed, or
+/// before its indexer has learnt that all nodes are upgraded.
+async fn has_outdated_parts(tx: &mut Transaction, mailbox: MailboxKey) -> Result<bool> {
+    let wanted = read_scheduled(tx).await?.wanted_version;
+    let parts = read_parts(tx, records::parts_of_mailbox(mailbox), false).await?;
+    Ok(parts.iter().any(|part| part.is_outdated(wanted)))
 }
 
 /// Returns the mailbox of a counters record, or `None` for the other keys of the subspace.

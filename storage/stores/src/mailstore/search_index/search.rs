@@ -1,14 +1,17 @@
 //! Searches the index of a mailbox.
 
-use std::ops::{Range, RangeInclusive};
+use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use memchr::memmem;
-use sterna_storage_types::{Error, MailboxKey, Result, UidSet};
+use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet};
 
-use super::records::IndexPart;
+use super::origins::read_origins;
+use super::records::{self, IndexPart};
+use super::write::read_parts;
 use crate::bodies::BodyReader;
 use crate::bodies::read::reader::BODY_READ_AHEAD_OCTETS;
 use crate::mailstore::MailStore;
@@ -29,6 +32,8 @@ const INDEX_TEXT_GAP_OCTETS: u64 = 64 * 1024;
 pub struct TextQuery {
     /// The text.
     pub pattern: SearchPattern,
+    /// The text in the form that parts of earlier text versions have.
+    pub earlier_pattern: SearchPattern,
     /// Whether the header text is searched too, or only the body text.
     pub with_header: bool,
 }
@@ -40,40 +45,84 @@ pub struct IndexAnswer {
     pub covered: UidSet,
     /// For each query, the covered messages that match it.
     pub matches: Vec<UidSet>,
+    /// The covered messages whose text is of an earlier version.
+    pub outdated: UidSet,
+    /// For the bodies of recent copies, which queries the index of their former mailbox has found in them.
+    pub copies: HashMap<BodyId, Vec<bool>>,
 }
 
 impl MailStore {
     /// Looks up texts in the `wanted` messages of a mailbox. If a part of the index cannot be read, its
     /// messages are left out of [`IndexAnswer::covered`]. A damaged or missing part is also removed, so that
-    /// its messages are indexed again.
+    /// its messages are indexed again. Parts of a version after `text_version` are not used.
     pub async fn search_index(
         &self,
         mailbox: MailboxKey,
-        text_versions: RangeInclusive<u8>,
+        text_version: u8,
         queries: &[TextQuery],
         wanted: &UidSet,
     ) -> Result<IndexAnswer> {
-        let mut answer = IndexAnswer { covered: UidSet::new(), matches: vec![UidSet::new(); queries.len()] };
+        // One transaction reads both, because the origins are removed once a part covers their messages.
+        let mut tx = self.inner.db.begin();
+        let parts = read_parts(&mut tx, records::parts_of_mailbox(mailbox), true).await?;
+        let origins = read_origins(&mut tx, mailbox).await?;
+        drop(tx);
+        let mut answer = self.search_parts(parts, text_version, queries, wanted).await;
+        if origins.is_empty() || answer.covered.intersection(wanted).len() == wanted.len() {
+            return Ok(answer);
+        }
+        // Messages with the same body may differ in the fields that delivery has added.
+        let in_body: Vec<_> =
+            queries.iter().map(|query| TextQuery { with_header: false, ..query.clone() }).collect();
+        for (former, copies) in origins {
+            let uids: UidSet = copies.iter().map(|(uid, _)| *uid).collect();
+            let parts = self.index_parts(former).await?;
+            let found = self.search_parts(parts, text_version, &in_body, &uids).await;
+            for (uid, body) in copies {
+                answer
+                    .copies
+                    .insert(body, found.matches.iter().map(|matches| matches.contains(uid)).collect());
+            }
+        }
+        Ok(answer)
+    }
+
+    async fn search_parts(
+        &self,
+        mut parts: Vec<IndexPart>,
+        text_version: u8,
+        queries: &[TextQuery],
+        wanted: &UidSet,
+    ) -> IndexAnswer {
+        let mut answer =
+            IndexAnswer { matches: vec![UidSet::new(); queries.len()], ..IndexAnswer::default() };
         let covers = |part: &IndexPart| {
-            text_versions.contains(&part.record.text_version)
+            part.text_version() <= text_version
                 && wanted.ranges().any(|uids| *uids.start() <= part.last() && *uids.end() >= part.first)
         };
-        let mut parts = self.index_parts(mailbox).await?;
         parts.retain(covers);
-        let searches = parts.iter().map(async |part| (part, self.search_part(part, queries, wanted).await));
+        let searches = parts
+            .iter()
+            .map(async |part| (part, self.search_part(part, text_version, queries, wanted).await));
         let mut searches = stream::iter(searches.collect::<Vec<_>>()).buffered(INDEX_LOADS_CONCURRENCY);
         while let Some((part, outcome)) = searches.next().await {
             match outcome {
                 Ok((table, found)) => {
-                    answer.covered.extend(table.messages.iter().map(|message| message.uid));
+                    // The start of the part may have been replaced.
+                    let is_in_range = |uid: &Uid| *uid >= part.first;
+                    let uids = table.messages.iter().map(|message| message.uid).filter(is_in_range);
+                    if part.text_version() < text_version {
+                        answer.outdated.extend(uids.clone());
+                    }
+                    answer.covered.extend(uids);
                     for (matches, found) in answer.matches.iter_mut().zip(found) {
-                        matches.extend(found.iter().map(|doc| table.messages[doc].uid));
+                        matches.extend(found.iter().map(|doc| table.messages[doc].uid).filter(is_in_range));
                     }
                 }
                 Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
                     metrics::index_part_damaged();
                     tracing::warn!(
-                        %error, ?mailbox,
+                        %error, mailbox = ?part.mailbox,
                         "part of the search index is damaged, it will be rebuilt"
                     );
                     if let Err(error) = self.remove_index_part(part).await {
@@ -86,18 +135,20 @@ impl MailStore {
             }
             tokio::task::yield_now().await;
         }
-        Ok(answer)
+        answer
     }
 
     async fn search_part(
         &self,
         part: &IndexPart,
+        text_version: u8,
         queries: &[TextQuery],
         wanted: &UidSet,
     ) -> Result<(Arc<WordTable>, Vec<DocSet>)> {
         let table = self.word_table(part).await?;
         let mut matches = Vec::with_capacity(queries.len());
-        for TextQuery { pattern, with_header } in queries {
+        for TextQuery { pattern, earlier_pattern, with_header } in queries {
+            let pattern = if part.text_version() < text_version { earlier_pattern } else { pattern };
             let mut candidates = table.find(pattern)?;
             if !with_header {
                 candidates.in_header = DocSet::none(table.messages.len());

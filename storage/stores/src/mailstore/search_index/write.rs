@@ -32,6 +32,7 @@ pub struct IndexPartWriter {
     store: MailStore,
     mailbox: MailboxKey,
     text_version: u8,
+    pub(super) is_stale: bool,
     table: WordTableBuilder,
     // The texts of all messages, then the word table.
     body: BodyWriter,
@@ -68,9 +69,9 @@ impl IndexPartWriter {
         self.table.messages()
     }
 
-    /// Commits the part as the index of `uids`, in place of the `replaced` parts. Fails with `Changed` if
-    /// another node has changed the mailbox's index meanwhile, and with `NotFound` if the mailbox was
-    /// deleted.
+    /// Commits the part as the index of `uids`, in place of the `replaced` parts. If one of them reaches beyond
+    /// `uids`, it stays the index of the rest. Fails with `Changed` if another node has changed the mailbox's
+    /// index meanwhile, and with `NotFound` if the mailbox was deleted.
     pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
         let messages = self.table.messages();
         let text_octets = self.table.text_octets();
@@ -81,6 +82,7 @@ impl IndexPartWriter {
         let store = self.store;
         let mailbox = self.mailbox;
         let text_version = self.text_version;
+        let is_stale = self.is_stale;
         let commit = store.inner.db.run_idempotent(async |tx| {
             check_mailbox(tx, mailbox).await?;
             let record = PartRecord {
@@ -91,6 +93,7 @@ impl IndexPartWriter {
                 text_octets,
                 text_version,
                 written_at: tx.now().await?,
+                is_stale,
             };
             let part = IndexPart { mailbox, first: *uids.start(), record };
             let mut left = replaced.len();
@@ -109,7 +112,7 @@ impl IndexPartWriter {
                 return Err(changed());
             }
             for old in replaced {
-                store.remove_part(tx, old);
+                store.replace_part(tx, old, &part);
             }
             body.commit_into(tx, part.owner()).await?;
             tx.set(part.key(), record.encode());
@@ -134,7 +137,11 @@ async fn check_mailbox(tx: &mut Transaction, mailbox: MailboxKey) -> Result<()> 
     }
 }
 
-async fn read_parts(tx: &mut Transaction, range: KeyRange, snapshot: bool) -> Result<Vec<IndexPart>> {
+pub(super) async fn read_parts(
+    tx: &mut Transaction,
+    range: KeyRange,
+    snapshot: bool,
+) -> Result<Vec<IndexPart>> {
     let options = RangeOptions { snapshot, ..RangeOptions::default() };
     let pairs = tx.range(range, options).collect().await?;
     pairs.iter().map(|(key, value)| IndexPart::decode(key, value)).collect()
@@ -158,6 +165,11 @@ impl MailStore {
         Ok(())
     }
 
+    /// Returns whether all nodes can read parts with simplified text, and parts that are partly replaced.
+    pub fn may_renew_index(&self) -> bool {
+        self.inner.db.begin().may_write(DataFormat::SIMPLIFIED_TEXT)
+    }
+
     /// Starts writing a part that covers UIDs from `first` on. `text_version` is the version of the function
     /// that extracts the texts. Fails with the same errors as [`Self::check_index_writable`].
     pub async fn write_index_part(
@@ -170,20 +182,49 @@ impl MailStore {
         let domain = read_account(&mut self.inner.db.begin(), mailbox.account).await?.domain;
         let body = self.inner.bodies.writer_for(domain, Owner::SearchIndex { mailbox, uid: first });
         let table = WordTableBuilder::default();
-        Ok(IndexPartWriter { store: self.clone(), mailbox, text_version, table, body })
+        Ok(IndexPartWriter { store: self.clone(), mailbox, text_version, is_stale: false, table, body })
     }
 
     /// Removes a part, for example because it is damaged. Its messages are searched directly until the
     /// mailbox is indexed again. The mailbox becomes due for indexing at once.
     pub async fn remove_index_part(&self, part: &IndexPart) -> Result<()> {
         let remove = self.inner.db.run_idempotent(async |tx| {
-            if tx.get(&part.key()).await?.is_some_and(|value| value == part.record.encode()) {
+            let present = tx.get(&part.key()).await?.map(|value| PartRecord::decode(&value)).transpose()?;
+            if present.is_some_and(|present| present.body == part.record.body) {
                 self.remove_part(tx, part);
                 tx.set(records::due(0, part.mailbox), bytes::Bytes::new());
             }
             Ok(())
         });
         remove.await
+    }
+
+    /// Removes a part, or lets it begin behind the new one. Its body then has messages outside its range.
+    fn replace_part(&self, tx: &mut Transaction, old: &IndexPart, new: &IndexPart) {
+        let next = new.record.last_uid.checked_add(1).and_then(Uid::new);
+        let Some(first) = next.filter(|next| *next <= old.last()) else { return self.remove_part(tx, old) };
+        let messages = old.messages().saturating_sub(new.messages());
+        let rest = IndexPart { first, record: PartRecord { messages, ..old.record }, ..*old };
+        self.inner.bodies.move_reference(tx, old.record.body, old.owner(), rest.owner());
+        tx.clear(old.key());
+        tx.set(rest.key(), rest.record.encode());
+    }
+
+    /// Marks all parts in a range of keys as stale, in batches.
+    pub(super) async fn mark_index_stale(&self, mut range: KeyRange) -> Result<()> {
+        loop {
+            let mark = async |tx: &mut Transaction| {
+                let options =
+                    RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: false };
+                let mut pairs = tx.range(range.clone(), options).collect().await?;
+                for (key, value) in &pairs {
+                    tx.set(key.clone(), PartRecord { is_stale: true, ..PartRecord::decode(value)? }.encode());
+                }
+                Ok(pairs.pop())
+            };
+            let Some((last, _)) = self.inner.db.run_idempotent(mark).await? else { return Ok(()) };
+            range.begin = KeyRange::key(&last).end;
+        }
     }
 
     fn remove_part(&self, tx: &mut Transaction, part: &IndexPart) {
