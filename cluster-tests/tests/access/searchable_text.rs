@@ -47,6 +47,7 @@ const PARTS: &[(&str, &[u8], &str)] = &[
     ("application/xml", b"<?xml encoding='iso-8859-2'?><a>\xa3\xf3d\xbc &amp; Co", "Łódź & Co"),
     ("application/octet-stream; name=notes.txt", b"minutes", "minutes"),
     ("application/vnd.ms-excel; name=a.csv", b"a;price", "price"),
+    ("application/octet-stream", b"Subject: list\nbuy milk", "milk"),
     ("application/ld+json", b"[\"order\"]", "order"),
     ("application/octet-stream; name=a.html", b"<b>b</b>old", "bold"),
     ("message/rfc822", b"From: a@b\nContent-Transfer-Encoding: base64\n\naW5uZXI=", "inner"),
@@ -161,6 +162,7 @@ fn spellings_charsets_and_undeclared_text_are_found() {
         Content-Type: text/plain; charset=koi8-r\r\n\r\n";
     cases.add(raw, &["SUBJECT", "FROM", "HEADER Organization", "TEXT"], &["да"]);
     cases.add_part("application/octet-stream", b"\0\x01binary", &["NOT BODY"], &["binary"]);
+    cases.add_part("text/plain; charset=utf-8", &b"sch\xf6ne Gr\xfc\xdfe ".repeat(99), &["BODY"], &["Grüße"]);
     cases.add_part("application/json", (" ".repeat(512 << 10) + "late").as_bytes(), &["NOT BODY"], &["late"]);
     cases.assert_found();
     cases.index();

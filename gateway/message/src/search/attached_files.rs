@@ -103,12 +103,21 @@ impl FileContent {
         {
             return Self::Binary;
         }
-        let fields =
-            ["received", "return-path", "message-id", "mime-version", "content-type", "from", "subject"];
-        let is_header = start.starts_with(b"From ")
-            || header::fields(&start).next().is_some_and(|first| first.offset == 0);
-        let is_message =
-            is_header && header::fields(&start).any(|field| fields.iter().any(|name| field.is(name)));
-        if is_message { Self::Message } else { Self::Text }
+        if is_message(&start) { Self::Message } else { Self::Text }
     }
+}
+
+/// Returns whether a file begins with a header section. Notes may begin with `Subject:` too, but have other lines
+/// behind it.
+fn is_message(start: &[u8]) -> bool {
+    let names = ["received", "return-path", "message-id", "mime-version", "content-type", "from", "subject"];
+    let is_in_header = |line: &[u8]| {
+        let is_cut = !line.ends_with(b"\n") && start.len() as u64 > FILE_START_OCTETS / 2;
+        is_cut
+            || line[0].is_ascii_whitespace()
+            || line.starts_with(b"From ")
+            || header::fields(line).next().is_some()
+    };
+    start[..header::length(start)].split_inclusive(|octet| *octet == b'\n').all(is_in_header)
+        && header::fields(start).any(|field| names.iter().any(|name| field.is(name)))
 }

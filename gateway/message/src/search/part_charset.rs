@@ -110,13 +110,13 @@ fn guess(labelled: Option<&'static Encoding>, sample: &[u8]) -> &'static Encodin
     if std::str::from_utf8(sample).err().is_none_or(|error| is_cut && error.error_len().is_none()) {
         return UTF_8;
     }
-    // Invalid octets may be isolated, such as a signature in another charset, so the label stays in force.
-    if let Some(labelled) = labelled.filter(|labelled| *labelled != UTF_8 || is_cut) {
+    if let Some(labelled) = labelled.filter(|labelled| *labelled != UTF_8) {
         return labelled;
     }
     let high = sample.iter().filter(|octet| !octet.is_ascii()).count();
     let invalid: usize = sample.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
-    if labelled.is_some() && invalid < high {
+    // A few invalid octets, such as a quoted name in another charset, do not disprove the label.
+    if labelled.is_some() && (invalid < high || is_cut && invalid < 4) {
         return UTF_8;
     }
     // The detector needs some evidence. A few accents are most likely Western.
