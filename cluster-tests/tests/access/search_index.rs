@@ -157,8 +157,12 @@ fn text_of_documents_is_found_once_indexed() {
 fn documents_stay_searchable_during_rolling_upgrade() {
     require!(needs::last_release());
     let old = binary::last_release().expect("required");
-    let mut trio =
-        TestCluster::start_each(&["ann"], |_| Options { binary: Some(old.clone()), ..Options::default() });
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let mut trio = TestCluster::start_each(&["ann"], |_| Options {
+        settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()),
+        binary: Some(old.clone()),
+        ..Options::default()
+    });
     let message = message_with_documents(&[("a.rtf", br"{\rtf1 J\'e9r\'f4me}".to_vec())]);
     mail::command(&mut mail::log_in(&trio.nodes[0], "ann"), &format!("APPEND INBOX{message}"));
     trio.nodes[0].cli(&["search", "rebuild", "--all"]);
@@ -172,6 +176,12 @@ fn documents_stay_searchable_during_rolling_upgrade() {
         for node in &trio.nodes {
             mail::wait_for_messages(node, "ann", 1);
             assert_found(node);
+        }
+        if place == 0 {
+            // The upgraded node indexes now, and the others must be able to read its parts.
+            trio.nodes[0].cli(&["search", "rebuild", "--all"]);
+            wait_for_index(&trio.nodes[0]);
+            trio.nodes.iter().for_each(assert_found);
         }
     }
     wait_for("the new index", || {

@@ -2,8 +2,6 @@
 
 use encoding_rs::{EUC_KR, Encoding, GBK, UTF_8, UTF_16BE};
 
-use crate::transfer_encoding::base64_digit;
-
 const ESCAPE: u8 = 0x1b;
 const SHIFT_OUT: u8 = 0x0e;
 const SHIFT_IN: u8 = 0x0f;
@@ -128,4 +126,8 @@ impl Transcoder {
         self.bit_count = if is_half { (self.bit_count + 8) % 16 } else { 0 };
         out.push(if is_half { octet | 0x80 } else { octet });
     }
+}
+
+fn base64_digit(octet: u8) -> Option<u8> {
+    memchr::memchr(octet, base64::alphabet::STANDARD.as_str().as_bytes()).map(|digit| digit as u8)
 }

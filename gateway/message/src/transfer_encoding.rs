@@ -84,11 +84,6 @@ const DIGITS: [u8; 256] = {
     digits
 };
 
-/// Returns the value of a base64 digit.
-pub(crate) fn base64_digit(octet: u8) -> Option<u8> {
-    Some(DIGITS[usize::from(octet)]).filter(|digit| *digit != OTHER)
-}
-
 fn base64(mut octets: &[u8], bits: &mut u32, digits: &mut u8, out: &mut Vec<u8>) {
     out.reserve(octets.len() / 4 * 3);
     while let Some((first, after)) = octets.split_first() {
