@@ -35,7 +35,7 @@ impl PlacedGlyph {
     }
 
     fn is_right_to_left(&self) -> bool {
-        self.text.starts_with(|character: char| {
+        self.text.trim_end().ends_with(|character: char| {
             matches!(character, '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fdff}' | '\u{fe70}'..='\u{fefc}')
                 && !character.is_numeric()
         })
