@@ -90,7 +90,7 @@ pub const CASES: &[WorstCase] = &[
     },
     WorstCase {
         name: "Sieve: 4 MB of text, up to the work limit",
-        prepare: |server| activate(server, &format!("if body :contains {} {{}}", list("absent", 100))),
+        prepare: |server| activate(server, &format!("if body :contains {} {{}}", list("absent", 200))),
         send: |server| {
             deliver(
                 server,
@@ -109,13 +109,13 @@ pub const CASES: &[WorstCase] = &[
     },
     WorstCase {
         name: "Sieve: the largest regular expressions at delivery",
-        prepare: |server| activate(server, &regular_expressions(r"\\w{4}!", 64)),
+        prepare: |server| activate(server, &regular_expressions(".{2000}!", 32)),
         send: |server| deliver(server, SMALL_MESSAGE),
     },
     WorstCase {
         name: "ManageSieve: 3,000 regular expressions",
         prepare: |_| {},
-        send: |server| check_script(server, &regular_expressions(r"\\w{4}", 3000)),
+        send: |server| check_script(server, &regular_expressions(r"\\w{999}", 3000)),
     },
     WorstCase {
         name: "ManageSieve: 3,000 classes of all characters",
@@ -148,7 +148,7 @@ pub const CASES: &[WorstCase] = &[
     },
 ];
 
-/// A search for which the library has to fall back to its slowest method, up to the work limit.
+/// A search that builds a new state of its automaton at each step, up to the work limit.
 pub const SLOW_SEARCH: WorstCase = WorstCase {
     name: "Sieve: the slowest search of a regular expression",
     prepare: |server| activate(server, &format!("if body :regex {} {{}}", list("[ab]*a[ab]{20}[cd]", 4))),
@@ -157,7 +157,7 @@ pub const SLOW_SEARCH: WorstCase = WorstCase {
             let mut random = StdRng::seed_from_u64(1);
             let line =
                 |_| (0..998).map(|_| if random.random() { 'a' } else { 'b' }).collect::<String>() + "\r\n";
-            (0..1000).map(line).collect()
+            (0..300).map(line).collect()
         });
         deliver(server, &format!("Subject: random\r\n\r\n{}", *TEXT))
     },

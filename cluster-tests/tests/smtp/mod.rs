@@ -15,4 +15,5 @@ mod relay_domain;
 mod remote_tls;
 mod reports;
 mod signer;
+mod script_actions;
 mod smoke;

@@ -112,7 +112,7 @@ async fn rejection_reaches_sender_before_acceptance() {
     let script = "require \"ereject\"; ereject \"No thanks,\r\nBob\";";
     let (server, mut client) = with_script("bob@a.example", script).await;
     let reply = client.mail("s@far.example", &["bob@a.example"], MESSAGE).await;
-    assert_eq!(reply, "550 5.7.1 No thanks, Bob");
+    assert_eq!(reply, "550 5.7.1 Bob", "the last line of the reply");
     let reply = client.mail("s@far.example", &["bob@a.example", "ann@a.example"], MESSAGE).await;
     assert!(reply.starts_with("250"), "another recipient accepts it: {reply}");
     client.ask("QUIT", "221").await;
@@ -151,12 +151,14 @@ async fn redirect_rewrites_return_path_and_reports_return() {
 async fn vacation_replies_once_and_only_to_people() {
     let (server, mut client) = with_script("bob@a.example", "require \"vacation\"; vacation \"Away\";").await;
     let list = format!("List-Id: <x.far.example>\r\n{MESSAGE}");
+    let suppressed = format!("X-Auto-Response-Suppress: DR, OOF\r\n{MESSAGE}");
     let unnamed = MESSAGE.replace("To: bob@a.example", "To: undisclosed");
     for (from, message) in [
         ("s@far.example", MESSAGE),
         ("s@far.example", MESSAGE),
         ("t@far.example", &list),
         ("u@far.example", &unnamed),
+        ("v@far.example", &suppressed),
         ("noreply@far.example", MESSAGE),
         ("", MESSAGE),
     ] {
@@ -165,7 +167,7 @@ async fn vacation_replies_once_and_only_to_people() {
     }
     client.ask("QUIT", "221").await;
     server.shut_down().await;
-    assert_eq!(server.inbox("bob@a.example").await.len(), 6);
+    assert_eq!(server.inbox("bob@a.example").await.len(), 7);
     assert_eq!(queued(&server).await, [("s@far.example".to_owned(), None, None)]);
 }
 

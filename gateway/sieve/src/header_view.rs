@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
-use sterna_gateway_message::{encoded_word, header};
+use sterna_gateway_message::{encoded_word, header, seven_bit};
 
 use super::meter::{Exceeded, Held, Meter};
 use super::outcome::HeaderEdit;
 
 /// Maximum header fields that a Sieve script adds and deletes in one message.
-pub(super) const SIEVE_HEADER_EDITS: usize = 64;
+pub const SIEVE_HEADER_EDITS: usize = 64;
 
 /// A header field, or a malformed piece of text between two fields.
 #[derive(Debug, Clone)]
@@ -23,6 +23,8 @@ struct Entry<'m> {
 #[derive(Debug, Default)]
 pub(super) struct HeaderView<'m> {
     entries: Vec<Entry<'m>>,
+    /// Octets by which the changes have made the header longer.
+    pub(super) growth_octets: isize,
 }
 
 /// A field with its position among all fields.
@@ -65,7 +67,7 @@ impl<'m> HeaderView<'m> {
     pub(super) fn charged(sections: [&'m [u8]; 2], meter: &Meter) -> Result<Self, Exceeded> {
         // Each field may be followed by text that is not a field.
         let fields: usize = sections.iter().map(|section| header::fields(section).count()).sum();
-        let room = 2 * (fields + sections.len()) + SIEVE_HEADER_EDITS;
+        let room = 2 * (fields + sections.len()) + 2 * SIEVE_HEADER_EDITS;
         meter.work(16 * room)?;
         meter.hold(Held::Header, room * size_of::<Entry<'_>>())?;
         Ok(Self::new(sections, room))
@@ -98,7 +100,7 @@ impl<'m> HeaderView<'m> {
                 entries.push(text(rest));
             }
         }
-        Self { entries }
+        Self { entries, growth_octets: 0 }
     }
 
     /// Returns the fields with that name, in order.
@@ -116,12 +118,13 @@ impl<'m> HeaderView<'m> {
                 let name = name.clone().into_bytes();
                 let value = value.clone().into_bytes();
                 let entry = Entry { name: name.into(), value: value.into(), raw: raw.into() };
+                self.growth_octets += entry.raw.len() as isize;
                 self.entries.insert(if *last { self.entries.len() } else { 0 }, entry);
             }
             HeaderEdit::Delete(position) => {
                 let fields = self.entries.iter().enumerate().filter(|(_, entry)| !entry.name.is_empty());
                 if let Some((index, _)) = fields.clone().nth(*position) {
-                    self.entries.remove(index);
+                    self.growth_octets -= self.entries.remove(index).raw.len() as isize;
                 }
             }
         }
@@ -133,7 +136,17 @@ pub fn apply_edits(added_header: &[u8], message: &[u8], edits: &[HeaderEdit]) ->
     let (section, body) = message.split_at(header::length(message));
     let mut view = HeaderView::new([added_header, section], 0);
     edits.iter().for_each(|edit| view.apply(edit));
-    let mut changed: Vec<u8> = view.entries.iter().flat_map(|entry| entry.raw.iter().copied()).collect();
+    let mut changed = Vec::new();
+    for entry in &view.entries {
+        match &entry.raw {
+            // An added field must be ASCII (RFC 5293 §4).
+            Cow::Owned(added) if !added.is_ascii() => {
+                let encoded = seven_bit::to_seven_bit(&[added, &b"\r\n"[..]].concat());
+                changed.extend(header::fields(&encoded).take(1).flat_map(|field| field.raw));
+            }
+            raw => changed.extend_from_slice(raw),
+        }
+    }
     changed.extend_from_slice(b"\r\n");
     changed.extend_from_slice(body);
     changed

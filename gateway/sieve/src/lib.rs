@@ -7,6 +7,7 @@
 mod address_list;
 mod error;
 mod meter;
+mod targets;
 
 // These modules compile the text of a script to a program.
 mod arguments;
@@ -14,8 +15,7 @@ mod compiler;
 mod lexer;
 mod matching;
 mod program;
-mod regex_key;
-mod regex_shape;
+mod regex;
 mod script;
 mod syntax;
 mod template;
@@ -40,13 +40,14 @@ pub mod string_literal;
 pub use address_list::AddressList;
 pub use error::ScriptError;
 pub use facts::{Answers, DuplicateKey, Facts, Folder, ListQuery, Question};
-pub use header_view::apply_edits;
+pub use header_view::{SIEVE_HEADER_EDITS, apply_edits};
 pub use interpreter::actions::SIEVE_REDIRECTS;
 pub use interpreter::keys::SIEVE_LIST_VALUES;
 pub use interpreter::{ChainOutcome, ChainRun, PendingQuestion, ScriptResult, run};
 pub use meter::SIEVE_MEMORY_OCTETS;
 pub use meter::SIEVE_WORK_OCTETS;
 pub use outcome::{Action, Destination, Filing, HeaderEdit, Notification, Outcome, Reply, summary};
-pub use regex_key::{SIEVE_ALL_REGEXES_OCTETS, SIEVE_PATTERN_OCTETS, SIEVE_REGEXES};
+pub use regex::key::{SIEVE_ALL_REGEXES_OCTETS, SIEVE_PATTERN_OCTETS, SIEVE_REGEXES};
 pub use script::SIEVE_SCRIPT_OCTETS;
 pub use script::Script;
+pub use targets::Mailto;

@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use sterna_gateway_message::collation::ascii_numeric;
 
+use super::meter::{Exceeded, Meter};
+
 /// Octets of a value that [`Comparator::contains`] normalizes at once.
 const PIECE_OCTETS: usize = 64 * 1024;
 
@@ -79,23 +81,25 @@ impl Comparator {
         }
     }
 
-    /// Returns whether the value contains `folded`, which is a result of [`Self::fold`].
-    pub(super) fn contains(self, mut value: &str, folded: &str) -> bool {
+    /// Returns whether the value contains one of `folded`, which are results of [`Self::fold`].
+    pub(super) fn contains(self, mut value: &str, folded: &[String]) -> bool {
+        let has_any = |text: &str| folded.iter().any(|key| text.contains(key.as_str()));
         if self == Self::Octet {
-            return value.contains(folded);
+            return has_any(value);
         }
+        let longest = folded.iter().map(String::len).max().unwrap_or(0);
         let mut window = String::new();
         loop {
             let (piece, rest) = value.split_at(value.floor_char_boundary(PIECE_OCTETS));
             window.push_str(&self.fold(piece));
-            if window.contains(folded) {
+            if has_any(&window) {
                 return true;
             }
             if rest.is_empty() {
                 return false;
             }
             // A match may begin in this piece and end in the next.
-            window.drain(..window.floor_char_boundary(window.len().saturating_sub(folded.len())));
+            window.drain(..window.floor_char_boundary(window.len().saturating_sub(longest)));
             value = rest;
         }
     }
@@ -154,7 +158,12 @@ fn elements(pattern: &str) -> Vec<Element> {
 
 /// Matches a whole value against a pattern with `*` and `?`. Returns the range of the value, followed by
 /// the range that each wildcard has matched. Each `*` matches as little as possible (RFC 5229 §3.2).
-pub(super) fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> Option<Vec<Range<usize>>> {
+pub(super) fn wildcards(
+    value: &str,
+    pattern: &str,
+    comparator: Comparator,
+    meter: &Meter,
+) -> Result<Option<Vec<Range<usize>>>, Exceeded> {
     let elements = elements(pattern);
     let character = |at: usize| value[at..].chars().next();
     let is_same = |left: char, right: char| match comparator {
@@ -171,7 +180,9 @@ pub(super) fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> O
     let mut at = 0;
     let mut element = 0;
     loop {
-        match (elements.get(element), character(at)) {
+        let next = character(at);
+        meter.work(2 * next.map_or(1, char::len_utf8))?;
+        match (elements.get(element), next) {
             (Some(Element::Any), _) => {
                 last_star = Some((element, found.len()));
                 found.push(at..at);
@@ -187,15 +198,34 @@ pub(super) fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> O
                 (at, element) = (at + next.len_utf8(), element + 1);
                 continue;
             }
-            (None, None) => return Some(found),
+            (None, None) => return Ok(Some(found)),
             _ => {}
         }
-        let (star, count) = last_star?;
+        let Some((star, count)) = last_star else { return Ok(None) };
         found.truncate(count + 1);
         let end = &mut found[count].end;
-        *end += character(*end)?.len_utf8();
+        let Some(taken) = character(*end) else { return Ok(None) };
+        *end += taken.len_utf8();
+        let skipped = distance_to(elements.get(star + 1), &value.as_bytes()[*end..]);
+        meter.work(skipped / 16)?;
+        *end += skipped;
         (at, element) = (*end, star + 1);
     }
+}
+
+/// Returns a number of octets at the start of the text in which the element cannot match. `None` stands for
+/// the end of the pattern.
+fn distance_to(element: Option<&Element>, text: &[u8]) -> usize {
+    let found = match element {
+        None => None,
+        // The Kelvin sign is the only other character whose lower case is in ASCII.
+        Some(Element::Character('k' | 'K')) => memchr::memchr3(b'k', b'K', "\u{212a}".as_bytes()[0], text),
+        Some(Element::Character(one)) if one.is_ascii() => {
+            memchr::memchr2(one.to_ascii_lowercase() as u8, one.to_ascii_uppercase() as u8, text)
+        }
+        Some(_) => Some(0),
+    };
+    found.unwrap_or(text.len())
 }
 
 #[cfg(test)]
@@ -203,6 +233,18 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    fn wildcards(value: &str, pattern: &str, comparator: Comparator) -> Option<Vec<Range<usize>>> {
+        super::wildcards(value, pattern, comparator, &Meter::new(0)).expect("little work")
+    }
+
+    #[test]
+    fn backtracking_is_charged() {
+        let meter = Meter::new(0);
+        let pattern = format!("*{}b", "a".repeat(100));
+        assert_eq!(super::wildcards(&"a".repeat(1100), &pattern, Comparator::Octet, &meter), Ok(None));
+        assert!(meter.work_done() > 100 * 1000);
+    }
 
     fn matched(value: &str, pattern: &str) -> Option<Vec<String>> {
         let found = wildcards(value, pattern, Comparator::AsciiCasemap)?;
@@ -238,8 +280,8 @@ mod tests {
     fn long_values_are_compared_in_pieces() {
         for before in PIECE_OCTETS - 8..PIECE_OCTETS + 2 {
             let value = format!("{}MÜLLER{}", "x".repeat(before), "x".repeat(PIECE_OCTETS));
-            assert!(Comparator::AsciiCasemap.contains(&value, "müller"), "{before}");
-            assert!(!Comparator::AsciiCasemap.contains(&value, "müllers"), "{before}");
+            assert!(Comparator::AsciiCasemap.contains(&value, &["y".into(), "müller".into()]), "{before}");
+            assert!(!Comparator::AsciiCasemap.contains(&value, &["müllers".into()]), "{before}");
         }
         assert_eq!(Comparator::AsciiCasemap.compare(&"A".repeat(100), "a"), Ordering::Greater);
         assert_eq!(Comparator::AsciiNumeric.compare(&format!("{}7", "0".repeat(100)), "7"), Ordering::Equal);

@@ -1,6 +1,7 @@
 //! The actions that a script has chosen for a message.
 
 use super::facts::DuplicateKey;
+use super::targets::Mailto;
 
 /// Maximum size of the texts in one script's actions, and likewise of the ids that `duplicate` remembers, in
 /// octets. They stay in memory after the run, for each recipient of the message.
@@ -28,7 +29,7 @@ pub enum Action {
     File(Filing),
     /// Forwards the message.
     Redirect {
-        /// The address as written.
+        /// The address, without a name.
         address: String,
         /// Number of header changes before the action.
         edits: usize,
@@ -37,6 +38,9 @@ pub enum Action {
     Reject {
         /// The reason that is sent to the sender.
         reason: String,
+        /// Whether the exact text matters more than a refusal during SMTP: true for `reject`, false for
+        /// `ereject` (RFC 5429 §2.2).
+        is_exact: bool,
     },
     /// Sends an automatic reply, unless the sender has recently received the same reply (RFC 5230).
     Reply(Reply),
@@ -57,11 +61,14 @@ impl Action {
                 flags,
                 ..
             }) => name.len() + list(flags),
-            Self::Redirect { address: text, .. } | Self::Reject { reason: text } => text.len(),
+            Self::Redirect { address: text, .. } | Self::Reject { reason: text, .. } => text.len(),
             Self::Reply(one) => {
                 one.key.len() + one.text.len() + some(&[&one.subject, &one.from]) + list(&one.addresses)
             }
-            Self::Notify(one) => one.method.len() + some(&[&one.from, &one.message, &one.id]),
+            Self::Notify(one) => {
+                let Mailto { to, cc, subject, body } = &one.mailto;
+                list(to) + list(cc) + some(&[subject, body, &one.from, &one.message, &one.id])
+            }
         }
     }
 }
@@ -105,13 +112,15 @@ pub struct Reply {
     pub is_mime: bool,
     /// The body of the reply, with variables expanded.
     pub text: String,
+    /// Number of header changes before the action.
+    pub edits: usize,
 }
 
 /// A notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notification {
-    /// A `mailto:` URI.
-    pub method: String,
+    /// What the URI asks for.
+    pub mailto: Mailto,
     /// The From address, if the script sets one.
     pub from: Option<String>,
     /// The text of the notification, if the script sets one.
@@ -136,6 +145,18 @@ pub enum HeaderEdit {
     },
     /// Deletes the field at this position. Positions refer to the header as the earlier changes have left it.
     Delete(usize),
+}
+
+impl HeaderEdit {
+    /// Returns the memory that a run takes for the change, in octets.
+    pub(super) fn held_octets(&self) -> usize {
+        let texts = match self {
+            Self::Add { name, value, .. } => name.len() + value.len(),
+            Self::Delete(_) => 0,
+        };
+        // The header keeps two more copies.
+        (OUTCOME_COPIES + 2) * (size_of::<Self>() + texts)
+    }
 }
 
 /// Returns a short description of the actions, for administrators.

@@ -66,6 +66,22 @@ impl<'m> PartView<'m> {
         self.message.get(range.start as usize..range.end as usize).unwrap_or_default()
     }
 
+    /// Returns the prologue and the epilogue of a multipart (RFC 2046 §5.1.1), and charges for reading them.
+    pub(super) fn around_children(&self, part: usize, meter: &Meter) -> Result<[&'m [u8]; 2], Exceeded> {
+        let all = self.all();
+        let Some(last) = self.structure.children(part).last() else { return Ok([b"", b""]) };
+        let octets =
+            |start: u64, end: u64| self.message.get(start as usize..end as usize).unwrap_or_default();
+        let before = octets(all[part].body.start, all[part + 1].header.start);
+        let after = octets(all[last].body.end, all[part].body.end);
+        meter.work(before.len() + after.len())?;
+        // Each still has the line of a delimiter.
+        let before = &before[..memchr::memrchr(b'\n', before.trim_ascii_end()).unwrap_or(0)];
+        let after = after.trim_ascii_start();
+        let after = &after[memchr::memchr(b'\n', after).map_or(after.len(), |end| end + 1)..];
+        Ok([before.strip_suffix(b"\r").unwrap_or(before), after])
+    }
+
     /// Returns about the first `octets` octets of a part's decoded text. The text is empty if the part is not
     /// a text part, or if its encoding is unknown.
     pub(super) fn text(&self, part: usize, octets: usize, meter: &Meter) -> Result<String, Exceeded> {

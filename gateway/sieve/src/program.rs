@@ -1,7 +1,7 @@
 //! The checked form of a script, as the interpreter runs it.
 
 use super::matching::{Comparator, MatchType};
-use super::regex_key::RegexKey;
+use super::regex::key::RegexKey;
 use super::template::{Template, Variable};
 
 /// A command with its line.
@@ -37,6 +37,7 @@ pub(super) enum Command {
     Discard,
     Reject {
         reason: Template,
+        is_exact: bool,
     },
     Set {
         variable: Variable,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::compiler::{self, Author};
 use super::error::ScriptError;
 use super::program::Block;
-use super::regex_key::{KEPT_REGEXES_OCTETS, RegexKey};
+use super::regex::key::{KEPT_REGEXES_OCTETS, RegexKey};
 
 /// Maximum length of a Sieve script, in octets, so that it fits into a record of the directory. Scripts that
 /// mail programs generate are a few kilobytes long.

@@ -21,7 +21,7 @@ use sterna_storage_types::{
 };
 
 use super::failure::RecipientFailure;
-use super::filing::Filing;
+use super::filing::{Filing, RedirectEdits};
 use super::group_delivery::{GroupDelivery, ListCopy};
 use super::paths::DeliveryPath;
 use super::routes::{Route, Routes};
@@ -102,6 +102,9 @@ pub struct Envelope {
     /// delivers to these recipients.
     #[serde(default)]
     pub unfiltered: Vec<u32>,
+    /// The header changes for redirected copies. An earlier release forwards the original header.
+    #[serde(default)]
+    pub redirect_edits: Vec<RedirectEdits>,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -269,6 +272,7 @@ impl Envelope {
             journal: None,
             routes: Some(Routes::new(Route::new(DeliveryPath::Unstated))),
             unfiltered: Vec::new(),
+            redirect_edits: Vec::new(),
         }
     }
 
@@ -357,6 +361,16 @@ impl Envelope {
     pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
         spam_fields::replaced(&self.added_header, &own.spam_status)
+    }
+
+    /// Returns the header changes with which a script has redirected the message to this recipient.
+    pub fn edits_for(&self, recipient: usize) -> Option<&RedirectEdits> {
+        self.redirect_edits.iter().find(|one| one.recipients.contains(&(recipient as u32)))
+    }
+
+    /// Returns the domain whose added header the scripts of a recipient in the domain `own` see and change.
+    pub fn header_domain(&self, recipient: usize, own: DomainId) -> DomainId {
+        self.edits_for(recipient).map_or(own, |edits| edits.domain)
     }
 
     /// Returns where the account's script files the message, or `None` if no script has made a decision.
@@ -526,6 +540,7 @@ mod tests {
             journal: None,
             routes: None,
             unfiltered: Vec::new(),
+            redirect_edits: Vec::new(),
         }
     }
 
@@ -534,7 +549,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=13 {
+        for missing in 1..=14 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

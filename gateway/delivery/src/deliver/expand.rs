@@ -129,7 +129,7 @@ pub fn body_key_domain(recipients: &[Recipient]) -> Option<DomainId> {
 }
 
 /// Returns whether the message can skip the queue. This requires a single local recipient that gets at most
-/// one copy and needs no success DSN.
+/// one copy and needs no DSN.
 pub fn can_skip_queue(envelope: &Envelope) -> bool {
     match envelope.recipients.as_slice() {
         [only] => {
@@ -138,6 +138,7 @@ pub fn can_skip_queue(envelope: &Envelope) -> bool {
             matches!(only.target, DeliveryTarget::Local { .. })
                 && has_one_copy
                 && !tell
+                && !only.is_final()
                 && envelope.unfiltered.is_empty()
         }
         _ => false,

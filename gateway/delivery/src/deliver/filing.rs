@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_gateway_sieve::HeaderEdit;
-use sterna_storage_types::{AccountId, Flags, Keyword, MailboxId, SystemFlag, SystemFlags};
+use sterna_storage_types::{AccountId, DomainId, Flags, Keyword, MailboxId, SystemFlag, SystemFlags};
 
 /// The copies that a script files for one account. They replace the default copy in INBOX. If there are no
 /// copies, the message is discarded.
@@ -28,6 +28,17 @@ pub struct FiledCopy {
     pub edits: u32,
 }
 
+/// The changes that scripts have made to the header before a `redirect` (RFC 5293 §7).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RedirectEdits {
+    /// Positions in the envelope of the recipients that get the changed header.
+    pub recipients: Vec<u32>,
+    /// The domain whose added header the scripts have seen. The positions of deleted fields depend on it.
+    pub domain: DomainId,
+    /// The changes.
+    pub edits: Vec<HeaderChange>,
+}
+
 /// A change of the header (RFC 5293).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HeaderChange {
@@ -43,17 +54,43 @@ impl Filing {
     /// Returns an upper bound of the octets that the filing takes in a queue entry.
     pub fn octets(&self) -> usize {
         let flags = self.copies.iter().flat_map(|copy| &copy.flags).map(|flag| flag.len() + 3);
-        let edits = self.edits.iter().map(|edit| match edit {
-            HeaderChange::AddFirst(name, value) | HeaderChange::AddLast(name, value) => {
-                name.len() + value.len() + 8
-            }
-            HeaderChange::Delete(_) => 8,
-        });
-        16 * (1 + self.copies.len()) + flags.sum::<usize>() + edits.sum::<usize>()
+        16 * (1 + self.copies.len()) + flags.sum::<usize>() + edit_octets(&self.edits)
     }
 }
 
+impl RedirectEdits {
+    /// Returns an upper bound of the octets that the changes take in a queue entry.
+    pub fn octets(&self) -> usize {
+        16 + 3 * self.recipients.len() + edit_octets(&self.edits)
+    }
+
+    /// Returns the changes in the form that scripts use.
+    pub fn header_edits(&self) -> Vec<HeaderEdit> {
+        self.edits.iter().map(Into::into).collect()
+    }
+
+    /// Returns the filing for a local recipient without a script.
+    pub(super) fn filing(&self, account: AccountId) -> Filing {
+        Filing { account, copies: vec![FiledCopy::usual(self.edits.len())], edits: self.edits.clone() }
+    }
+}
+
+fn edit_octets(edits: &[HeaderChange]) -> usize {
+    let octets = edits.iter().map(|edit| match edit {
+        HeaderChange::AddFirst(name, value) | HeaderChange::AddLast(name, value) => {
+            name.len() + value.len() + 8
+        }
+        HeaderChange::Delete(_) => 8,
+    });
+    octets.sum()
+}
+
 impl FiledCopy {
+    /// Returns a copy for the default mailbox, without flags, after this many changes of the header.
+    pub(crate) fn usual(edits: usize) -> Self {
+        Self { mailbox: None, flags: Vec::new(), edits: u32::try_from(edits).unwrap_or(u32::MAX) }
+    }
+
     /// Returns the flags that can be stored; leaves out invalid ones.
     pub fn stored_flags(&self) -> Flags {
         let known = [

@@ -168,7 +168,8 @@ impl LocalDelivery {
         message: &LocalMessage,
         copy: LocalCopy,
     ) -> Result<()> {
-        let Some(filing) = envelope.filing(copy.account) else {
+        let redirected = envelope.edits_for(copy.recipient).map(|edits| edits.filing(copy.account));
+        let Some(filing) = envelope.filing(copy.account).or(redirected.as_ref()) else {
             let (target, reason) = usual_mailbox(envelope, copy.domain);
             let place = Place { operation, target, flags: Flags::default(), reason };
             return self.store(envelope, message, &copy, place).await;
@@ -198,7 +199,8 @@ impl LocalDelivery {
             }
             let store_edited = async {
                 let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect();
-                let edited = edited(&envelope.added_header_in(copy.domain), message, edits).await?;
+                let domain = envelope.header_domain(copy.recipient, copy.domain);
+                let edited = edited(&envelope.added_header_in(domain), message, edits).await?;
                 self.store_or_keep(envelope, &edited, &copy, place).await
             };
             copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;

@@ -7,8 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use sterna_gateway_message::{offload, seven_bit};
+use sterna_gateway_message::{header, offload, seven_bit};
 use sterna_gateway_net::budget::{Budget, Reservation};
+use sterna_gateway_sieve::{HeaderEdit, apply_edits};
 use sterna_storage_stores::bodies::BodyReader;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::OnceCell;
@@ -21,6 +22,10 @@ pub(crate) const QUEUE_MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Content {
     head: Bytes,
     body: Body,
+    /// Octets at the start of a stored body that are not sent, because `head` has their changed form.
+    skipped_octets: u64,
+    /// The memory reservation for such a `head`.
+    _memory: Option<Arc<Reservation>>,
     /// The message converted to US-ASCII. Set when a server first needs that form.
     seven_bit: Arc<OnceCell<SevenBit>>,
 }
@@ -52,17 +57,44 @@ impl Content {
 
     /// Returns the same message with `field` added in front of its header. `field` must end in CRLF.
     pub fn with_field(&self, field: &str) -> Self {
-        Self::new([field.as_bytes(), &self.head].concat().into(), self.body.clone())
+        Self {
+            head: [field.as_bytes(), &self.head].concat().into(),
+            seven_bit: Arc::default(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the body with `added_header` in front, after a script's changes to the combined header. Only
+    /// the header is read into memory; it must be within the parser's limits.
+    pub async fn edited(&self, added_header: String, edits: Vec<HeaderEdit>) -> Result<Self> {
+        let (reader, budget) = match &self.body {
+            Body::Stored { reader, budget } => (reader, budget),
+            Body::Loaded(octets) => {
+                return Ok(Self::loaded(apply_edits(added_header.as_bytes(), octets, &edits)));
+            }
+        };
+        let length = reader.len().min(header::HEADER_OCTETS as u64);
+        let reading = reserve(budget, 4 * length).await?;
+        let start = reader.read_all(0..length).await?;
+        let edited = offload::run(start, move |start| {
+            let section = &start[..header::length(start)];
+            (section.len() as u64, apply_edits(added_header.as_bytes(), section, &edits))
+        });
+        let (skipped_octets, head) =
+            edited.await.map_err(|error| Error::Overloaded(error.to_string().into()))?;
+        drop(reading);
+        let memory = Some(Arc::new(reserve(budget, head.len() as u64).await?));
+        Ok(Self { skipped_octets, _memory: memory, ..Self::new(head.into(), self.body.clone()) })
     }
 
     fn new(head: Bytes, body: Body) -> Self {
-        Self { head, body, seven_bit: Arc::default() }
+        Self { head, body, skipped_octets: 0, _memory: None, seven_bit: Arc::default() }
     }
 
     /// Returns the length in octets.
     pub fn octets(&self) -> u64 {
         let body = match &self.body {
-            Body::Stored { reader, .. } => reader.len(),
+            Body::Stored { reader, .. } => reader.len() - self.skipped_octets,
             Body::Loaded(octets) => octets.len() as u64,
         };
         self.head.len() as u64 + body
@@ -73,21 +105,23 @@ impl Content {
     pub(super) async fn to_seven_bit(&self) -> Result<Self> {
         let converted = self.seven_bit.get_or_try_init(|| self.convert()).await?;
         let seven_bit = Arc::clone(&self.seven_bit);
-        Ok(Self { head: converted.head.clone(), body: Body::Loaded(converted.body.clone()), seven_bit })
+        Ok(Self { seven_bit, ..Self::new(converted.head.clone(), Body::Loaded(converted.body.clone())) })
     }
 
     async fn convert(&self) -> Result<SevenBit> {
-        let (octets, memory) = match &self.body {
+        let (mut octets, memory) = match &self.body {
             Body::Loaded(octets) => (octets.clone(), None),
             Body::Stored { reader, budget } => {
                 // Reserve memory for the message and for its converted form, which is at most 50% longer.
-                let octets = usize::try_from(reader.len() / 2 * 5).unwrap_or(usize::MAX);
-                let octets = octets.min(budget.max_reservation_octets());
-                let memory = budget.reserve(octets, QUEUE_MEMORY_TIMEOUT).await;
-                let memory = memory.map_err(|error| Error::Overloaded(error.to_string().into()))?;
-                (reader.read_all(0..reader.len()).await?, Some(memory))
+                let memory = reserve(budget, reader.len() / 2 * 5).await?;
+                (reader.read_all(self.skipped_octets..reader.len()).await?, Some(memory))
             }
         };
+        // The conversion needs the MIME fields together with the body.
+        let mut head = self.head.clone();
+        if self.skipped_octets > 0 {
+            octets = [std::mem::take(&mut head), octets].concat().into();
+        }
         let convert = async |octets: Bytes| {
             // The octets may already be ASCII, for example if only an envelope address needs SMTPUTF8.
             // Converting them would break the DKIM signature needlessly.
@@ -97,17 +131,13 @@ impl Content {
             let converted = offload::run(octets, seven_bit::to_seven_bit).await;
             converted.map(Bytes::from).map_err(|error| Error::Overloaded(error.to_string().into()))
         };
-        Ok(SevenBit {
-            head: convert(self.head.clone()).await?,
-            body: convert(octets).await?,
-            _memory: memory,
-        })
+        Ok(SevenBit { head: convert(head).await?, body: convert(octets).await?, _memory: memory })
     }
 
     /// Returns the octets in pieces, from the start.
     pub(super) fn stream(&self) -> BoxStream<'static, Result<Bytes>> {
         let body = match &self.body {
-            Body::Stored { reader, .. } => reader.read(0..reader.len()),
+            Body::Stored { reader, .. } => reader.read(self.skipped_octets..reader.len()),
             Body::Loaded(octets) => {
                 let octets = octets.clone();
                 stream::once(async { Ok(octets) }).boxed()
@@ -116,4 +146,10 @@ impl Content {
         let head = self.head.clone();
         stream::once(async { Ok(head) }).chain(body).boxed()
     }
+}
+
+async fn reserve(budget: &Budget, octets: u64) -> Result<Reservation> {
+    let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());
+    let memory = budget.reserve(octets, QUEUE_MEMORY_TIMEOUT).await;
+    memory.map_err(|error| Error::Overloaded(error.to_string().into()))
 }

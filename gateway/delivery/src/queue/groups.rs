@@ -394,6 +394,7 @@ fn member_envelope(
         forwards: Vec::new(),
         sent_copy: None,
         unfiltered: Vec::new(),
+        redirect_edits: Vec::new(),
         ..original.clone()
     };
     let Some(list) = list else {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt, stream};
 use sterna_gateway_net::budget::Reservation;
+use sterna_gateway_sieve::HeaderEdit;
 use sterna_gateway_smtp::client::{OutgoingRecipient, OutgoingTransaction};
 use sterna_gateway_smtp::codec::MailDomain;
 use sterna_storage_stores::queue::{Claim, Entry};
@@ -48,6 +49,21 @@ struct ListMessage {
     added_header: String,
     octets: Bytes,
     _memory: Reservation,
+}
+
+/// The header of a group for which a script has changed it.
+struct EditedHeader {
+    forwarded_by: Option<String>,
+    added_header: String,
+    edits: Vec<HeaderEdit>,
+}
+
+impl EditedHeader {
+    fn of(envelope: &Envelope, group: &Group) -> Option<Self> {
+        let edits = envelope.edits_for(*group.positions.first()?)?;
+        let added_header = envelope.added_header_in(edits.domain).into_owned();
+        Some(Self { forwarded_by: group.forwarded_by.clone(), added_header, edits: edits.header_edits() })
+    }
 }
 
 /// Recipients to try in one attempt, by their positions in the envelope.
@@ -100,24 +116,28 @@ impl Worker {
                 return true;
             }
         };
-        let mut requests: Vec<(Vec<usize>, DeliveryRequest)> = Vec::with_capacity(groups.len());
+        let mut requests = Vec::with_capacity(groups.len());
         for group in groups {
             let positions = group.positions.clone();
+            let edited = EditedHeader::of(envelope, &group);
             let copy = group.copy.clone();
             let mut request = self.request(claim, envelope, group, content.clone());
             if let (Some(copy), Some(message)) = (copy, &list_message) {
                 request = self.with_copy(request, &copy, message).await;
             }
-            requests.push((positions, DeliveryRequest { retry_requested: due.retry_requested, ..request }));
+            requests.push((
+                positions,
+                edited,
+                DeliveryRequest { retry_requested: due.retry_requested, ..request },
+            ));
         }
         // Release the slot and the loaded message, because deliveries may be slow. The deliveries do not need
         // the loaded message: they stream the body from storage.
         drop((slot, list_message));
         let total = requests.len();
         let mut running = stream::iter(requests)
-            .map(|(positions, request)| async move {
-                let delivery =
-                    self.inner.parts.outbound.deliver(&request).instrument(span("smtp", "delivery")).await;
+            .map(|(positions, edited, request)| async move {
+                let delivery = self.deliver_group(request, edited).await;
                 GroupResult {
                     positions,
                     delivery: if due.is_current { delivery } else { reresolve::loop_as_temporary(delivery) },
@@ -136,12 +156,34 @@ impl Worker {
         true
     }
 
+    /// Delivers to one group. A changed header is built only now, so that few are in memory at once.
+    async fn deliver_group(
+        &self,
+        mut request: DeliveryRequest,
+        edited: Option<EditedHeader>,
+    ) -> DeliveryResult {
+        if let Some(EditedHeader { forwarded_by, added_header, edits }) = edited {
+            match Box::pin(request.content.edited(added_header, edits)).await {
+                Ok(content) => request.content = with_delivered_to(content, forwarded_by.as_deref()),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot change the header of a redirected message");
+                    let refused =
+                        |_| RecipientResult::Refused(RecipientFailure::from(&error).into_temporary());
+                    return DeliveryResult::Attempted(
+                        request.transaction.recipients.iter().map(refused).collect(),
+                    );
+                }
+            }
+            request.transaction.size_octets = request.content.octets();
+        }
+        self.inner.parts.outbound.deliver(&request).instrument(span("smtp", "delivery")).await
+    }
+
     /// Groups the recipients that can share a transaction because they have the same destination and get the
     /// same header. The size of a group is limited.
     fn groups(&self, envelope: &Envelope, due: &DueRecipients) -> Vec<Group> {
         let outbound = &self.inner.parts.outbound;
-        let mut by_destination: BTreeMap<(Destination, Option<String>, Option<usize>), Vec<usize>> =
-            BTreeMap::new();
+        let mut by_destination: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for at in &due.positions {
             let recipient = &envelope.recipients[*at];
             if recipient.target == DeliveryTarget::Remote && !recipient.is_final() {
@@ -151,12 +193,13 @@ impl Worker {
                 };
                 let forwarded_by = envelope.forwarded_by(*at).map(ToString::to_string);
                 let own_copy = envelope.list_copy(*at).map(|_| *at);
-                by_destination.entry((destination, forwarded_by, own_copy)).or_default().push(*at);
+                let edited = envelope.edits_for(*at).map(|edits| edits.recipients.first());
+                by_destination.entry((destination, forwarded_by, own_copy, edited)).or_default().push(*at);
             }
         }
         let max_recipients = outbound.config().recipients_per_transaction.max(1);
         let mut groups = Vec::new();
-        for ((destination, forwarded_by, own_copy), all) in by_destination {
+        for ((destination, forwarded_by, own_copy, _), all) in by_destination {
             let parts = all.chunks(max_recipients);
             groups.extend(parts.map(|part| Group {
                 destination: destination.clone(),
@@ -216,11 +259,7 @@ impl Worker {
                 original: recipient.original.clone(),
             }
         };
-        // The Delivered-To field reveals a loop if the message comes back to the forwarding address.
-        let content = match &group.forwarded_by {
-            Some(address) => content.with_field(&format!("Delivered-To: {address}\r\n")),
-            None => content,
-        };
+        let content = with_delivered_to(content, group.forwarded_by.as_deref());
         // The mailbox server of a relay domain gets the original reverse-path, not the one for forwarding.
         let return_path = match group.destination {
             Destination::MailboxServer { .. } => None,
@@ -304,6 +343,14 @@ impl Worker {
                 self.record_failures(id, envelope, servers, refused);
             }
         }
+    }
+}
+
+/// Adds the Delivered-To field, which reveals a loop if the message comes back to the forwarding address.
+fn with_delivered_to(content: Content, forwarded_by: Option<&str>) -> Content {
+    match forwarded_by {
+        Some(address) => content.with_field(&format!("Delivered-To: {address}\r\n")),
+        None => content,
     }
 }
 

@@ -119,7 +119,10 @@ impl Worker {
 
     /// Returns whether an attempt runs scripts, carries out what they have decided, or expands a group.
     async fn runs_user_rules(&self, envelope: &Envelope) -> bool {
-        if !envelope.unfiltered.is_empty() || envelope.filings.iter().any(|filing| !filing.edits.is_empty()) {
+        if !envelope.unfiltered.is_empty()
+            || !envelope.redirect_edits.is_empty()
+            || envelope.filings.iter().any(|filing| !filing.edits.is_empty())
+        {
             return true;
         }
         for recipient in &envelope.recipients {

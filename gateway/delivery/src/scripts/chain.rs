@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use sterna_gateway_message::{address, mailbox_id};
 use sterna_gateway_net::budget::{Payer, Reservation, compute, on_behalf_of};
 use sterna_gateway_sieve::{
-    Action, AddressList, Answers, ChainOutcome, ChainRun, DuplicateKey, Facts, Folder, ListQuery,
+    Action, AddressList, Answers, ChainOutcome, ChainRun, DuplicateKey, Facts, Folder, HeaderEdit, ListQuery,
     PendingQuestion, Question, SIEVE_LIST_VALUES, SIEVE_MEMORY_OCTETS, SIEVE_WORK_OCTETS, Script,
     ScriptError, ScriptResult,
 };
@@ -65,6 +65,8 @@ pub(super) struct ScriptChain<'s> {
     /// The compiled scripts; empty before the first run.
     scripts: Vec<Compiled>,
     costs: Vec<Costs>,
+    /// The header changes of the script that has redirected the message to this recipient.
+    earlier_edits: Vec<HeaderEdit>,
     answers: Answers,
 }
 
@@ -107,8 +109,8 @@ impl Costs {
 }
 
 impl<'s> ScriptChain<'s> {
-    pub(super) fn new(active: &'s [ActiveScript<'s>]) -> Self {
-        Self { active, scripts: Vec::new(), costs: Vec::new(), answers: Answers::default() }
+    pub(super) fn new(active: &'s [ActiveScript<'s>], earlier_edits: Vec<HeaderEdit>) -> Self {
+        Self { active, scripts: Vec::new(), costs: Vec::new(), earlier_edits, answers: Answers::default() }
     }
 
     /// Runs each script beside the async workers, in a turn of its owner. If the run is repeated for a
@@ -119,7 +121,7 @@ impl<'s> ScriptChain<'s> {
         facts: &Facts<'_>,
         asker: usize,
     ) -> std::result::Result<ChainOutcome, PendingQuestion> {
-        let mut run = ChainRun::new(facts, &self.answers);
+        let mut run = ChainRun::new(facts, &self.answers).after_edits(&self.earlier_edits);
         for (position, script) in self.scripts.iter().enumerate() {
             let payer = if self.active[asker].is_of_domain { position } else { position.max(asker) };
             on_behalf_of(self.costs[payer].owner, compute(|| run.run_next(script))).await?;

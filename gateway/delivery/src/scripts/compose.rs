@@ -9,7 +9,8 @@ const PLAIN_TEXT: &str = "Content-Type: text/plain; charset=utf-8\r\nContent-Tra
 pub(super) struct AutomaticMessage<'a> {
     pub(super) author_name: &'a str,
     pub(super) author: &'a Address,
-    pub(super) to: &'a str,
+    /// Names and values of To and of further fields. Empty ones are left out.
+    pub(super) fields: &'a [(&'a str, &'a str)],
     pub(super) subject: &'a str,
     /// Value of Auto-Submitted (RFC 3834 §5, RFC 5436 §2.7.1).
     pub(super) kind: &'a str,
@@ -32,9 +33,11 @@ impl AutomaticMessage<'_> {
                 format!("\"{name}\" <{}>", received::path(self.author))
             }
         };
+        let present = self.fields.iter().filter(|(_, value)| !value.is_empty());
+        let addressed: String =
+            present.map(|(name, value)| format!("{name}: {}\r\n", one_line(value))).collect();
         let mut message = format!(
-            "From: {author}\r\nTo: {}\r\nSubject: {}\r\nDate: {}\r\nMessage-ID: {}\r\nAuto-Submitted: {}\r\n",
-            one_line(self.to),
+            "From: {author}\r\n{addressed}Subject: {}\r\nDate: {}\r\nMessage-ID: {}\r\nAuto-Submitted: {}\r\n",
             one_line(self.subject),
             date::rfc5322(self.now),
             cleanup::new_message_id(self.host, self.now),
@@ -56,7 +59,7 @@ impl AutomaticMessage<'_> {
         message.push_str(&fields);
         message.push_str("\r\n");
         for line in body.lines() {
-            message.push_str(line.trim_end_matches('\r'));
+            message.push_str(&line.replace(['\r', '\0'], ""));
             message.push_str("\r\n");
         }
         seven_bit::to_seven_bit(message.as_bytes())
@@ -101,7 +104,7 @@ mod tests {
         let message = AutomaticMessage {
             author_name: "Ann \"Öl\" Miller",
             author: &author,
-            to: "bob@y.example",
+            fields: &[("To", "bob@y.example")],
             subject: "Auto: grün\r\nBcc: evil@z.example",
             kind: "auto-replied",
             in_reply_to: Some(("<1@y>", Some("<0@y>"))),

@@ -1,8 +1,10 @@
 //! Follow-ups: tasks that result from a script and are carried out after the message was accepted.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use sterna_gateway_sieve::{Action, DuplicateKey, Notification, Outcome, Reply, ScriptError};
+use sterna_gateway_message::header;
+use sterna_gateway_sieve::{Action, DuplicateKey, Notification, Outcome, Reply, ScriptError, apply_edits};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_stores::directory::{Account, FilterScript};
 use sterna_storage_types::{AccountId, Timestamp};
@@ -53,15 +55,36 @@ impl Received {
 
 impl FollowUp {
     /// Returns the follow-up tasks that result from a script's outcome.
-    pub(super) fn of(received: &Received, message: &PreparedMessage, outcome: &Outcome) -> Vec<Self> {
+    pub(super) fn of(
+        received: &Received,
+        message: &PreparedMessage,
+        added_header: &str,
+        outcome: &Outcome,
+    ) -> Vec<Self> {
         let octets = &message.octets;
         let is_junk = message.envelope.is_junk(received.account.domain);
         let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
+        // `vacation` examines the changed header (RFC 5293 §7).
+        let edited = |edits: usize| match &outcome.edits[..edits] {
+            [] => Original::read(octets),
+            edits => {
+                let section = &octets[..header::length(octets).min(header::HEADER_OCTETS)];
+                Original::read(&apply_edits(added_header.as_bytes(), section, edits))
+            }
+        };
+        let mut notified = HashSet::new();
         // Junk gets no answer. Its sender may be forged, and a real sender would learn that the address is in
         // use.
         let answers = outcome.actions.iter().filter(|_| !is_junk).filter_map(|action| match action {
-            Action::Reply(reply) => Some(Task::Reply(reply.clone(), Original::read(octets))),
-            Action::Notify(notification) => Some(Task::Notify(notification.clone(), Original::read(octets))),
+            Action::Reply(reply) => Some(Task::Reply(reply.clone(), edited(reply.edits))),
+            Action::Notify(notification) => {
+                // Each address gets one notification (RFC 5436 §2.7).
+                let mut notification = notification.clone();
+                for addresses in [&mut notification.mailto.to, &mut notification.mailto.cc] {
+                    addresses.retain(|address| notified.insert(address.clone()));
+                }
+                Some(Task::Notify(notification, Original::read(octets)))
+            }
             Action::File(_) | Action::Redirect { .. } | Action::Reject { .. } => None,
         });
         remember.chain(answers).map(|task| Self { received: received.clone(), task }).collect()

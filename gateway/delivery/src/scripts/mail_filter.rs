@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use sterna_gateway_checks::VirusScan;
 
 use sterna_gateway_sieve::{Action, Facts, Outcome, ScriptError, ScriptResult, summary};
-use sterna_gateway_smtp::codec::{EnhancedCode, MailDomain, Reply, SmtpAddress};
+use sterna_gateway_smtp::codec::{MailDomain, Reply, SmtpAddress};
 use sterna_storage_kv::idempotency;
 use sterna_storage_stores::directory::{Account, Directory};
 use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
@@ -14,11 +14,12 @@ use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result};
 
 use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};
 use super::compiling::ScriptCache;
-use super::follow_up::{FollowUp, Received};
+use super::follow_up::{FollowUp, Received, Task};
 use super::plan::{Decision, Plan};
+use super::rejection::Rejection;
 use super::results::{RECIPIENT_FILING_OCTETS, Space};
 use super::return_path::{self, ReturnPaths};
-use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::reply_for;
@@ -30,7 +31,7 @@ use crate::trace::steps;
 struct Round {
     follow_ups: Vec<FollowUp>,
     /// The position of each recipient that rejects the message, and its reason.
-    rejections: Vec<(usize, String)>,
+    rejections: Vec<(usize, Rejection)>,
     /// Octets of recipients that the next recipient's redirects may add.
     redirect_octets: usize,
 }
@@ -60,11 +61,11 @@ impl MailFilter {
     /// The reply to the client: `550` if every recipient rejects the message, `451` if a store fails.
     pub async fn apply(&self, message: &mut PreparedMessage) -> std::result::Result<Vec<FollowUp>, Reply> {
         let all = (0..message.envelope.recipients.len()).collect();
-        let round = self.run_round(message, all).await.map_err(failed)?;
-        if let Some((_, reason)) = round.rejections.first()
-            && round.rejections.len() == message.envelope.recipients.len()
-        {
-            return Err(Reply::with_text(550, EnhancedCode(5, 7, 1), reason.clone()));
+        let mut round = self.run_round(message, all).await.map_err(failed)?;
+        if let Some(reply) = refusal(&message.envelope, &round.rejections) {
+            round.follow_ups.retain(|one| matches!(one.task, Task::Notify(..)));
+            Box::pin(self.follow_up(round.follow_ups)).await;
+            return Err(reply);
         }
         self.end_round(&mut message.envelope, round).await.map_err(failed)
     }
@@ -133,9 +134,11 @@ impl MailFilter {
                 Err(error) => return Err(error),
             };
             decision.steps.into_iter().for_each(|step| self.deliverer.trace().record(step.of(message.id)));
-            round.rejections.extend(decision.rejection.map(|reason| (at, one_line(&reason))));
+            round.rejections.extend(decision.rejection.map(|rejection| (at, rejection)));
             let before = message.envelope.recipients.len();
-            space.add_recipients(&mut message.envelope, at, decision.forwards, decision.route);
+            for redirect in decision.redirects {
+                space.add_recipients(&mut message.envelope, at, redirect, decision.route.clone());
+            }
             space.add_filing(&mut message.envelope, decision.filing);
             waiting.extend(before..message.envelope.recipients.len());
         }
@@ -168,7 +171,7 @@ impl MailFilter {
         let sender = envelope.sender.as_ref().map(ToString::to_string);
         let address = recipient.address.to_string();
         let verdict = envelope.verdict_for(account.domain);
-        let added_header = envelope.added_header_in(account.domain);
+        let added_header = envelope.added_header_in(envelope.header_domain(at, account.domain));
         let facts = Facts {
             added_header: added_header.as_bytes(),
             message: &message.octets,
@@ -193,6 +196,7 @@ impl MailFilter {
             mail: &self.mail,
             message,
             recipient,
+            position: at,
             account: &account,
             mailboxes: &mailboxes,
             deliverer: &self.deliverer,
@@ -208,7 +212,7 @@ impl MailFilter {
                 round.follow_ups.push(FollowUp::failure(received.clone(), script.script, error));
             }
         }
-        round.follow_ups.extend(FollowUp::of(&received, message, &outcome));
+        round.follow_ups.extend(FollowUp::of(&received, message, &added_header, &outcome));
         Ok(Some(decision))
     }
 
@@ -243,16 +247,12 @@ impl MailFilter {
     /// provided that the sender is authenticated or is confirmed by SPF or DMARC. Any other sender address
     /// may be forged, so it gets no DSN. In that case the message goes to the Junk folder of each rejecting
     /// recipient. So does mail from a backup region, which must never cause a report.
-    async fn reject(&self, envelope: &mut Envelope, rejections: Vec<(usize, String)>) -> Result<()> {
-        let is_handed_over =
-            envelope.routes.as_ref().is_some_and(|routes| routes.usual.path == DeliveryPath::HandOver);
-        for (at, reason) in rejections {
+    async fn reject(&self, envelope: &mut Envelope, rejections: Vec<(usize, Rejection)>) -> Result<()> {
+        for (at, rejection) in rejections {
             let DeliveryTarget::Local { account, domain } = envelope.recipients[at].target else { continue };
-            let is_confirmed =
-                envelope.verdict_for(domain).is_some_and(|verdict| verdict.is_sender_confirmed);
-            if envelope.origin.account.is_some() || is_confirmed && !is_handed_over {
+            if may_report(envelope, domain) {
                 let now = envelope.recipients[at].next_attempt;
-                let failure = RecipientFailure::permanent("5.7.1", reason, None);
+                let failure = RecipientFailure::permanent("5.7.1", rejection.report_text(), None);
                 envelope.record_failure(at, failure, now);
                 continue;
             }
@@ -304,7 +304,7 @@ async fn run_chain<'s>(
 ) -> Result<ChainResult<'s>> {
     let mut too_large = Vec::new();
     loop {
-        let mut chain = ScriptChain::new(&scripts);
+        let mut chain = ScriptChain::new(&scripts, plan.earlier_edits());
         let (decision, ran) = loop {
             let ran = lookups.run(&mut chain, facts).await?;
             match plan.decide(&ran.outcome).await? {
@@ -340,14 +340,29 @@ fn virus_score(scan: VirusScan) -> Option<u8> {
     }
 }
 
-/// Returns the text on one line of at most 400 octets, for an SMTP reply.
-fn one_line(text: &str) -> String {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    let mut line: String = words
-        .join(" ")
-        .chars()
-        .map(|one| if one.is_ascii_graphic() || one == ' ' { one } else { '?' })
-        .collect();
-    line.truncate(400);
-    if line.is_empty() { "Message refused by its recipient".into() } else { line }
+/// Returns whether the sender may get a report about a rejection by a recipient in this domain.
+fn may_report(envelope: &Envelope, domain: DomainId) -> bool {
+    let is_handed_over =
+        envelope.routes.as_ref().is_some_and(|routes| routes.usual.path == DeliveryPath::HandOver);
+    let is_confirmed = envelope.verdict_for(domain).is_some_and(|verdict| verdict.is_sender_confirmed);
+    envelope.origin.account.is_some() || is_confirmed && !is_handed_over
+}
+
+/// Returns the reply if every recipient rejects the message, unless only a report can tell the exact reason
+/// and the sender would get one.
+fn refusal(envelope: &Envelope, rejections: &[(usize, Rejection)]) -> Option<Reply> {
+    let (_, first) = rejections.first().filter(|_| rejections.len() == envelope.recipients.len())?;
+    let is_reported = |one: &Recipient| {
+        let DeliveryTarget::Local { domain, .. } = one.target else { return false };
+        may_report(envelope, domain)
+            && !envelope.is_junk(domain)
+            && one.notify.is_none_or(|notify| notify.failure)
+    };
+    // A report hides the reasons of recipients that the sender has not named.
+    let is_direct = envelope.groups.is_none() && envelope.forwards.is_empty();
+    let prefers_report = rejections.iter().any(|(_, rejection)| rejection.needs_report())
+        && envelope.sender.is_some()
+        && is_direct
+        && envelope.recipients.iter().all(is_reported);
+    (!prefers_report).then(|| first.reply())
 }

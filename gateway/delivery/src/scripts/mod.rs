@@ -11,12 +11,14 @@
 mod chain;
 mod compiling;
 mod compose;
+mod edited_header;
 mod follow_up;
 mod mail_filter;
 mod own_mail;
 mod personal;
 mod plan;
 mod quota_notice;
+mod rejection;
 mod results;
 pub mod return_path;
 

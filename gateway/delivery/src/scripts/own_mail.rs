@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sterna_gateway_message::address;
+use sterna_gateway_message::{address, encoded_word};
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_sieve::{Notification, Reply};
 use sterna_gateway_smtp::codec::SmtpAddress;
@@ -112,10 +112,11 @@ impl MailFilter {
             (None, Some(subject)) => format!("Auto: {subject}"),
             (None, None) => "Automated reply".into(),
         };
+        let (author_name, author) = self.author(received, reply.from.as_deref()).await?;
         let message = AutomaticMessage {
-            author_name: &account.name,
-            author: &self.author(received, reply.from.as_deref()).await?,
-            to: &sender.to_string(),
+            author_name: &author_name,
+            author: &author,
+            fields: &[("To", &sender.to_string())],
             subject: &subject,
             kind: "auto-replied",
             in_reply_to: original.message_id.as_deref().map(|id| (id, original.references.as_deref())),
@@ -146,45 +147,65 @@ impl MailFilter {
         Ok(false)
     }
 
-    /// Returns the address in `from` if the account may use it, or else the account's own address.
-    async fn author(&self, received: &Received, from: Option<&str>) -> Result<Address> {
-        let wanted = from.and_then(|from| address::parse(from.as_bytes()).first()?.to_address());
-        if let Some(wanted) = wanted
-            && self.directory.may_send_as(received.account.id, &wanted).await?
+    /// Returns the name and the address in `from` if the account may use that address, or else the account's.
+    async fn author(&self, received: &Received, from: Option<&str>) -> Result<(String, Address)> {
+        let account = &received.account;
+        if let Some(mailbox) = from.and_then(|from| address::parse(from.as_bytes()).into_iter().next())
+            && let Some(wanted) = mailbox.to_address()
+            && self.directory.may_send_as(account.id, &wanted).await?
         {
-            return Ok(wanted);
+            let name = mailbox.name.as_deref().map(encoded_word::decode);
+            return Ok((name.as_deref().unwrap_or(&account.name).to_owned(), wanted));
         }
-        Ok(received.account.address.clone())
+        Ok((account.name.clone(), account.address.clone()))
     }
 
-    /// Sends a notification, unless a program sent the incoming message. This exception keeps notifications
-    /// from causing further notifications.
+    /// Sends a notification (RFC 5436 §2.7), unless the incoming message is marked as automatic. This
+    /// exception keeps notifications from causing further notifications.
     async fn notify(&self, received: &Received, wanted: &Notification, original: &Original) -> Result<()> {
-        let address = wanted.method.get(7..).unwrap_or_default().split('?').next().unwrap_or_default();
-        let Ok(to) = address.replace("%40", "@").parse::<SmtpAddress>() else { return Ok(()) };
-        if original.is_automatic || received.sender.is_none() {
+        if original.is_auto_submitted {
             return Ok(());
         }
+        let mailto = &wanted.mailto;
         let default = format!("New message from {}", original.from);
-        let subject = wanted.message.as_deref().unwrap_or(&default);
+        let subject = wanted.message.as_ref().or(mailto.subject.as_ref()).or(original.subject.as_ref());
         let text = format!(
             "From: {}\nSubject: {}\n",
             original.from,
             original.subject.as_deref().unwrap_or_default()
         );
+        let importance = match wanted.importance {
+            1 => "high",
+            3 => "low",
+            _ => "",
+        };
+        let (author_name, author) = self.author(received, wanted.from.as_deref()).await?;
+        // The field must be ASCII.
+        let kind = match SmtpAddress::from(&author).to_string() {
+            owner if owner.is_ascii() => format!("auto-notified; owner-email={owner:?}"),
+            _ => format!("auto-notified; owner-token={}", received.account.id.0),
+        };
         let message = AutomaticMessage {
-            author_name: &received.account.name,
-            author: &self.author(received, wanted.from.as_deref()).await?,
-            to: &to.to_string(),
-            subject,
-            kind: "auto-notified",
+            author_name: &author_name,
+            author: &author,
+            fields: &[
+                ("To", &mailto.to.join(", ")),
+                ("Cc", &mailto.cc.join(", ")),
+                ("Importance", importance),
+            ],
+            subject: subject.unwrap_or(&default),
+            kind: &kind,
             in_reply_to: None,
             is_mime: false,
-            text: &text,
+            text: mailto.body.as_ref().unwrap_or(&text),
             host: self.host.as_str(),
             now: received.at,
         };
-        self.send(received, DeliveryPath::Notify, &to, &message).await
+        for address in mailto.to.iter().chain(&mailto.cc) {
+            let Ok(to) = address.parse::<SmtpAddress>() else { continue };
+            self.send(received, DeliveryPath::Notify, &to, &message).await?;
+        }
+        Ok(())
     }
 
     /// Notifies the owner that a script has failed, at most once a day for the same script text and error.
@@ -204,7 +225,7 @@ impl MailFilter {
         let message = AutomaticMessage {
             author_name: "Mail filter",
             author: &account.address,
-            to: &to.to_string(),
+            fields: &[("To", &to.to_string())],
             subject: "Your mail filter has failed",
             kind: "auto-generated",
             in_reply_to: None,

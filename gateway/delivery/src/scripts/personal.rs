@@ -41,8 +41,10 @@ pub(super) struct Original {
     pub(super) references: Option<String>,
     /// The addresses in To, Cc, Bcc and their Resent- forms.
     pub(super) addressed_to: Vec<Address>,
-    /// Whether a program or a mailing list sent the message.
+    /// Whether a program or a mailing list sent the message, or its sender wants no automatic reply.
     pub(super) is_automatic: bool,
+    /// Whether Auto-Submitted has a value other than `no`.
+    pub(super) is_auto_submitted: bool,
 }
 
 impl Original {
@@ -65,13 +67,21 @@ impl Original {
                         .addressed_to
                         .extend(parsed.iter().filter_map(address::HeaderAddress::to_address));
                 }
-                "auto-submitted" => original.is_automatic |= !value().starts_with("no"),
+                "auto-submitted" => {
+                    original.is_auto_submitted |= value().split([' ', '\t', ';', '(']).next() != Some("no")
+                }
+                // Microsoft's programs call an absence note OOF.
+                "x-auto-response-suppress" => {
+                    original.is_automatic |=
+                        value().split(',').any(|kind| matches!(kind.trim(), "all" | "oof"));
+                }
                 "precedence" => {
                     original.is_automatic |= ["bulk", "list", "junk"].contains(&value().as_str());
                 }
                 name => original.is_automatic |= name.starts_with("list-"),
             }
         }
+        original.is_automatic |= original.is_auto_submitted;
         original.addressed_to.truncate(REPLY_ADDRESSES);
         original.addressed_to.shrink_to_fit();
         original

@@ -3,15 +3,18 @@
 use std::sync::{Arc, OnceLock};
 
 use sterna_gateway_message::{header, received};
-use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome};
+use sterna_gateway_net::budget::{Payer, compute, on_behalf_of};
+use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome, SIEVE_HEADER_EDITS, apply_edits};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_stores::directory::{Account, AddressGroup, Directory, Resolution};
-use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName};
+use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, SpecialUse};
 use sterna_storage_types::{Error, MailboxId, Result};
 
-use super::results::recipient_octets;
+use super::edited_header;
+use super::rejection::Rejection;
+use super::results::Redirect;
 use crate::deliver::envelope::Recipient;
-use crate::deliver::filing::{FiledCopy, Filing, HeaderChange};
+use crate::deliver::filing::{FiledCopy, Filing, HeaderChange, RedirectEdits};
 use crate::deliver::group_senders::{self, Poster};
 use crate::deliver::metrics;
 use crate::deliver::paths::DeliveryPath;
@@ -20,21 +23,23 @@ use crate::deliver::sending_limits::LIMIT_REACHED;
 use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding};
 use crate::trace::steps::StepBuilder;
 
-/// The copy that a recipient gets without a script.
-const USUAL_COPY: FiledCopy = FiledCopy { mailbox: None, flags: Vec::new(), edits: 0 };
+/// Maximum size of the header changes for one redirect, in octets. They stay in the queue entry.
+const REDIRECT_EDITS_OCTETS: usize = 4096;
 
 /// The actions that the scripts have chosen for one recipient's message.
 pub(super) struct Decision {
     pub(super) filing: Filing,
-    pub(super) forwards: Vec<Recipient>,
-    /// The route of `forwards`.
+    pub(super) redirects: Vec<Redirect>,
+    /// The route of `redirects`.
     pub(super) route: Route,
-    pub(super) rejection: Option<String>,
+    pub(super) rejection: Option<Rejection>,
     /// Steps for the message trace. Each step records either why a redirect was skipped,
     /// or that a local copy was kept because the forwarded message would fail DMARC.
     pub(super) steps: Vec<StepBuilder>,
-    /// Number of `forwards` that are at other systems.
+    /// Number of recipients in `redirects` that are at other systems.
     forwarded_elsewhere: usize,
+    /// Whether one of those gets a header whose changes break a DKIM signature.
+    breaks_signature: bool,
 }
 
 /// A recipient of a message, with the stores in which its folders and redirect targets are looked up.
@@ -43,6 +48,8 @@ pub(super) struct Plan<'a> {
     pub(super) mail: &'a MailStore,
     pub(super) message: &'a PreparedMessage,
     pub(super) recipient: &'a Recipient,
+    /// Position of `recipient` in the envelope.
+    pub(super) position: usize,
     pub(super) account: &'a Account,
     /// The mailboxes that the scripts have seen.
     pub(super) mailboxes: &'a OnceLock<Vec<Mailbox>>,
@@ -61,7 +68,7 @@ impl Plan<'_> {
         let edits = outcome.edits.iter().map(change).collect();
         let mut decision = Decision {
             filing: Filing { account: self.account.id, copies: Vec::new(), edits },
-            forwards: Vec::new(),
+            redirects: Vec::new(),
             route: Route::for_account(
                 DeliveryPath::Redirect,
                 self.account.id,
@@ -70,18 +77,24 @@ impl Plan<'_> {
             rejection: None,
             steps: Vec::new(),
             forwarded_elsewhere: 0,
+            breaks_signature: false,
         };
         for action in &outcome.actions {
             let failure = match action {
                 Action::File(filing) => {
                     let mailbox = self.mailbox(&filing.destination).await?;
-                    let edits = u32::try_from(filing.edits).unwrap_or(u32::MAX);
-                    let copy = |mailbox| FiledCopy { mailbox, flags: filing.flags.clone(), edits };
-                    mailbox.map(|mailbox| add_copy(&mut decision.filing, copy(mailbox))).err()
+                    let copy = |mailbox| FiledCopy { mailbox, ..FiledCopy::usual(filing.edits) };
+                    mailbox
+                        .map(|mailbox| {
+                            self.add_copy(&mut decision.filing, copy(mailbox)).flags.clone_from(&filing.flags)
+                        })
+                        .err()
                 }
-                Action::Redirect { address, .. } => self.redirect(address, &mut decision).await?.err(),
-                Action::Reject { reason } => {
-                    decision.rejection = Some(reason.clone());
+                Action::Redirect { address, edits } => {
+                    self.redirect(address, &outcome.edits[..*edits], &mut decision).await?.err()
+                }
+                Action::Reject { reason, is_exact } => {
+                    decision.rejection = Some(Rejection::new(reason, *is_exact));
                     None
                 }
                 Action::Reply(_) | Action::Notify(_) => None,
@@ -91,8 +104,8 @@ impl Plan<'_> {
             }
         }
         let may_be_refused = decision.forwarded_elsewhere > 0 && self.message.envelope.fails_dmarc_elsewhere;
-        if may_be_refused && decision.filing.copies.is_empty() {
-            add_copy(&mut decision.filing, USUAL_COPY);
+        if (may_be_refused || decision.breaks_signature) && decision.filing.copies.is_empty() {
+            self.add_copy(&mut decision.filing, FiledCopy::usual(outcome.edits.len()));
             decision.steps.push(forwarding::copy_kept(self.account.address.to_string()));
         }
         Ok(Ok(decision))
@@ -118,7 +131,10 @@ impl Plan<'_> {
             Err(error) => return Ok(Err(format!("fileinto: cannot create the folder {name:?}: {error}"))),
         };
         match self.mail.create_mailbox(self.account.id, &parsed, None).await {
-            Ok(mailbox) => Ok(Ok(Some(mailbox.id))),
+            Ok(mailbox) => {
+                self.subscribe(&mailbox.name).await;
+                Ok(Ok(Some(mailbox.id)))
+            }
             // The delivery of another message has just created the mailbox.
             Err(Error::Exists(_)) => Ok(Ok(Some(self.mail.mailbox(self.account.id, &parsed).await?.id))),
             Err(error @ (Error::TooLarge(_) | Error::Invalid(_))) => {
@@ -128,12 +144,83 @@ impl Plan<'_> {
         }
     }
 
+    /// Subscribes a new mailbox and its new superiors, since many programs show only subscribed mailboxes. A
+    /// failure is no reason to refuse the message.
+    async fn subscribe(&self, name: &MailboxName) {
+        let known = self.mailboxes.get().map_or(&[][..], Vec::as_slice);
+        let mut names: Vec<MailboxName> = name.superiors().collect();
+        names.retain(|superior| !known.iter().any(|mailbox| mailbox.name == *superior));
+        names.insert(0, name.clone());
+        for name in names {
+            if let Err(error) = self.mail.set_subscribed(self.account.id, &name, true).await {
+                tracing::warn!(account = %self.account.address, %error, "cannot subscribe a new mailbox");
+                return;
+            }
+        }
+    }
+
+    /// Adds a copy, unless the filing already has one for the same mailbox. Returns that mailbox's copy.
+    fn add_copy<'f>(&self, filing: &'f mut Filing, copy: FiledCopy) -> &'f mut FiledCopy {
+        let is_junk = self.message.envelope.is_junk(self.account.domain);
+        let is_usual = |one: &&Mailbox| match is_junk {
+            true => one.special_use == Some(SpecialUse::Junk),
+            false => one.name.is_inbox(),
+        };
+        let usual = self.mailboxes.get().into_iter().flatten().find(is_usual).map(|mailbox| mailbox.id);
+        let known = filing.copies.iter().position(|known| known.mailbox.or(usual) == copy.mailbox.or(usual));
+        let position = known.unwrap_or(filing.copies.len());
+        filing.copies.extend(known.is_none().then_some(copy));
+        &mut filing.copies[position]
+    }
+
+    /// Returns the header changes with which another script has redirected the message to this recipient.
+    pub(super) fn earlier_edits(&self) -> Vec<HeaderEdit> {
+        self.message.envelope.edits_for(self.position).map(RedirectEdits::header_edits).unwrap_or_default()
+    }
+
+    /// Returns the header changes for a redirect, and whether they break a signature. Returns `None` if there
+    /// are none, if they are too large, or if they name an author as which the account may not send.
+    async fn redirect_edits(&self, edits: &[HeaderEdit]) -> Result<Option<(RedirectEdits, bool)>> {
+        if edits.is_empty() {
+            return Ok(None);
+        }
+        let PreparedMessage { id, envelope, octets, .. } = self.message;
+        let domain = envelope.header_domain(self.position, self.account.domain);
+        let stored =
+            RedirectEdits { recipients: Vec::new(), domain, edits: edits.iter().map(change).collect() };
+        let compare = compute(|| {
+            let added = envelope.added_header_in(domain);
+            let section =
+                Some(&octets[..header::length(octets)]).filter(|one| !header::exceeds_limits(one))?;
+            let after = |edits: &[HeaderEdit]| apply_edits(added.as_bytes(), section, edits);
+            let changed = after(edits);
+            let authors = edited_header::new_authors(&after(&self.earlier_edits()), &changed)?;
+            Some((authors, edited_header::breaks_signature(&after(&[]), &changed)))
+        });
+        if edits.len() <= SIEVE_HEADER_EDITS
+            && stored.octets() <= REDIRECT_EDITS_OCTETS
+            && let Some((authors, breaks_signature)) =
+                on_behalf_of(Payer::Account(self.account.id), compare).await
+        {
+            let mut is_allowed = true;
+            for author in &authors {
+                is_allowed &= self.directory.may_send_as(self.account.id, author).await?;
+            }
+            if is_allowed {
+                return Ok(Some((stored, breaks_signature)));
+            }
+        }
+        tracing::warn!(%id, account = %self.account.address, "header changes not allowed, original header redirected");
+        Ok(None)
+    }
+
     /// Adds the recipients of a redirect. If the target is an address of the account itself, or the account
     /// has redirected this message before, the message is kept instead. So it is if a right or a limit
     /// forbids the redirect.
     async fn redirect(
         &self,
         address: &str,
+        edits: &[HeaderEdit],
         decision: &mut Decision,
     ) -> Result<std::result::Result<(), String>> {
         let Ok(target) = address.parse::<SmtpAddress>() else {
@@ -156,7 +243,7 @@ impl Plan<'_> {
             decision.steps.push(forwarding::not_forwarded(&self.recipient.address, targets));
         }
         if is_loop || is_own || is_junk {
-            add_copy(&mut decision.filing, USUAL_COPY);
+            self.add_copy(&mut decision.filing, FiledCopy::usual(edits.len()));
             return Ok(Ok(()));
         }
         let resolved = match target.address() {
@@ -173,18 +260,22 @@ impl Plan<'_> {
                 external.addresses.len(),
             ),
         };
-        let new = expand::expand(&[wanted], self.recipient.next_attempt);
+        let (changes, breaks_signature) = Box::pin(self.redirect_edits(edits)).await?.unzip();
+        let new =
+            Redirect { recipients: expand::expand(&[wanted], self.recipient.next_attempt), edits: changes };
+        let octets = new.octets() + decision.redirects.iter().map(Redirect::octets).sum::<usize>();
+        decision.breaks_signature |= elsewhere > 0 && breaks_signature == Some(true);
         let elsewhere = decision.forwarded_elsewhere + elsewhere;
         let obstacle = if let Some(refusal) = self.group_refusal(&groups).await? {
             refusal
-        } else if recipient_octets(&decision.forwards) + recipient_octets(&new) > self.redirect_octets {
+        } else if octets > self.redirect_octets {
             "the message has too many recipients".to_owned()
         } else if !self.deliverer.is_within_limits(self.directory, &decision.route, elsewhere).await? {
             metrics::sending_limit_reached();
             LIMIT_REACHED.to_owned()
         } else {
             decision.forwarded_elsewhere = elsewhere;
-            decision.forwards.extend(new);
+            decision.redirects.push(new);
             return Ok(Ok(()));
         };
         let id = self.message.id;
@@ -193,7 +284,7 @@ impl Plan<'_> {
         let step =
             forwarding::not_forwarded_because(&self.recipient.address, std::iter::once(shown), &obstacle);
         decision.steps.push(step);
-        add_copy(&mut decision.filing, USUAL_COPY);
+        self.add_copy(&mut decision.filing, FiledCopy::usual(edits.len()));
         Ok(Ok(()))
     }
 
@@ -215,12 +306,5 @@ fn change(edit: &HeaderEdit) -> HeaderChange {
         HeaderEdit::Add { last: false, name, value } => HeaderChange::AddFirst(name.clone(), value.clone()),
         HeaderEdit::Add { last: true, name, value } => HeaderChange::AddLast(name.clone(), value.clone()),
         HeaderEdit::Delete(position) => HeaderChange::Delete(u32::try_from(*position).unwrap_or(u32::MAX)),
-    }
-}
-
-/// Adds a copy, unless the filing already has a copy for the same mailbox.
-fn add_copy(filing: &mut Filing, copy: FiledCopy) {
-    if !filing.copies.iter().any(|known| known.mailbox == copy.mailbox) {
-        filing.copies.push(copy);
     }
 }

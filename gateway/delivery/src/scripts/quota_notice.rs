@@ -48,7 +48,7 @@ impl MailFilter {
         let message = AutomaticMessage {
             author_name: "Mail server",
             author: &account.address,
-            to: &to.to_string(),
+            fields: &[("To", &to.to_string())],
             subject: &format!("Your mailbox is {percent} % full"),
             kind: "auto-generated",
             in_reply_to: None,

@@ -4,7 +4,7 @@
 use sterna_storage_stores::queue::QUEUE_PAYLOAD_OCTETS;
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
-use crate::deliver::filing::Filing;
+use crate::deliver::filing::{Filing, RedirectEdits};
 use crate::deliver::forwarding;
 use crate::deliver::routes::Route;
 
@@ -24,6 +24,20 @@ const ROUND_FOLLOW_UPS: usize = 256;
 /// largest payload, which leaves space for the other fields.
 const REDIRECTED_OCTETS: usize = QUEUE_PAYLOAD_OCTETS / 8 * 3;
 
+/// The recipients of one `redirect`.
+pub(super) struct Redirect {
+    pub(super) recipients: Vec<Recipient>,
+    /// Their header changes, still without positions.
+    pub(super) edits: Option<RedirectEdits>,
+}
+
+impl Redirect {
+    /// Returns an upper bound of the octets that the redirect takes in a new queue entry.
+    pub(super) fn octets(&self) -> usize {
+        recipient_octets(&self.recipients) + self.edits.as_ref().map_or(0, RedirectEdits::octets)
+    }
+}
+
 /// The space that an envelope has used.
 pub(super) struct Space {
     /// Number of recipients whose scripts have run in this round.
@@ -33,7 +47,7 @@ pub(super) struct Space {
 }
 
 /// Returns an upper bound of the octets that these recipients take in a new queue entry.
-pub(super) fn recipient_octets(recipients: &[Recipient]) -> usize {
+fn recipient_octets(recipients: &[Recipient]) -> usize {
     let octets =
         |one: &Recipient| one.address.to_string().len() + one.original.as_ref().map_or(0, String::len);
     recipients.iter().map(|one| octets(one) + 48).sum()
@@ -42,10 +56,11 @@ pub(super) fn recipient_octets(recipients: &[Recipient]) -> usize {
 impl Space {
     pub(super) fn of(envelope: &Envelope) -> Self {
         let forwards = envelope.forwards.iter().map(forward_octets).sum::<usize>();
+        let edits = envelope.redirect_edits.iter().map(RedirectEdits::octets).sum::<usize>();
         Self {
             runs: 0,
             filing_octets: envelope.filings.iter().map(Filing::octets).sum(),
-            recipient_octets: recipient_octets(&envelope.recipients) + forwards,
+            recipient_octets: recipient_octets(&envelope.recipients) + forwards + edits,
         }
     }
 
@@ -69,12 +84,12 @@ impl Space {
         &mut self,
         envelope: &mut Envelope,
         from: usize,
-        new: Vec<Recipient>,
+        new: Redirect,
         route: Route,
     ) {
         let mut recipients = Vec::new();
         let before = envelope.recipients.len();
-        for recipient in new {
+        for recipient in new.recipients {
             let is_same = |known: &Recipient| match recipient.target {
                 DeliveryTarget::Local { .. } => known.target == recipient.target,
                 DeliveryTarget::Remote => known.address == recipient.address,
@@ -96,6 +111,11 @@ impl Space {
         }
         if recipients.is_empty() {
             return;
+        }
+        if let Some(edits) = new.edits {
+            let edits = RedirectEdits { recipients: recipients.clone(), ..edits };
+            self.recipient_octets += edits.octets();
+            envelope.redirect_edits.push(edits);
         }
         envelope.set_route(route, &recipients);
         let address = envelope.forwarded_by(from).unwrap_or(&envelope.recipients[from].address).clone();

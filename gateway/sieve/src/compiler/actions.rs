@@ -6,6 +6,7 @@ use crate::arguments::Arguments;
 use crate::error::ScriptError;
 use crate::program::{Command, FileInto, FlagChange, Matching, Modifier, Notify, Vacation};
 use crate::syntax::{Argument, Node};
+use crate::targets::{self, Mailto};
 use crate::template::{Template, Variable};
 
 type Result<T> = std::result::Result<T, ScriptError>;
@@ -22,7 +23,10 @@ pub(super) fn action(scope: &Scope, node: &Node) -> Result<Option<Command>> {
         "discard" => Command::Discard,
         "reject" | "ereject" => {
             scope.needs(&arguments, &[&node.name])?;
-            Command::Reject { reason: text(scope, &mut arguments, "the reason")? }
+            Command::Reject {
+                reason: text(scope, &mut arguments, "the reason")?,
+                is_exact: node.name == "reject",
+            }
         }
         "set" => set(scope, &mut arguments)?,
         "extracttext" => extract_text(scope, &mut arguments)?,
@@ -35,7 +39,7 @@ pub(super) fn action(scope: &Scope, node: &Node) -> Result<Option<Command>> {
             Command::Flags { change, variable: None, flags: vec![Template::constant("\\Flagged")] }
         }
         "vacation" => vacation(scope, &mut arguments)?,
-        "notify" => notify(scope, &mut arguments, node)?,
+        "notify" => notify(scope, &mut arguments)?,
         "denotify" => denotify(scope, &mut arguments)?,
         "addheader" => add_header(scope, &mut arguments)?,
         "deleteheader" => delete_header(scope, &mut arguments)?,
@@ -89,17 +93,10 @@ fn redirect(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
         return Err(arguments.error("cannot redirect to an address list: use a group"));
     }
     let address = text(scope, arguments, "the address")?;
-    if address.is_constant() && !is_address(&address.source) {
+    if address.is_constant() && targets::address(&address.source).is_none() {
         return Err(arguments.error(format!("{:?} is not a valid mail address", address.source)));
     }
     Ok(Command::Redirect { address, copy })
-}
-
-/// Returns whether the text looks like an address with a domain. This is a rough check; the interpreter
-/// parses the address fully.
-fn is_address(text: &str) -> bool {
-    let text = text.trim();
-    text.rsplit_once('@').is_some_and(|(local, domain)| !local.is_empty() && !domain.is_empty())
 }
 
 fn set(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
@@ -185,7 +182,7 @@ fn vacation(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
 }
 
 /// Reads `notify` as RFC 5435 defines it, or in the syntax of the earlier draft, which old scripts use.
-fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<Command> {
+fn notify(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     scope.needs(arguments, &["enotify", "notify"])?;
     let message = scope.tagged_text(arguments, "message")?;
     let options = arguments.tagged_strings("options")?.unwrap_or_default();
@@ -196,8 +193,10 @@ fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<C
         }
         let id = scope.tagged_text(arguments, "id")?;
         let importance = draft_importance(arguments)?.map(|importance| importance.to_string());
-        let [address, ..] = options else { return Err(arguments.error(":options needs the address")) };
-        let method = scope.text(arguments, &format!("mailto:{address}"))?;
+        if options.is_empty() {
+            return Err(arguments.error(":options needs the address"));
+        }
+        let method = scope.text(arguments, &format!("mailto:{}", options.join(",")))?;
         let importance = importance.map(Template::constant);
         let notify = Notify { from: None, importance, message, method, id, has_marks: true };
         return Ok(Command::Notify(Box::new(notify)));
@@ -205,9 +204,8 @@ fn notify(scope: &Scope, arguments: &mut Arguments<'_>, node: &Node) -> Result<C
     let from = scope.tagged_text(arguments, "from")?;
     let importance = scope.tagged_text(arguments, "importance")?;
     let method = text(scope, arguments, "the method")?;
-    let is_mail = method.source.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("mailto:"));
-    if method.is_constant() && !is_mail {
-        return Err(ScriptError::new(node.line, "notify: only the mailto method is supported"));
+    if method.is_constant() {
+        Mailto::parse(&method.source).map_err(|reason| arguments.error(reason))?;
     }
     let notify = Notify { from, importance, message, method, id: None, has_marks: false };
     Ok(Command::Notify(Box::new(notify)))

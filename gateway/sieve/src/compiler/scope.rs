@@ -8,7 +8,7 @@ use crate::arguments::Arguments;
 use crate::error::ScriptError;
 use crate::matching::{Comparator, MatchType, Relation};
 use crate::program::{Index, Key, Matching};
-use crate::regex_key::RegexTotals;
+use crate::regex::key::RegexTotals;
 use crate::template::{self, Template, Variable};
 
 /// All extensions that scripts may require. `imapflags` and `notify` come from old drafts.

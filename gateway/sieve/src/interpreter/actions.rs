@@ -2,8 +2,8 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::conditions::is_mailto;
 use super::fields::select;
+use super::flags::SIEVE_FLAGS;
 use super::state::{SIEVE_STRING_OCTETS, State, Step, Stop};
 use crate::body_view::SIEVE_BODY_OCTETS;
 use crate::folders;
@@ -12,7 +12,8 @@ use crate::meter::{Held, ITEM_OCTETS};
 use crate::outcome::{
     Action, Destination, Filing, HeaderEdit, Notification, OUTCOME_COPIES, Reply, SIEVE_ACTIONS_OCTETS,
 };
-use crate::program::{Command, FileInto, FlagChange, Index, Matching, Modifier, Notify, Vacation};
+use crate::program::{Command, FileInto, Index, Matching, Modifier, Notify, Vacation};
+use crate::targets::{self, Mailto};
 use crate::template::{Template, Variable};
 
 /// Maximum actions of a Sieve script for one message, so that a loop in the script cannot file a thousand
@@ -29,10 +30,6 @@ const PROTECTED_FIELDS: [&str; 5] =
 /// Maximum length of the value of an added field, in octets. A value of this length fits on one line with the
 /// field's name.
 const FIELD_VALUE_OCTETS: usize = 900;
-/// Maximum number of flags for one copy of a message.
-const SIEVE_FLAGS: usize = 128;
-/// Maximum total length of the flags for one copy of a message, in octets.
-const SIEVE_FLAGS_OCTETS: usize = 4096;
 
 impl State<'_> {
     pub(super) fn action(&mut self, command: &Command) -> Step<()> {
@@ -44,15 +41,15 @@ impl State<'_> {
             Command::FileInto(file_into) => self.file_into(file_into),
             Command::Redirect { address, copy } => {
                 self.implicit_keep &= *copy;
-                self.redirect(self.expand(address)?.trim().to_owned())
+                self.redirect(&self.expand(address)?)
             }
             Command::Discard => {
                 self.implicit_keep = false;
                 Ok(())
             }
-            Command::Reject { reason } => {
+            Command::Reject { reason, is_exact } => {
                 self.implicit_keep = false;
-                self.add(Action::Reject { reason: self.expand(reason)? })
+                self.add(Action::Reject { reason: self.expand(reason)?, is_exact: *is_exact })
             }
             Command::Set { variable, modifiers, value } => {
                 let value = self.expand(value)?;
@@ -118,19 +115,19 @@ impl State<'_> {
         Ok(())
     }
 
-    /// Files a copy, unless the destination folder already gets one (RFC 5228 §2.10.3).
+    /// Files a copy, unless the destination folder already gets one (RFC 5228 §2.10.3). The last flags win
+    /// (RFC 5232 §3).
     pub(super) fn file(&mut self, destination: Destination, flags: Option<&[Template]>) -> Step<()> {
         let is_same = |action: &Action| matches!(action, Action::File(one) if one.destination == destination);
         let known = self.outcome.actions.iter().position(is_same);
-        if known.is_some_and(|position| position >= self.first_action) {
-            return Ok(());
-        }
-        let templates = flags;
-        let mut flags = if templates.is_none() { self.flags.clone() } else { Vec::new() };
-        for template in templates.unwrap_or_default() {
-            self.push_words(&mut flags, &self.expand(template)?)?;
-            check_flags(&flags)?;
-            self.meter.work(flags.len())?;
+        let mut flags = self.flags_of_copy(flags)?;
+        if let Some(position) = known.filter(|position| *position >= self.first_action) {
+            let action = &mut self.outcome.actions[position];
+            self.meter.hold_less(Held::Outcome, held_octets(action));
+            if let Action::File(filing) = action {
+                filing.flags = flags;
+            }
+            return Ok(self.meter.hold_more(Held::Outcome, held_octets(action))?);
         }
         // If an earlier script in the chain filed a copy in this folder, this script's copy replaces it and
         // inherits its flags.
@@ -164,7 +161,10 @@ impl State<'_> {
         self.file(destination, file_into.flags.as_deref())
     }
 
-    fn redirect(&mut self, address: String) -> Step<()> {
+    fn redirect(&mut self, text: &str) -> Step<()> {
+        targets::charge(text, &self.meter)?;
+        let address =
+            targets::address(text).ok_or_else(|| format!("redirect: {text:?} is not a mail address"))?;
         let is_redirect = |action: &&Action| matches!(action, Action::Redirect { .. });
         let mut redirects = self.outcome.actions.iter().filter(is_redirect);
         if redirects
@@ -176,55 +176,8 @@ impl State<'_> {
         if redirects.nth(SIEVE_REDIRECTS - 1).is_some() {
             return Err(Stop::Failed(format!("more than {SIEVE_REDIRECTS} redirects")));
         }
-        if !address.contains('@') || address.contains(char::is_whitespace) {
-            return Err(Stop::Failed(format!("redirect: {address:?} is not a mail address")));
-        }
         let edits = self.outcome.edits.len();
         self.add(Action::Redirect { address, edits })
-    }
-
-    fn change_flags(
-        &mut self,
-        change: FlagChange,
-        variable: Option<&Variable>,
-        flags: &[Template],
-    ) -> Step<()> {
-        let mut current = Vec::new();
-        let mut changed = Vec::new();
-        match variable {
-            _ if change == FlagChange::Set => {}
-            Some(variable) => {
-                self.meter.work(4 * variable.name_octets())?;
-                self.push_words(&mut current, self.value(variable))?;
-            }
-            None => current = std::mem::take(&mut self.flags),
-        }
-        for template in flags {
-            self.push_words(&mut changed, &self.expand(template)?)?;
-        }
-        self.meter.scratch(changed.len() * ITEM_OCTETS)?;
-        self.meter.work(current.len())?;
-        for flag in changed {
-            self.meter.work(current.len() * (8 + flag.len() / 2))?;
-            let position = current.iter().position(|known| known.eq_ignore_ascii_case(&flag));
-            match (change, position) {
-                (FlagChange::Remove, Some(position)) => drop(current.remove(position)),
-                (FlagChange::Set | FlagChange::Add, None) => current.push(flag),
-                _ => {}
-            }
-        }
-        match variable {
-            Some(variable) => {
-                self.meter.scratch(current.iter().map(|flag| flag.len() + 1).sum())?;
-                self.set(variable, &current.join(" "))
-            }
-            None => {
-                check_flags(&current)?;
-                current.shrink_to_fit();
-                self.flags = current;
-                Ok(())
-            }
-        }
     }
 
     fn vacation(&mut self, vacation: &Vacation) -> Step<()> {
@@ -258,16 +211,20 @@ impl State<'_> {
             from: self.expand_some(vacation.from.as_ref())?,
             addresses: self.expand_all(&vacation.addresses)?,
             is_mime: vacation.mime,
+            edits: self.outcome.edits.len(),
             text: self.expand(&vacation.reason)?,
         };
         self.add(Action::Reply(reply))
     }
 
+    pub(super) fn mailto(&self, uri: &str) -> Step<Result<Mailto, String>> {
+        targets::charge(uri, &self.meter)?;
+        Ok(Mailto::parse(uri))
+    }
+
     fn notify(&mut self, notify: &Notify) -> Step<()> {
         let method = self.expand(&notify.method)?;
-        if !is_mailto(&method) {
-            return Err(Stop::Failed(format!("notify: {method:?} is not a mailto address")));
-        }
+        let mailto = self.mailto(&method)?.map_err(|reason| format!("notify: {reason}"))?;
         let importance = self.expand_some(notify.importance.as_ref())?;
         let importance = match importance.as_deref().map(str::trim) {
             Some("1") => 1,
@@ -281,7 +238,7 @@ impl State<'_> {
         }
         let from = self.expand_some(notify.from.as_ref())?;
         let id = self.expand_some(notify.id.as_ref())?;
-        self.add(Action::Notify(Notification { method, from, message, importance, id }))
+        self.add(Action::Notify(Notification { mailto, from, message, importance, id }))
     }
 
     /// Replaces placeholders such as `$subject$` in the notification texts of old scripts. Inserted text is
@@ -325,16 +282,11 @@ impl State<'_> {
     }
 
     fn edit(&mut self, edit: HeaderEdit) -> Step<()> {
-        if self.outcome.edits.len() >= SIEVE_HEADER_EDITS {
+        if self.outcome.edits.len() >= self.earlier_edits + SIEVE_HEADER_EDITS {
             return Err(Stop::Failed(format!("more than {SIEVE_HEADER_EDITS} header changes")));
         }
         self.meter.work(4096 + self.header.entries())?;
-        let texts = match &edit {
-            HeaderEdit::Add { name, value, .. } => name.len() + value.len(),
-            HeaderEdit::Delete(_) => 0,
-        };
-        // The header keeps two more copies.
-        self.meter.hold_more(Held::Outcome, (OUTCOME_COPIES + 2) * (size_of::<HeaderEdit>() + texts))?;
+        self.meter.hold_more(Held::Outcome, edit.held_octets())?;
         self.header.apply(&edit);
         self.outcome.edits.push(edit);
         Ok(())
@@ -395,15 +347,6 @@ fn held_octets(action: &Action) -> usize {
     OUTCOME_COPIES * (size_of::<Action>() + action.octets())
 }
 
-fn check_flags(flags: &[String]) -> Step<()> {
-    if flags.len() > SIEVE_FLAGS || flags.iter().map(String::len).sum::<usize>() > SIEVE_FLAGS_OCTETS {
-        return Err(Stop::Failed(format!(
-            "more than {SIEVE_FLAGS} flags or {SIEVE_FLAGS_OCTETS} octets of flags"
-        )));
-    }
-    Ok(())
-}
-
 fn is_protected(name: &str) -> bool {
     PROTECTED_FIELDS.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
@@ -424,7 +367,7 @@ fn modify(text: String, modifier: Modifier) -> String {
         Modifier::LowerFirst => first(char::to_ascii_lowercase),
         Modifier::UpperFirst => first(char::to_ascii_uppercase),
         Modifier::QuoteWildcard => quote("*?\\"),
-        Modifier::QuoteRegex => regex::escape(&text),
+        Modifier::QuoteRegex => regex_syntax::escape(&text),
         Modifier::Length => text.chars().count().to_string(),
         Modifier::EncodeUrl => {
             // All but the unreserved characters of RFC 3986 §2.3.

@@ -4,14 +4,15 @@ use sterna_gateway_message::date;
 
 use super::fields::{address_part, select};
 use super::state::{State, Step, Stop};
+use crate::body_view::{self, BodyView, Selection};
 use crate::date_part::{date_part, parse_zone};
 use crate::facts::{DuplicateKey, Folder, Question};
+use crate::folders;
 use crate::matching::MatchType;
 use crate::meter::Held;
 use crate::outcome::{OUTCOME_COPIES, SIEVE_ACTIONS_OCTETS};
 use crate::program::{AddressPart, BodyPart, Duplicate, DuplicateId, Index, Matching, Test, Zone};
 use crate::template::Template;
-use crate::{body_view, folders};
 
 /// Seconds for which `duplicate` remembers a message by default: a week.
 const DUPLICATE_SECONDS: u64 = 7 * 24 * 60 * 60;
@@ -50,7 +51,7 @@ impl State<'_> {
                 Ok(false)
             }
             Test::Size { is_over, octets } => {
-                let size = self.facts.message.len() as u64;
+                let size = self.facts.message.len().saturating_add_signed(self.header.growth_octets) as u64;
                 Ok(if *is_over { size > *octets } else { size < *octets })
             }
             Test::Exists { names, source } => self.all(names, |name| self.has_field(*source, name)),
@@ -61,7 +62,7 @@ impl State<'_> {
             Test::ValidList(names) => self.all(names, |name| Ok(self.address_list(name)?.is_some())),
             Test::MailboxExists(names) => self.all(names, |name| Ok(self.folder(name)?.is_some())),
             Test::SpecialUseExists { mailbox, uses } => self.special_use_exists(mailbox.as_ref(), uses),
-            Test::ValidNotifyMethod(methods) => self.all(methods, |method| Ok(is_mailto(method))),
+            Test::ValidNotifyMethod(methods) => self.all(methods, |method| Ok(self.mailto(method)?.is_ok())),
             Test::Duplicate(duplicate) => self.duplicate(duplicate),
             _ => self.compare(test),
         }
@@ -106,17 +107,7 @@ impl State<'_> {
                 }
                 (values, matching)
             }
-            Test::HasFlag { variables, matching } => {
-                let mut flags = Vec::new();
-                for variable in variables {
-                    self.meter.work(16 + 4 * variable.name_octets())?;
-                    self.push_words(&mut flags, self.value(variable))?;
-                }
-                if variables.is_empty() {
-                    self.flags.iter().try_for_each(|flag| self.push(&mut flags, flag))?;
-                }
-                (flags, matching)
-            }
+            Test::HasFlag { variables, matching } => return self.has_flag(variables, matching),
             Test::Body { part, matching } => return self.body_matches(part, matching),
             Test::Date { matching, .. } => (self.date(test)?.into_iter().collect(), matching),
             Test::Environment { item, matching } => {
@@ -128,7 +119,7 @@ impl State<'_> {
             Test::VirusScore(matching) => (vec![self.facts.virus_score.unwrap_or(0).to_string()], matching),
             Test::NotifyCapability { method, capability, matching } => {
                 let is_online = self.expand(capability)?.eq_ignore_ascii_case("online");
-                let known = is_online && is_mailto(&self.expand(method)?);
+                let known = is_online && self.mailto(&self.expand(method)?)?.is_ok();
                 (known.then(|| "maybe".to_owned()).into_iter().collect(), matching)
             }
             _ => return Ok(false),
@@ -155,15 +146,20 @@ impl State<'_> {
     }
 
     /// Wildcards in a `body` test do not set match variables (RFC 5173 §6).
-    fn body_matches(&self, part: &BodyPart, matching: &Matching) -> Step<bool> {
-        let types = match part {
-            BodyPart::Raw => {
-                return self.is_match(matching, &[body_view::raw(self.raw_body(), &self.meter)?]);
-            }
-            BodyPart::Text => vec!["text".into()],
-            BodyPart::Content(types) => self.expand_all(types)?,
+    fn body_matches(&mut self, part: &BodyPart, matching: &Matching) -> Step<bool> {
+        let Some(raw) = self.raw_body() else { return Ok(false) };
+        let selection = match part {
+            BodyPart::Raw => return self.is_match(matching, &[body_view::raw(raw, &self.meter)?]),
+            BodyPart::Text => Selection::Text,
+            BodyPart::Content(types) => Selection::Content(self.expand_all(types)?),
         };
-        self.is_match(matching, &self.body()?.of_types(self.parts()?, &types, &self.meter)?)
+        let body = match self.body.take().filter(|body| body.selection == selection) {
+            Some(body) => body,
+            None => BodyView::new(self.parts()?, selection, &self.meter)?,
+        };
+        let is_match = self.is_match(matching, &body.texts(&self.meter)?);
+        self.body = Some(body);
+        is_match
     }
 
     fn date(&self, test: &Test) -> Step<Option<String>> {
@@ -253,11 +249,6 @@ impl State<'_> {
         }
         Ok(is_known)
     }
-}
-
-pub(super) fn is_mailto(method: &str) -> bool {
-    let rest = method.get(..7).filter(|start| start.eq_ignore_ascii_case("mailto:"));
-    rest.is_some() && method[7..].split('?').next().is_some_and(|address| address.contains('@'))
 }
 
 /// Returns the value of `spamtest` (RFC 5235 §2). The range is 1 to 10, or 0 to 100 with `:percent`. A

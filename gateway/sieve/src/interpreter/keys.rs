@@ -1,5 +1,6 @@
 //! Compares the values of a test with its keys, and sets the match variables.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use super::state::{SIEVE_STRING_OCTETS, State, Step, Stop};
@@ -8,11 +9,14 @@ use crate::facts::{ListQuery, Question};
 use crate::matching::{self, Comparator, MatchType};
 use crate::meter::{Held, ITEM_OCTETS};
 use crate::program::{Key, Matching};
-use crate::regex_key::RegexKey;
+use crate::regex::key::RegexKey;
 
 /// Maximum number of values that a `:list` test of a Sieve script looks up. Further values are ignored. The
 /// limit is needed because a message may have thousands of recipients.
 pub const SIEVE_LIST_VALUES: usize = 100;
+
+/// Size of the keys of `:contains` that are searched in one pass over a value, in octets.
+const KEY_BATCH_OCTETS: usize = 16 * 1024;
 
 /// A value that matches a key.
 struct Match<'v> {
@@ -58,6 +62,9 @@ impl<'a> State<'a> {
     where
         'a: 'v,
     {
+        if matching.match_type == MatchType::Contains {
+            return Ok(self.contains(matching, values)?.then(|| Match { value: "", ranges: Vec::new() }));
+        }
         let mark = self.meter.mark();
         for key in &matching.keys {
             let text = self.expand(&key.text)?;
@@ -84,6 +91,35 @@ impl<'a> State<'a> {
         Ok(None)
     }
 
+    /// Returns whether a value contains a key. Normalizing takes longer than searching, so keys share it.
+    fn contains<V: AsRef<str>>(&self, matching: &Matching, values: &[V]) -> Step<bool> {
+        let mark = self.meter.mark();
+        let mut keys = matching.keys.iter().peekable();
+        while keys.peek().is_some() {
+            let mut folded = Vec::new();
+            let mut octets = 0;
+            while let Some(key) = keys.next_if(|_| octets < KEY_BATCH_OCTETS) {
+                let text = self.expand(&key.text)?;
+                self.meter.work(text.len() * work_factor(&text))?;
+                self.meter.scratch(ITEM_OCTETS + 3 * text.len())?;
+                octets += 16 + text.len();
+                folded.push(matching.comparator.fold(&text));
+            }
+            let longest = folded.iter().max_by_key(|key| key.len()).map_or("", String::as_str);
+            for value in values {
+                let value = value.as_ref();
+                self.meter.work(octets + value.len() * work_factor(value))?;
+                self.meter.work((folded.len() - 1) * (value.len() / 4))?;
+                self.meter.check(matching::comparison_octets(MatchType::Contains, value, longest))?;
+                if matching.comparator.contains(value, &folded) {
+                    return Ok(true);
+                }
+            }
+            self.meter.release_scratch(mark);
+        }
+        Ok(false)
+    }
+
     fn find_text<'v, V: AsRef<str>>(
         &self,
         matching: &Matching,
@@ -91,23 +127,17 @@ impl<'a> State<'a> {
         values: &'v [V],
     ) -> Step<Option<Match<'v>>> {
         let Matching { match_type, comparator, .. } = *matching;
-        self.meter.work(key.len() * work_factor(key))?;
-        self.meter.scratch(3 * key.len())?;
-        let folded = comparator.fold(key);
         for value in values {
             let value = value.as_ref();
-            self.meter.work(value.len() * work_factor(value) + key.len() * work_factor(key) + 16)?;
+            // Wildcards charge their own steps.
+            let read = if match_type == MatchType::Matches { 0 } else { value.len() * work_factor(value) };
+            self.meter.work(read + key.len() * work_factor(key) + 16)?;
             self.meter.check(matching::comparison_octets(match_type, value, key))?;
             let ranges = match match_type {
                 MatchType::Is => comparator.compare(value, key).is_eq().then(Vec::new),
                 MatchType::Value(relation) => relation.holds(comparator.compare(value, key)).then(Vec::new),
-                MatchType::Contains => comparator.contains(value, &folded).then(Vec::new),
-                MatchType::Matches => {
-                    // In the worst case each `*` is tried at each position.
-                    self.meter.work(value.len().saturating_mul(key.len()))?;
-                    matching::wildcards(value, key, comparator)
-                }
-                MatchType::Regex | MatchType::Count(_) | MatchType::List => None,
+                MatchType::Matches => matching::wildcards(value, key, comparator, &self.meter)?,
+                MatchType::Contains | MatchType::Regex | MatchType::Count(_) | MatchType::List => None,
             };
             if let Some(ranges) = ranges {
                 self.meter.scratch(ranges.capacity() * size_of::<Range<usize>>())?;
@@ -118,16 +148,16 @@ impl<'a> State<'a> {
     }
 
     /// Returns the compiled form of a key with the text `pattern`.
-    fn regex(&self, key: &Key, pattern: &str, comparator: Comparator) -> Step<RegexKey> {
+    fn regex<'k>(&self, key: &'k Key, pattern: &str, comparator: Comparator) -> Step<Cow<'k, RegexKey>> {
         if let Some(regex) = &key.regex {
-            return Ok(regex.for_test(&self.meter)?);
+            return Ok(Cow::Borrowed(regex));
         }
         self.meter.check(RegexKey::compile_octets(pattern.len()))?;
         // The size is known only afterwards, but the limits of a single expression apply meanwhile.
         let regex = RegexKey::compile(pattern, comparator)?;
         self.meter.work(16 * 1024 + 3 * regex.cost_octets())?;
         self.meter.scratch(regex.memory_octets())?;
-        Ok(regex.for_test(&self.meter)?)
+        Ok(Cow::Owned(regex))
     }
 
     fn find_regex<'v, V: AsRef<str>>(
@@ -136,15 +166,10 @@ impl<'a> State<'a> {
         values: &'v [V],
         captures: bool,
     ) -> Step<Option<Match<'v>>> {
-        self.meter.work(16 * values.len())?;
-        self.meter.check(regex.cache_octets(values.iter().map(|value| value.as_ref().len()).sum()))?;
-        for value in values {
-            let value = value.as_ref();
-            if let Some(ranges) = regex.find(value, captures, &self.meter)? {
-                return Ok(Some(Match { value, ranges }));
-            }
-        }
-        Ok(None)
+        let Some(position) = regex.find(values, &self.meter)? else { return Ok(None) };
+        let value = values[position].as_ref();
+        let ranges = if captures { regex.groups(value, &self.meter)? } else { Vec::new() };
+        Ok(Some(Match { value, ranges }))
     }
 
     /// Returns the address list with this name.

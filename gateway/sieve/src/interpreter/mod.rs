@@ -3,6 +3,7 @@
 pub(crate) mod actions;
 mod conditions;
 mod fields;
+mod flags;
 pub(crate) mod keys;
 mod run;
 pub(crate) mod state;

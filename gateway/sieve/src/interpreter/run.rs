@@ -4,7 +4,7 @@ use super::state::{ENTRY_OCTETS, State, Step, Stop};
 use crate::error::ScriptError;
 use crate::facts::{Answers, Facts, Question};
 use crate::meter::Held;
-use crate::outcome::{Action, Destination, Outcome};
+use crate::outcome::{Action, Destination, HeaderEdit, Outcome};
 use crate::program::{Command, Include, Instruction};
 use crate::script::Script;
 
@@ -79,6 +79,15 @@ impl<'a> ChainRun<'a> {
     /// Creates a run before its first script.
     pub fn new(facts: &'a Facts<'a>, answers: &'a Answers) -> Self {
         Self { state: State::new(facts, answers), results: Vec::new() }
+    }
+
+    /// Starts with the header changes of the script that has redirected the message. There are at most
+    /// [`SIEVE_HEADER_EDITS`](crate::SIEVE_HEADER_EDITS).
+    #[must_use]
+    pub fn after_edits(mut self, edits: &[HeaderEdit]) -> Self {
+        self.state.outcome.edits = edits.to_vec();
+        self.state.earlier_edits = edits.len();
+        self
     }
 
     /// Runs the next script of the chain.
@@ -260,13 +269,15 @@ impl State<'_> {
         true
     }
 
-    /// Adds the implicit keep. Fails if the script combines `reject` with another action (RFC 5429 §2.4).
+    /// Adds the implicit keep. Fails if the script combines `reject` with an action other than `notify`
+    /// (RFC 5429 §2.4).
     fn finish(&mut self) -> Step<()> {
         if self.implicit_keep {
             self.file(Destination::Keep, None)?;
         }
         let is_reject = |action: &Action| matches!(action, Action::Reject { .. });
-        match (self.own_actions().iter().any(is_reject), self.own_actions().len()) {
+        let exclusive = self.own_actions().iter().filter(|one| !matches!(one, Action::Notify(_))).count();
+        match (self.own_actions().iter().any(is_reject), exclusive) {
             (true, 1) => {
                 // A rejected message is not stored, so drop all actions of earlier scripts, including the
                 // copies that they have filed.

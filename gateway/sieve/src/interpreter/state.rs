@@ -10,7 +10,7 @@ use crate::error::ScriptError;
 use crate::facts::{Answers, Facts, Question};
 use crate::header_view::HeaderView;
 use crate::meter::{Exceeded, Held, ITEM_OCTETS, Meter, SIEVE_MEMORY_OCTETS};
-use crate::outcome::{Action, Destination, Filing, Outcome};
+use crate::outcome::{Action, Destination, Filing, HeaderEdit, Outcome};
 use crate::part_view::PartView;
 use crate::template::{Piece, Template, Variable};
 
@@ -73,7 +73,8 @@ pub(super) struct State<'a> {
     /// Length of the message's header, in octets. `None` until `header` is read, and after a failed script.
     header_octets: Option<usize>,
     parts: OnceCell<PartView<'a>>,
-    body: OnceCell<BodyView>,
+    /// The texts that the last `body` test has searched.
+    pub(super) body: Option<BodyView>,
     pub(super) frame: Frame,
     pub(super) shared: HashMap<String, String>,
     /// The match variables that the last successful match has set.
@@ -81,6 +82,8 @@ pub(super) struct State<'a> {
     /// The flags for `keep` and `fileinto` without `:flags`.
     pub(super) flags: Vec<String>,
     pub(super) outcome: Outcome,
+    /// Number of header changes that the message had before the first script.
+    pub(super) earlier_edits: usize,
     pub(super) implicit_keep: bool,
     /// Whether any script of the chain has started.
     pub(super) has_begun: bool,
@@ -109,12 +112,13 @@ impl<'a> State<'a> {
             header: HeaderView::default(),
             header_octets: None,
             parts: OnceCell::new(),
-            body: OnceCell::new(),
+            body: None,
             frame: Frame::default(),
             shared: HashMap::new(),
             matched: Vec::new(),
             flags: Vec::new(),
             outcome: Outcome::default(),
+            earlier_edits: 0,
             implicit_keep: true,
             has_begun: false,
             first_action: 0,
@@ -141,15 +145,18 @@ impl<'a> State<'a> {
             self.meter.work(octets / 2)?;
             self.header =
                 HeaderView::charged([self.facts.added_header, &self.facts.message[..octets]], &self.meter)?;
+            let earlier = &self.outcome.edits[..self.earlier_edits];
+            self.meter.hold_more(Held::Header, earlier.iter().map(HeaderEdit::held_octets).sum())?;
             self.outcome.edits.iter().for_each(|edit| self.header.apply(edit));
             self.header_octets = Some(octets);
         }
         Ok(())
     }
 
-    /// Returns the message without its header.
-    pub(super) fn raw_body(&self) -> &'a [u8] {
-        &self.facts.message[self.header_octets.unwrap_or(0)..]
+    /// Returns the message without its header, or `None` if no empty line ends the header.
+    pub(super) fn raw_body(&self) -> Option<&'a [u8]> {
+        let (section, body) = self.facts.message.split_at(self.header_octets.unwrap_or(0));
+        (!body.is_empty() || section.ends_with(b"\n\r\n") || section.ends_with(b"\n\n")).then_some(body)
     }
 
     /// Returns what the scripts have changed so far, for [`Self::restore`].
@@ -180,14 +187,6 @@ impl<'a> State<'a> {
         }
         let parts = PartView::new(self.facts.message, &self.meter)?;
         Ok(self.parts.get_or_init(|| parts))
-    }
-
-    pub(super) fn body(&self) -> Step<&BodyView> {
-        if let Some(body) = self.body.get() {
-            return Ok(body);
-        }
-        let body = BodyView::new(self.parts()?, &self.meter)?;
-        Ok(self.body.get_or_init(|| body))
     }
 
     pub(super) fn value(&self, variable: &Variable) -> &str {
@@ -268,11 +267,5 @@ impl<'a> State<'a> {
         self.meter.scratch(ITEM_OCTETS)?;
         list.push(self.copy(text)?);
         Ok(())
-    }
-
-    /// Adds the words of the text to a list of the current command or test.
-    pub(super) fn push_words(&self, list: &mut Vec<String>, text: &str) -> Step<()> {
-        self.meter.work(text.len())?;
-        text.split_ascii_whitespace().try_for_each(|word| self.push(list, word))
     }
 }

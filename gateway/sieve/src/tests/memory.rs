@@ -64,13 +64,17 @@ fn script_memory_is_limited() {
     let many = list("${a}", 8000);
     let letters = fill("ab");
     let words = fill("a ");
+    let numbers: String = (0..200).map(|number| format!("{number} ")).collect();
     let notify = r#"notify :message "${a}" "mailto:a@b.example";"#;
     let mut case = Case::new("Subject: x");
     for (commands, expected) in [
         (format!("{letters} keep :flags {many};"), "octets of flags"),
-        (format!("{words} fileinto :flags {many} \"A\";"), "more than 128 flags"),
+        (format!("fileinto :flags \"{numbers}\" \"A\";"), "more than 128 flags"),
         (format!("{words} addflag {many};"), TOO_MUCH_MEMORY),
-        (format!("{words} if hasflag {} \"x\" {{}}", list("a", 8000)), TOO_MUCH_MEMORY),
+        (format!("{letters} if hasflag {} \"x\" {{}}", list("a", 8000)), TOO_MUCH_MEMORY),
+        (format!("{words} if hasflag {many} {{}}"), TOO_MUCH_MEMORY),
+        (format!("{} redirect \"${{a}}\";", fill("\u{1}\u{1}")), "redirect: "),
+        (format!("{} notify \"mailto:${{a}}\";", fill("\u{1}\u{1}")), "notify: "),
         (format!("{letters} if string {many} \"x\" {{}}"), TOO_MUCH_MEMORY),
         (format!("{letters} if envelope {many} \"x\" {{}}"), TOO_MUCH_MEMORY),
         (format!("{letters} if header {many} \"x\" {{}}"), TOO_MUCH_MEMORY),
@@ -81,7 +85,7 @@ fn script_memory_is_limited() {
         (format!("{letters} vacation :addresses {} \"x\";", list("${a}", 100)), "texts of the actions"),
         (format!("{letters} {}", notify.repeat(32)), "texts of the actions"),
         (format!("{letters} addheader \"${{a}}\" \"x\";"), "invalid field name"),
-        (format!("{} if string :matches \"${{a}}\" \"${{a}}\" {{}}", fill("??")), "takes too long"),
+        (format!("{} if string :matches \"${{a}}\" \"${{a}}\" {{}}", fill("??")), "keep"),
         (format!("{} if string :matches \"\" \"${{a}}\" {{}}", fill("**")), "keep"),
         (format!("{} set :quoteregex :encodeurl \"b\" \"${{a}}\";", fill("**")), "keep"),
         (format!("{letters} if string :list {} \":addrbook:own\" {{}}", list("${a}", 200)), "asks for"),
@@ -138,6 +142,9 @@ fn bodies_and_parts_are_charged_before_decoding() {
     let commands = r#"if anyof(body "x", body :raw :contains "x", body :contains "x") { discard; }
         foreverypart { extracttext :encodeurl "a"; }"#;
     assert_eq!(run_counted(&mut case, commands), "keep");
+    let mut case = Case::new("Content-Type: text/html");
+    case.message.push_str(&"words and more &nGt; <br>".repeat(30_000));
+    assert_eq!(run_counted(&mut case, r#"if anyof(body "x", body :content "" "x") {}"#), "keep");
     let attached = format!("--a\r\nContent-Type: message/rfc822\r\n\r\nTo: {}\r\n\r\n", "a,".repeat(5000));
     let parameters = format!("--a\r\nContent-Type: a/b{}\r\n\r\n", ";a=".repeat(65));
     for (part, count, expected) in [(attached, 100, "keep"), (parameters, 3000, TOO_MUCH_MEMORY)] {
@@ -178,20 +185,26 @@ fn regular_expressions_of_script_are_limited() {
         |pattern, count| format!("if header :regex \"subject\" {} {{ discard; }}", list(pattern, count));
     let error = |commands: String| parse(&commands).expect_err("exceeds a limit").reason;
     assert!(error(test("a", SIEVE_REGEXES + 1)).contains("more than 500 regular expressions"));
-    assert!(error(test(r"\\w{4}", 70)).contains("too large together"));
+    assert!(error(test(r"\\w{4}\\w\\w\\w", 130)).contains("too large together"));
     assert!(
         error(test(r"[\\s\\S]", 50).replace(":regex", ":regex :comparator \"i;octet\""))
             .contains("too large together")
     );
 
     // Most of these expressions do not stay compiled.
-    let rules = test(r"^\\[(bug|task)-[0-9]+\\]", 100) + &test(r"(\\w+)@(\\w+)\\.example", 5);
+    let rules = test(r"^\\[(bug|task)-[0-9]+\\].{0,200}", 100) + &test(r"(\\w+)@(\\w+)\\.example", 5);
     let mut case = Case::new("Subject: Re: the offer");
     assert_eq!(run_counted(&mut case, &rules), "keep");
     assert_eq!(run_counted(&mut case, &(rules + &test("off[aeiou]r$", 1))), "discard");
 
     case.message.push_str(&"ab".repeat(200_000));
-    assert_eq!(run_counted(&mut case, r#"if body :regex "a[ab]{900}c" {}"#), "the script takes too long");
+    // Each step of the search builds a new state.
+    let slow = r#"if body :regex "a[ab]{100}c{9000}" {}"#;
+    let mut irregular = Case::new("A: b");
+    (0..3000).for_each(|number| {
+        irregular.message.push_str(&format!("{number:b}").replace('0', "a").replace('1', "b"))
+    });
+    assert_eq!(run_counted(&mut irregular, slow), "the script takes too long");
     assert_eq!(run_counted(&mut case, r#"if body :regex "(viagra|casino) +now" {}"#), "keep");
 }
 

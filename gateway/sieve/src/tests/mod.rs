@@ -1,7 +1,11 @@
 //! Runs whole scripts on messages.
 
+mod actions;
 mod address_lists;
+mod bodies;
 mod chains;
+mod dovecot;
+mod keys;
 mod memory;
 mod mime_parts;
 mod rfc_5228;
@@ -106,9 +110,9 @@ impl Case {
                 [place].into_iter().chain(flags.clone()).collect::<Vec<_>>().join(" ")
             }
             Action::Redirect { address, .. } => format!("redirect {address}"),
-            Action::Reject { reason } => format!("reject {reason}"),
+            Action::Reject { reason, .. } => format!("reject {reason}"),
             Action::Reply(reply) => format!("reply {}", reply.text),
-            Action::Notify(one) => format!("notify {}", one.method),
+            Action::Notify(one) => format!("notify mailto:{}", one.mailto.to.join(",")),
         });
         shown.collect::<Vec<_>>().join(", ")
     }

@@ -217,13 +217,11 @@ fn old_scripts_notify_and_take_back() {
         notify :method "mailto" :options ["ann@work.example"] :id "b" :low;"#;
     let outcome = case.outcome(script).expect("runs");
     let notices = outcome.actions.iter().filter_map(|action| match action {
-        Action::Notify(one) => Some((one.method.as_str(), one.message.as_deref(), one.importance)),
+        Action::Notify(one) => Some((one.mailto.to[0].as_str(), one.message.as_deref(), one.importance)),
         _ => None,
     });
-    let expected = [
-        ("mailto:ann@phone.example", Some("Bob <bob@example.net>: lunch"), 1),
-        ("mailto:ann@work.example", None, 3),
-    ];
+    let expected =
+        [("ann@phone.example", Some("Bob <bob@example.net>: lunch"), 1), ("ann@work.example", None, 3)];
     assert_eq!(notices.collect::<Vec<_>>(), expected);
     let phone = "notify mailto:ann@phone.example";
     let work = "notify mailto:ann@work.example";
@@ -303,7 +301,7 @@ fn excessive_scripts_fail() {
     let case = Case::new(&format!("Subject: {}", "a".repeat(100_000)));
     let slow = format!(
         "if anyof ({}) {{ discard; }}",
-        vec![r#"header :matches "subject" "*a*a*a*a*b""#; 1000].join(",")
+        vec![r#"header :matches "subject" "*a*a*a*a*b""#; 1400].join(",")
     );
     assert_eq!(case.run(&slow), "error in line 1: the script takes too long");
     let many: String = (0..40).map(|number| format!("fileinto :create \"f{number}\";")).collect();

@@ -1,5 +1,5 @@
 //! Estimates the cost of a regular expression from its text. The estimate is needed before the expression
-//! is compiled, and the library reports neither time nor memory. The syntax is not checked here.
+//! is parsed, since the parser has no limit of time or memory. The syntax is not checked here.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -15,8 +15,8 @@ pub(super) struct Shape {
     /// Number of classes that may cover most of Unicode, such as `[\s\S]`. Ignoring case in such a class
     /// takes milliseconds, although the result is small.
     pub(super) wide_classes: usize,
-    /// Whether the pattern has groups or word boundaries, for which the library builds another automaton.
-    pub(super) has_groups: bool,
+    /// Number of `\d` and `\D`, which are much smaller than the other classes.
+    pub(super) digit_classes: usize,
 }
 
 impl Shape {
@@ -36,9 +36,9 @@ impl Shape {
         let count = |texts: &[&str]| texts.iter().map(|text| pattern.matches(text).count()).sum::<usize>();
         Self {
             width: if pattern.contains('{') { usize::MAX } else { pattern.len() },
-            classes: count(&["\\w", "\\W", "\\d", "\\D", "\\p", "\\P"]),
+            classes: count(&["\\w", "\\W", "\\p", "\\P"]),
             wide_classes: count(&["[", "&&", "--", "~~", "\\p", "\\P"]),
-            has_groups: true,
+            digit_classes: count(&["\\d", "\\D"]),
         }
     }
 }
@@ -76,7 +76,6 @@ impl Reader<'_> {
                     usize::from(is_same_letter(*first.get_or_insert(literal), literal))
                 }
                 (None, '(') => {
-                    self.shape.has_groups |= !self.rest.clone().take(2).eq(['?', ':']);
                     outer.push(std::mem::take(&mut width));
                     0
                 }
@@ -107,9 +106,9 @@ impl Reader<'_> {
     /// Reads what follows a backslash. Returns the character if it stands for itself.
     fn escape(&mut self) -> Option<char> {
         let character = self.rest.next()?;
-        self.shape.classes += usize::from(matches!(character, 'w' | 'W' | 'd' | 'D' | 'p' | 'P'));
+        self.shape.classes += usize::from(matches!(character, 'w' | 'W' | 'p' | 'P'));
         self.shape.wide_classes += usize::from(matches!(character, 'p' | 'P'));
-        self.shape.has_groups |= matches!(character, 'b' | 'B' | '<' | '>');
+        self.shape.digit_classes += usize::from(matches!(character, 'd' | 'D'));
         if matches!(character, 'p' | 'P' | 'x' | 'u' | 'U') && self.rest.peek() == Some(&'{') {
             self.rest.find(|one| *one == '}');
         }
