@@ -98,6 +98,15 @@ def fill(command):
     command("account", "hold", BOB, "--reason", "sample")
     command("group", "add", "team@example.org", "--owner", ANN)
     command("group", "add-member", "team@example.org", ANN, "someone@example.com")
+    command("domain", "set", "example.net", "--subdomains")
+    for account in ("moved@example.net", "deleted@example.net"):
+        command("account", "add", account, "--link")
+        with smtplib.SMTP("127.0.0.1", MX) as mx:
+            mx.sendmail("someone@example.com", [account], message(36, 60))
+    command("account", "rename", "moved@example.net", "moved@example.org")
+    command("account", "share", "moved@example.org", "--with", "team@example.org", "--read-only")
+    command("account", "password", "moved@example.org", "--link")
+    command("account", "delete", "deleted@example.net", "--yes")
     for start in (100, 230):
         with smtplib.SMTP("127.0.0.1", MX) as mx:
             for number in range(start, start + 130):

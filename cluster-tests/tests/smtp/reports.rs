@@ -73,3 +73,17 @@ fn key_for_tls_reports_confirms_only_reports() {
     }
     assert!(mail::wait_for_messages(&server, "ann", 1)[0].contains("dkim=permerror"));
 }
+
+#[test]
+fn report_with_same_id_replaces_no_other() {
+    let server = TestServer::start(&[]);
+    for (source, count) in [(1, 5_000), (1, 5_000), (2, 1)] {
+        let report = format!(
+            "\r\n<feedback><report_metadata><org_name>a</org_name><report_id>9</report_id></report_metadata>\
+             <record><row><source_ip>192.0.2.{source}</source_ip><count>{count}</count></row></record></feedback>"
+        );
+        assert!(send(&server, "r@far.test", &address("sterna-reports"), &report).starts_with("250"));
+    }
+    let shown = server.cli(&["report", "dmarc"]).stdout;
+    assert!(shown.contains("5000") && shown.contains("192.0.2.2"), "{shown}");
+}

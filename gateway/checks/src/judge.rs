@@ -176,7 +176,7 @@ impl Judge {
         let authors = author_domains(message.octets);
         let mut is_own_domain = false;
         for author in authors.iter().take(AUTHOR_DOMAINS) {
-            is_own_domain |= matches!(self.directory.domain(author).await, Ok(Some(_)));
+            is_own_domain |= matches!(self.directory.receiving_domain(author).await, Ok(Some(_)));
         }
         let facts = gather(&self.sources, message, &authors, is_own_domain).await;
         let (judgement, domain_verdicts) = self.decide_for(&facts, message).await;

@@ -94,7 +94,12 @@ fn account_moves_between_administered_domains() {
     assert!(sees(&server, "eve", "boss") && !sees(&server, "ann", "eve"));
     assert_eq!(token.get(TEAM)["owners"], json!([eve]));
     mail::deliver(&server, "sales", "by the old address");
+    let audit = server.cli(&["audit"]).stdout;
+    assert!(audit.contains(&format!("{EVE} -> {eve}")), "{audit}");
+    server.cli(&["account", "role", &eve, "--domains", "other.test"]);
     server.cli(&["domain", "delete", "other.test"]);
+    assert!(!server.cli(&["account", "role"]).stdout.contains(&eve));
+    boss.ok("PATCH", &format!("/accounts/{eve}"), &json!({ "name": "Eve" }));
     mail::deliver(&server, "team", "after");
     mail::wait_for_messages(&server, "eve", 3);
     let mut session = mail::log_in(&server, "eve");

@@ -44,12 +44,15 @@ fn link_gives_no_lasting_access() {
         ("DELETE", format!("{ann}/credentials"), json!(null)),
         ("PATCH", ann.clone(), json!({ "password": "another long password" })),
         ("PATCH", ann.clone(), json!({ "enabled": false })),
+        ("PUT", format!("{ann}/role"), json!({ "server": true })),
     ] {
         let link = boss.ok("POST", &create, NONE);
         token.ok(method, &path, &body);
         token.ok("PATCH", &ann, &json!({ "enabled": true }));
         assert_eq!(submit(&server, link["path"].as_str().expect("a path"), FORM), 404, "{path} {body}");
     }
+
+    token.ok("PUT", &format!("{ann}/role"), &json!({ "server": false }));
 
     let own = format!("/accounts/{BOSS}");
     token.ok("PATCH", &own, &json!({ "temporary_password": "for one day only" }));

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
-use sterna_cluster_tests::server::{DOMAIN, Service, address};
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer, address};
 
 use super::customers::{self, ANN, BOSS};
 use crate::support::mail;
@@ -44,4 +45,23 @@ fn subdomains_stop_at_other_domains() {
     assert_eq!(boss.call("POST", "/aliases", &alias).0, 403);
     token.ok("PATCH", "/domains/other.test", &json!({ "enabled": false }));
     assert!(is_refused("ann@eu.shop.example.test"));
+}
+
+#[test]
+fn forged_author_in_subdomain_is_junk() {
+    let names = NameServer::start();
+    names.add_address("sales.example.test", std::net::Ipv4Addr::LOCALHOST);
+    let settings = "[policy]\nunchecked_networks = []\n".to_owned();
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    let server = TestServer::start_with(&["ann"], &options);
+    server.cli(&["domain", "set", DOMAIN, "--subdomains"]);
+    let mut wire = mail::greet(&server);
+    wire.ask("MAIL FROM:<boss@sales.example.test>", "250");
+    wire.ask(&format!("RCPT TO:<{ANN}>"), "250");
+    wire.ask("DATA", "354");
+    wire.ask("From: boss@sales.example.test\r\n\r\nPay.\r\n.", "250");
+    mail::wait_for_empty_queue(&server);
+    let mut session = mail::log_in(&server, "ann");
+    mail::command(&mut session, "SELECT Junk");
+    assert_eq!(mail::command(&mut session, "SEARCH TEXT own-domain")[0], "* SEARCH 1");
 }

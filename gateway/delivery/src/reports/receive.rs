@@ -101,12 +101,12 @@ async fn store(
         Subject::HostOrDomain(name) => format!("tlsa {name}"),
     };
     for (record, number) in records.into_iter().zip(0_u32..) {
-        // A repeated report replaces its records. Without an id, only the content tells reports apart.
-        let id = if report.id.is_empty() { &record[..] } else { report.id.as_bytes() };
+        // A repeated report replaces its records. The content must be equal too, since anyone can claim an id.
         let id = OperationId::derived(&[
             b"report",
             reporter.as_bytes(),
-            id,
+            report.id.as_bytes(),
+            &record,
             subject.as_bytes(),
             &number.to_be_bytes(),
         ]);

@@ -88,7 +88,7 @@ impl Access {
                 caller.check_domain(state, address.domain()).await?;
                 match account {
                     Some(account) if !is_read => {
-                        caller.covers(&state.directory.admin_role(account.id).await?)
+                        caller.covers(&state.directory.effective_admin_role(account.id).await?)
                     }
                     _ => true,
                 }

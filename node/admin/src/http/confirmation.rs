@@ -95,7 +95,7 @@ impl Caller {
         state: &ApiState,
         account: &Account,
     ) -> ApiResult<()> {
-        match self.is_api_token() && state.directory.admin_role(account.id).await?.is_any() {
+        match self.is_api_token() && state.directory.effective_admin_role(account.id).await?.is_any() {
             true => Err(ApiError::forbidden("a token cannot change how an administrator logs in")),
             false => Ok(()),
         }

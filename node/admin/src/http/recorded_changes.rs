@@ -107,7 +107,12 @@ pub(super) async fn record(
     if !response.status().is_success() {
         return response;
     }
-    let after = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
+    let mut after = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
+    // A renamed object is no longer at its path.
+    if route.path.ends_with("/rename") {
+        after = before.clone();
+        after.extend(body.0.get("address").map(|address| ("address".to_owned(), address.clone())));
+    }
     let of_handler = response.extensions_mut().remove::<AuditObjects>();
     let objects = named.into_iter().chain(of_handler.into_iter().flat_map(|objects| objects.0)).collect();
     let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());

@@ -73,6 +73,17 @@ impl Directory {
         }
     }
 
+    /// Returns the role of an account without the domains that have been deleted.
+    pub async fn effective_admin_role(&self, account: AccountId) -> Result<AdminRole> {
+        let mut role = self.admin_role(account).await?;
+        for id in role.domains.clone() {
+            if self.domain_by_id(id).await?.is_none() {
+                role.domains.remove(&id);
+            }
+        }
+        Ok(role)
+    }
+
     /// Replaces the role of an account. The new role applies from the next request on, on every node. Can
     /// fail with `NotFound` or `TooLarge`.
     pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
@@ -88,6 +99,12 @@ impl Directory {
         let is_any = role.is_any();
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
+            let before = tx.get(&keys::admin_role(account)).await?;
+            let before = before.map(|value| AdminRoleRecord::decode(&value)).transpose()?;
+            // Whoever has created the link may lack the new rights.
+            if !before.map(AdminRole::from).unwrap_or_default().covers(role) {
+                tx.clear(keys::password_link(account));
+            }
             match is_any {
                 true => tx.set(keys::admin_role(account), value.clone()),
                 false => tx.clear(keys::admin_role(account)),

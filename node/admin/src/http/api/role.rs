@@ -25,7 +25,9 @@ pub(in crate::http) async fn list(
     let mut items = Vec::with_capacity(roles.len());
     for (account, role) in roles {
         let role = RoleView::new(&state.directory, &role).await?;
-        if let Some(account) = state.directory.account(account).await? {
+        if (role.server || !role.domains.is_empty())
+            && let Some(account) = state.directory.account(account).await?
+        {
             items.push(AdministratorView { address: account.address.clone(), role });
         }
     }
