@@ -21,12 +21,6 @@ pub struct Script {
 impl Script {
     /// Parses and checks a script.
     pub fn parse(text: &str) -> Result<Self, ScriptError> {
-        if text.len() > SIEVE_SCRIPT_OCTETS {
-            return Err(ScriptError::new(
-                1,
-                format!("the script is longer than {SIEVE_SCRIPT_OCTETS} octets"),
-            ));
-        }
         Self::compile(text, Author::Owner)
     }
 
@@ -38,7 +32,18 @@ impl Script {
         Self::compile(text, Author::DomainAdmin)
     }
 
+    /// Parses a stored script. Earlier releases accepted some invalid addresses, which must not stop the other rules.
+    pub fn parse_stored(text: &str) -> Result<Self, ScriptError> {
+        Self::compile(text, Author::Stored)
+    }
+
     fn compile(text: &str, author: Author) -> Result<Self, ScriptError> {
+        if text.len() > SIEVE_SCRIPT_OCTETS {
+            return Err(ScriptError::new(
+                1,
+                format!("the script is longer than {SIEVE_SCRIPT_OCTETS} octets"),
+            ));
+        }
         let (commands, octets) = compiler::compile(text, author)?;
         Ok(Self { commands: Arc::new(commands), octets: 256 + octets })
     }

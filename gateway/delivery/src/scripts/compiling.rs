@@ -55,7 +55,7 @@ impl ScriptCache {
         }
         // Another delivery may compile the text while this one waits for its turn.
         let parse = || {
-            let compiled = self.0.get_with(key, || Script::parse(text));
+            let compiled = self.0.get_with(key, || Script::parse_stored(text));
             self.0.run_pending_tasks();
             compiled
         };

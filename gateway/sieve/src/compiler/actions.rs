@@ -93,7 +93,7 @@ fn redirect(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
         return Err(arguments.error("cannot redirect to an address list: use a group"));
     }
     let address = text(scope, arguments, "the address")?;
-    if address.is_constant() && targets::address(&address.source).is_none() {
+    if scope.checks_addresses() && address.is_constant() && targets::address(&address.source).is_none() {
         return Err(arguments.error(format!("{:?} is not a valid mail address", address.source)));
     }
     Ok(Command::Redirect { address, copy })
@@ -204,7 +204,7 @@ fn notify(scope: &Scope, arguments: &mut Arguments<'_>) -> Result<Command> {
     let from = scope.tagged_text(arguments, "from")?;
     let importance = scope.tagged_text(arguments, "importance")?;
     let method = text(scope, arguments, "the method")?;
-    if method.is_constant() {
+    if scope.checks_addresses() && method.is_constant() {
         Mailto::parse(&method.source).map_err(|reason| arguments.error(reason))?;
     }
     let notify = Notify { from, importance, message, method, id: None, has_marks: false };

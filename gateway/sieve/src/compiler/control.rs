@@ -22,7 +22,9 @@ pub(crate) fn compile(script: &str, author: Author) -> Result<(Block, usize)> {
         for capability in actions::require(node)? {
             if !scope.require(capability) {
                 let reason = match author {
-                    Author::Owner => format!("require: the extension {capability:?} is not supported"),
+                    Author::Owner | Author::Stored => {
+                        format!("require: the extension {capability:?} is not supported")
+                    }
                     Author::DomainAdmin => {
                         format!(
                             "require: only administrators of the server may use {capability:?} for a domain"

@@ -64,6 +64,8 @@ pub(crate) enum Author {
     Owner,
     /// A domain administrator. The script filters the mail of the domain's accounts.
     DomainAdmin,
+    /// Either of them; the script has passed the checks of the release that stored it.
+    Stored,
 }
 
 /// The extensions that are enabled at one point in the script.
@@ -78,13 +80,18 @@ pub(super) struct Scope {
 }
 
 impl Scope {
+    /// Returns whether an invalid constant address fails the whole script, and not only a run that reaches it.
+    pub(super) fn checks_addresses(&self) -> bool {
+        self.author != Author::Stored
+    }
+
     pub(super) fn new(author: Author) -> Self {
         Self { author, required: BTreeSet::new(), loops: Vec::new(), regexes: Rc::default() }
     }
 
     /// Enables an extension. Returns `false` if the extension is unknown, or if the author may not use it.
     pub(super) fn require(&mut self, capability: &str) -> bool {
-        let is_allowed = |known: &&&str| self.author == Author::Owner || !SENDING.contains(*known);
+        let is_allowed = |known: &&&str| self.author != Author::DomainAdmin || !SENDING.contains(*known);
         let known =
             CAPABILITIES.iter().find(|known| known.eq_ignore_ascii_case(capability)).filter(is_allowed);
         self.required.extend(known);

@@ -28,10 +28,12 @@ fn invalid_targets_are_refused_at_upload() {
         ["a b@x.example", "a@x.example, b@x.example", "G: a@x.example;", "B <a@x.example", "a@x..example"]
     {
         assert!(Script::parse(&format!("redirect {text:?};")).is_err(), "{text}");
+        assert!(Script::parse_stored(&format!("redirect {text:?};")).is_ok(), "{text}");
         assert!(actions(&format!("set \"a\" {text:?}; redirect \"${{a}}\";")).starts_with("error"), "{text}");
     }
     for uri in ["mailto:nobody", "mailto:?subject=a@x.example", "mailto:a@x.example%0D%0Ab"] {
         assert!(Script::parse(&format!("{REQUIRE} notify {uri:?};")).is_err(), "{uri}");
+        assert!(Script::parse_stored(&format!("{REQUIRE} notify {uri:?};")).is_ok(), "{uri}");
     }
 }
 
