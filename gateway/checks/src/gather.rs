@@ -91,7 +91,7 @@ pub(super) async fn gather(
     sources: &Sources,
     message: MessageToCheck<'_>,
     authors: &[DomainName],
-    is_own_domain: bool,
+    own_domains: &[DomainName],
 ) -> Facts {
     let deadline = Instant::now() + CHECKS_TIMEOUT;
     let Sources { resolver, blocklists, allow_lists, filters } = sources;
@@ -124,8 +124,8 @@ pub(super) async fn gather(
     let dmarc = worst(outcomes.instrument(span("check", "dmarc")).await);
     // If a domain of this system publishes neither DMARC nor SPF, its mail is not expected to be
     // authenticated.
-    let is_own_domain =
-        is_own_domain && (dmarc.policy.is_some() || publishes_spf(resolver, authors, deadline).await);
+    let is_own_domain = !own_domains.is_empty()
+        && (dmarc.policy.is_some() || publishes_spf(resolver, own_domains, deadline).await);
     Facts {
         client,
         reverse_name: reverse_name.unwrap_or(ReverseName::TempError),
@@ -144,8 +144,7 @@ pub(super) async fn gather(
 
 /// Returns whether any of the domains has an SPF record.
 async fn publishes_spf(resolver: &Resolver, domains: &[DomainName], deadline: Instant) -> bool {
-    let lookups =
-        domains.iter().take(AUTHOR_DOMAINS).map(|domain| spf::has_record(resolver, domain.as_str()));
+    let lookups = domains.iter().map(|domain| spf::has_record(resolver, domain.as_str()));
     timeout_at(deadline, join_all(lookups)).await.is_ok_and(|found| found.contains(&true))
 }
 

@@ -174,11 +174,17 @@ impl Judge {
     /// Judges a message. Never fails: a check that cannot be completed does not count against the message.
     pub async fn judge(&self, message: MessageToCheck<'_>) -> Judged {
         let authors = author_domains(message.octets);
-        let mut is_own_domain = false;
+        let mut own_domains = Vec::new();
         for author in authors.iter().take(AUTHOR_DOMAINS) {
-            is_own_domain |= matches!(self.directory.receiving_domain(author).await, Ok(Some(_)));
+            if let Ok(Some(domain)) = self.directory.receiving_domain(author).await {
+                own_domains.push(author.clone());
+                // A forger chooses a subdomain without an SPF record, so that of its domain counts too.
+                if matches!(self.directory.domain(author).await, Ok(None)) {
+                    own_domains.push(domain.name.clone());
+                }
+            }
         }
-        let facts = gather(&self.sources, message, &authors, is_own_domain).await;
+        let facts = gather(&self.sources, message, &authors, &own_domains).await;
         let (judgement, domain_verdicts) = self.decide_for(&facts, message).await;
         let header = header_fields::fields(
             self.names.first().map_or("localhost", DomainName::as_str),

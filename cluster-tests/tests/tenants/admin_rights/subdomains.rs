@@ -50,13 +50,13 @@ fn subdomains_stop_at_other_domains() {
 #[test]
 fn forged_author_in_subdomain_is_junk() {
     let names = NameServer::start();
-    names.add_address("sales.example.test", std::net::Ipv4Addr::LOCALHOST);
+    names.add_text(DOMAIN, "v=spf1 -all");
     let settings = "[policy]\nunchecked_networks = []\n".to_owned();
     let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
     let server = TestServer::start_with(&["ann"], &options);
     server.cli(&["domain", "set", DOMAIN, "--subdomains"]);
     let mut wire = mail::greet(&server);
-    wire.ask("MAIL FROM:<boss@sales.example.test>", "250");
+    wire.ask("MAIL FROM:<>", "250");
     wire.ask(&format!("RCPT TO:<{ANN}>"), "250");
     wire.ask("DATA", "354");
     wire.ask("From: boss@sales.example.test\r\n\r\nPay.\r\n.", "250");
