@@ -14,6 +14,6 @@ mod relay;
 mod relay_domain;
 mod remote_tls;
 mod reports;
-mod signer;
 mod script_actions;
+mod signer;
 mod smoke;

@@ -106,3 +106,22 @@ fn account_moves_between_administered_domains() {
     mail::command(&mut session, "SELECT INBOX");
     assert!(mail::command(&mut session, "FETCH 1 BODY[]").concat().contains("old text"));
 }
+
+#[test]
+fn new_holder_of_address_sees_no_earlier_entries() {
+    let (server, token) = customers::start();
+    let account = format!("/accounts/{ANN}");
+    let restore = format!("/deleted-accounts/{ANN}/restore?id={}", token.get(&account)["id"]);
+    for (path, body) in
+        [(restore, json!(null)), (format!("/accounts/{EVE}/rename"), json!({ "address": ANN }))]
+    {
+        token.ok("DELETE", &account, NONE);
+        token.ok("POST", "/accounts", &json!({ "address": ANN }));
+        token.ok("PATCH", &account, &json!({ "name": "Another holder" }));
+        token.ok("DELETE", &account, NONE);
+        token.ok("POST", &path, &body);
+        let audit = ApiCaller::log_in(&server, ANN).get("/audit").to_string();
+        assert!(!audit.contains("Another holder"), "{path}: {audit}");
+    }
+    assert!(token.get("/audit").to_string().contains("Another holder"));
+}

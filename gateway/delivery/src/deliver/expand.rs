@@ -169,6 +169,7 @@ mod tests {
             recipients_per_day: None,
             session_epoch: 0,
             revocations: 0,
+            address_since: None,
             shared: false,
             second_factor: false,
             scram: Vec::new(),

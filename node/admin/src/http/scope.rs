@@ -46,7 +46,7 @@ impl<'a> CallerScope<'a> {
     }
 
     /// Returns whether an address or a domain name was in the scope at a time. What happened before its
-    /// account or domain was created concerns a former holder of the name.
+    /// account or domain got the name concerns a former holder.
     pub(super) async fn included(&mut self, name: &str, at: Timestamp) -> Result<bool> {
         Ok(self.since(name).await?.is_some_and(|since| since <= at))
     }
@@ -97,6 +97,6 @@ impl<'a> CallerScope<'a> {
         let own = &signed_in.account;
         let local_part = |address: &Address| address.local_part().to_lowercase();
         Ok((own.domain == domain.id && local_part(&own.address) == local_part(&address))
-            .then_some(own.created))
+            .then_some(own.address_since.unwrap_or(own.created)))
     }
 }

@@ -78,6 +78,7 @@ impl NewAccount {
             recipients_per_day: None,
             session_epoch: 0,
             revocations: 0,
+            address_since: None,
             shared,
             second_factor: false,
             scram,
@@ -221,6 +222,7 @@ impl Directory {
             account.address = before.address;
             account.mail_group = before.mail_group;
             account.created = before.created;
+            account.address_since = before.address_since;
             account.session_epoch = before.session_epoch;
             let [old, new] = [&before.password_hash, &account.password_hash]
                 .map(|hash| hash.as_ref().map(|hash| hash.expose()));

@@ -165,7 +165,8 @@ impl Directory {
             self.withdraw_leftover_rights(&[(closed.domain, &closed.address)]).await?;
         }
         self.change(async |tx| {
-            let account = take_restorable(tx, closed.key()).await?.ok_or_else(missing)?;
+            let mut account = take_restorable(tx, closed.key()).await?.ok_or_else(missing)?;
+            account.address_since = Some(Timestamp::now());
             let [address, record] = insert_account(tx, &account).await?;
             unsettled::mark(tx, account.id);
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await

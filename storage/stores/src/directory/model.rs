@@ -213,6 +213,8 @@ pub struct Account {
     /// Counts the changes that end all sessions. Unlike `session_epoch`, it ignores the end of one app
     /// password. Push subscriptions depend on it, because their clients do not notice when they end.
     pub revocations: u32,
+    /// When a rename or an undelete gave the account its address, which may have been another's until then.
+    pub address_since: Option<Timestamp>,
     /// Whether the account is a shared mailbox. A shared mailbox belongs to a team, grants rights to the
     /// team's members, and has no password.
     pub shared: bool,

@@ -212,6 +212,8 @@ pub(super) struct AccountRecord {
     /// An older release drops the field when it changes the record, which ends the newer push subscriptions.
     #[serde(default)]
     revocations: u32,
+    #[serde(default)]
+    address_since: Option<Timestamp>,
 }
 
 impl AccountRecord {
@@ -242,6 +244,7 @@ impl From<&Account> for AccountRecord {
             recipients_per_day: account.recipients_per_day,
             session_epoch: account.session_epoch,
             revocations: account.revocations,
+            address_since: account.address_since,
             shared: account.shared,
             second_factor: account.second_factor,
             scram: account.scram.clone(),
@@ -270,6 +273,7 @@ impl From<AccountRecord> for Account {
             recipients_per_day: record.recipients_per_day,
             session_epoch: record.session_epoch,
             revocations: record.revocations,
+            address_since: record.address_since,
             shared: record.shared,
             second_factor: record.second_factor,
             scram: record.scram,

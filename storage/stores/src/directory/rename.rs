@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
 
 use super::account::{check, check_exists, claim_address};
 use super::app_password::AppPasswordRecord;
@@ -84,6 +84,7 @@ impl Directory {
                 drop_scram_keys(tx, &mut account).await?;
                 account.session_epoch += 1;
                 account.revocations += 1;
+                account.address_since = Some(Timestamp::now());
                 tx.clear_range(keys::web_sessions(id));
             }
             check(&account)?;

@@ -32,6 +32,7 @@ impl Revised for Account {
             scram: Vec::new(),
             session_epoch: 0,
             revocations: 0,
+            address_since: None,
             second_factor: false,
             identity: None,
             ..self.clone()
