@@ -51,7 +51,8 @@ struct LoadedMessage {
 }
 
 /// A range of UIDs that is being indexed.
-struct Job {
+struct Job<'a> {
+    slice: &'a TimeSlice,
     mailbox: MailboxKey,
     uids: RangeInclusive<Uid>,
     text_version: u8,
@@ -133,8 +134,8 @@ impl Indexer {
             // `Documents`, because postponing a mailbox changes its reason to `ExpungedText`.
             let is_due = first.len() == least
                 || reason != IndexReason::NewMessages && self.have_documents(mailbox, &first).await?;
-            let job = Job { mailbox, uids: gap, text_version, replaced: None };
-            if is_due && let Err(interruption) = self.index_range(job, slice).await? {
+            let job = Job { slice, mailbox, uids: gap, text_version, replaced: None };
+            if is_due && let Err(interruption) = self.index_range(job).await? {
                 return Ok(Err(interruption));
             }
         }
@@ -142,8 +143,9 @@ impl Indexer {
         while text_version == TEXT_VERSION
             && let Some(part) = first_outdated(&self.store.index_parts(mailbox).await?)
         {
-            let job = Job { mailbox, uids: part.first()..=part.last(), text_version, replaced: Some(part) };
-            if let Err(interruption) = self.index_range(job, slice).await? {
+            let job =
+                Job { slice, mailbox, uids: part.first()..=part.last(), text_version, replaced: Some(part) };
+            if let Err(interruption) = self.index_range(job).await? {
                 return Ok(Err(interruption));
             }
             if slice.is_over() {
@@ -172,7 +174,7 @@ impl Indexer {
 
     /// Writes index parts for a range of UIDs. In place of an outdated part it writes only one, which may cover
     /// just the start of the range.
-    async fn index_range(&self, job: Job, slice: &TimeSlice) -> Sliced<()> {
+    async fn index_range(&self, job: Job<'_>) -> Sliced<()> {
         let mailbox = job.mailbox;
         let replaced = job.replaced.as_slice();
         let mut first = *job.uids.start();
@@ -187,7 +189,7 @@ impl Indexer {
                 batch.map_err(|error| error.1)?.into_iter().map(|(_, record)| record).collect();
             // Waiting for the stores takes no processor time, so it earns no pause.
             let batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?;
-            let add = Box::pin(self.add(&job, batch, &mut writer, slice, &mut end));
+            let add = Box::pin(self.add(&job, batch, &mut writer, &mut end));
             let added = paced(|| self.store.messages_stored(), add).await?;
             if let Err(interruption) = added
                 && end != Some(last)
@@ -228,12 +230,12 @@ impl Indexer {
     /// Adds messages to a part, and sets `end` to the last one that is done.
     async fn add(
         &self,
-        job: &Job,
+        job: &Job<'_>,
         batch: Vec<LoadedMessage>,
         writer: &mut IndexPartWriter,
-        slice: &TimeSlice,
         end: &mut Option<Uid>,
     ) -> Sliced<()> {
+        let slice = job.slice;
         for LoadedMessage { record, summary, reader } in batch {
             tokio::task::coop::consume_budget().await;
             if job.replaced.is_some() && !slice.may_renew_documents() && has_documents(&summary) {
