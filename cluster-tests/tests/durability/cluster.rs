@@ -88,6 +88,9 @@ pub(super) fn audit_nodes(
         // There is no need for `--read`, because each node has just read every message.
         let verified =
             programs::run_within(&mut nodes[1].command(&["bodies", "verify"]), b"", VERIFIED_WITHIN);
+        if !verified.status.success() {
+            print_uncaptured(&verified.all());
+        }
         verified.status.success().then_some(())
     });
     audit::quotas(2, &nodes[2], world, &found);

@@ -212,6 +212,8 @@ impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
                     ObjectUsage::Named => self.check_footer(name, size).await,
                     ObjectUsage::Pending => None,
                     ObjectUsage::Damaged(what) => Some(Problem::Record { object: path.to_string(), what }),
+                    // Garbage collection has deleted the object since it was listed.
+                    ObjectUsage::Unknown if self.bodies.inner.objects.size(name).await?.is_none() => None,
                     ObjectUsage::Unknown => Some(Problem::Orphan { object: path.to_string() }),
                 },
                 None => Some(Problem::Orphan { object: path.to_string() }),

@@ -6,9 +6,9 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, RangeOptions};
 use sterna_storage_types::{BodyId, Error};
 
-use crate::bodies::Problem;
 use crate::bodies::records::keys;
 use crate::bodies::testing::{DOMAIN, Fixture, noise, owner, read};
+use crate::bodies::{Problem, VerifyOptions, VerifyReport};
 
 fn flip(file: &std::path::Path, at: u64) {
     let file = std::fs::File::options().read(true).write(true).open(file).expect("a file");
@@ -102,4 +102,20 @@ async fn sample_counts_only_bodies_that_were_read() {
     fixture.bodies.erase_domain_key(DOMAIN).await.expect("erased");
     let report = fixture.bodies.verify_sample().await.expect("reads");
     assert_eq!((report.bodies, report.read, report.problem_count), (1, 0, 0));
+}
+
+#[tokio::test]
+async fn object_deleted_after_listing_is_no_orphan() {
+    let fixture = Fixture::new().await;
+    let folder = fixture.folder.path().join("objects/segments");
+    std::fs::create_dir_all(&folder).expect("a folder");
+    let files: Vec<_> = (0..300).map(|number| folder.join(format!("{number:032x}"))).collect();
+    files.iter().for_each(|file| std::fs::write(file, b"unknown").expect("written"));
+    let delete_all = |report: &VerifyReport| {
+        if report.objects == 256 {
+            files.iter().for_each(|file| std::fs::remove_file(file).expect("removed"));
+        }
+    };
+    let report = fixture.bodies.verify(VerifyOptions::default(), delete_all).await.expect("verifies");
+    assert_eq!((report.objects, report.problem_count), (300, 256));
 }
