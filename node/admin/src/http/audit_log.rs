@@ -2,6 +2,7 @@
 //! came from.
 
 use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
 
 use sterna_storage_stores::auxiliary::trace::{Step, Term, TraceStore, TracedSteps};
 
@@ -10,6 +11,9 @@ const AUDIT_VALUE_OCTETS: usize = 1_000;
 /// One entry of the audit log lists at most this many changed fields, and at most this many affected objects.
 /// The limit ensures that the entry fits into one stored value.
 pub(super) const AUDIT_VALUES: usize = 30;
+
+/// How long a reply waits for its entry. A commit with an unknown result is retried beyond the request's timeout.
+const AUDIT_WAIT: Duration = Duration::from_secs(15);
 
 /// Actor of requests with the admin token.
 pub(in crate::http) const TOKEN_ACTOR: &str = "admin token";
@@ -37,7 +41,7 @@ pub(in crate::http) struct RecordedChange {
 }
 
 /// Stores the change in the audit log. If that fails, writes the change to the server's log as an error
-/// instead.
+/// instead. After [`AUDIT_WAIT`] it continues in the background, since the change itself is made.
 pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
     let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
         change;
@@ -61,9 +65,15 @@ pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
     let mut seen = HashSet::new();
     terms.retain(|term| seen.insert(term.clone()));
     let step = Step { at: id.time(), name: action.clone(), details };
-    let stored = audit.add(&[TracedSteps { id, steps: vec![step], terms }]).await;
-    if let Err(error) = stored {
-        tracing::error!(%error, actor, client, action, ?objects, "cannot store a change in the audit log");
+    let audit = audit.clone();
+    let mut write = Box::pin(async move {
+        let stored = audit.add(&[TracedSteps { id, steps: vec![step], terms }]).await;
+        if let Err(error) = stored {
+            tracing::error!(%error, actor, client, action, ?objects, "cannot store a change in the audit log");
+        }
+    });
+    if tokio::time::timeout(AUDIT_WAIT, &mut write).await.is_err() {
+        tokio::spawn(write);
     }
 }
 
