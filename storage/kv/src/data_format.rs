@@ -51,8 +51,10 @@ impl DataFormat {
     pub const ACCOUNT_MOVES: Self = Self(8);
     /// Domains can receive the mail of their subdomains.
     pub const SUBDOMAINS: Self = Self(8);
+    /// Accounts have an index of their Emails and Threads, which deferred tasks keep current.
+    pub const EMAIL_INDEX: Self = Self(9);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::SIMPLIFIED_TEXT;
+    pub const CURRENT: Self = Self::EMAIL_INDEX;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {
