@@ -18,11 +18,14 @@ use crate::protocol::ids;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::blobs::BlobReader;
 use crate::store::emails::EmailFinder;
-use crate::store::folders::Folders;
+use crate::store::folders::{Folders, Viewer};
 
 /// A request whose calls are being processed.
 pub(crate) struct Request<'c> {
     pub(crate) context: &'c JmapContext,
+    /// The account that has logged in.
+    pub(crate) user: Arc<Account>,
+    /// The account that the running call names: the user's own, or one that shares mailboxes with the user.
     pub(crate) account: Arc<Account>,
     /// The credential with which the client has logged in.
     pub(crate) credential: Credential,
@@ -39,6 +42,10 @@ impl<'c> Request<'c> {
         self.account.id
     }
 
+    pub(crate) fn viewer(&self) -> Viewer {
+        Viewer::new(self.user.id, &self.account)
+    }
+
     pub(crate) fn store(&self) -> &'c MailStore {
         &self.context.services.store
     }
@@ -50,15 +57,16 @@ impl<'c> Request<'c> {
     pub(crate) fn blobs(&self) -> BlobReader<'_> {
         BlobReader {
             context: self.context.mailboxes(),
-            account: self.id(),
+            viewer: self.viewer(),
             created: &self.created,
             budget: &self.budget,
         }
     }
 
+    /// Returns the mailboxes of the account that the user may see.
     pub(crate) async fn folders(&self) -> MethodResult<Folders> {
         self.budget.pause().await;
-        Ok(Folders::read(self.store(), self.id()).await?)
+        Ok(Folders::read_for(self.store(), self.viewer()).await?)
     }
 
     /// Like [`ids::resolve`], for the objects that this request has created.

@@ -166,6 +166,7 @@ pub(crate) async fn answer(
     let created = given.created_ids.unwrap_or_default();
     let mut request = Request {
         context,
+        user: account.clone(),
         account,
         credential,
         peer,

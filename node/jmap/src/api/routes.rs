@@ -42,6 +42,7 @@ use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget, in_pieces};
 use crate::protocol::rights::Right;
 use crate::push::events::{self, PushEvent, PushOptions};
 use crate::store::blobs::{BlobId, BlobReader, store_upload};
+use crate::store::folders::Viewer;
 
 /// Whether requests come through the public HTTPS port.
 #[derive(Clone, Copy)]
@@ -415,10 +416,10 @@ async fn download(
     let not_found = || problem(StatusCode::NOT_FOUND, "there is no such file");
     let Ok(blob) = blob.parse::<BlobId>() else { return not_found() };
     let mailboxes = context.mailboxes();
-    let account = account.id;
+    let viewer = Viewer::owner(account.id);
     let blob = &blob;
     let open = |budget: RequestBudget| async move {
-        let blobs = BlobReader { context: mailboxes, account, created: &HashMap::new(), budget: &budget };
+        let blobs = BlobReader { context: mailboxes, viewer, created: &HashMap::new(), budget: &budget };
         let file = blobs.open(blob).await;
         budget.trim().await;
         file

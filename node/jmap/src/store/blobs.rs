@@ -28,6 +28,7 @@ use sterna_storage_stores::mailstore::{MailStore, MailboxName, MessageMetadata, 
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, ModSeq, Result, Timestamp, Uid};
 
 use super::emails::EmailFinder;
+use super::folders::Viewer;
 use crate::protocol::error::MethodResult;
 use crate::protocol::ids::{self, EmailId};
 use crate::protocol::request_budget::{Held, RequestBudget, in_pieces};
@@ -108,7 +109,7 @@ pub(crate) enum Blob {
 #[derive(Clone, Copy)]
 pub(crate) struct BlobReader<'c> {
     pub(crate) context: MailboxContext<'c>,
-    pub(crate) account: AccountId,
+    pub(crate) viewer: Viewer,
     /// Maps each creation id to the identifier of the object that the request has created under that id.
     pub(crate) created: &'c HashMap<String, String>,
     pub(crate) budget: &'c RequestBudget,
@@ -181,11 +182,12 @@ impl BlobReader<'_> {
     pub(crate) async fn record(&self, id: &BlobId) -> MethodResult<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {
-                let mut finder = EmailFinder::new(self.context.store, self.account, self.budget.clone());
+                let mut finder =
+                    EmailFinder::new(self.context.store, self.viewer.account, self.budget.clone());
                 Ok(finder.find(&[email]).await?.pop().flatten().map(|email| email.record))
             }
             BlobSource::Upload(mailbox, uid) => {
-                match self.context.store.record_with_expunged(self.account, mailbox, uid).await {
+                match self.context.store.record_with_expunged(self.viewer.user, mailbox, uid).await {
                     // Every message that was ever in a mailbox has a MODSEQ.
                     Ok(record) => Ok(Some(record).filter(|record| record.modseq == ModSeq(0))),
                     Err(Error::NotFound(_)) => Ok(None),

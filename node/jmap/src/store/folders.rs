@@ -3,13 +3,45 @@
 use std::collections::HashMap;
 
 use sterna_gateway_message::mailbox_id;
-use sterna_storage_stores::mailstore::{Counters, MailStore, Mailbox, MailboxName, SpecialUse};
-use sterna_storage_types::{AccountId, MailboxId, Result};
+use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::mailstore::{Counters, MailStore, Mailbox, MailboxName, Rights, SpecialUse};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
+
+/// A user, and the account whose mail it works on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Viewer {
+    pub(crate) user: AccountId,
+    pub(crate) account: AccountId,
+    /// Whether the account is the mailbox of a team.
+    pub(crate) is_team: bool,
+}
+
+impl Viewer {
+    pub(crate) fn new(user: AccountId, account: &Account) -> Self {
+        Self { user, account: account.id, is_team: account.shared }
+    }
+
+    /// Returns the owner of an account.
+    pub(crate) fn owner(account: AccountId) -> Self {
+        Self { user: account, account, is_team: false }
+    }
+
+    pub(crate) fn is_owner(self) -> bool {
+        self.user == self.account
+    }
+
+    /// Returns whether the account belongs to another person.
+    fn is_other_person(self) -> bool {
+        !self.is_owner() && !self.is_team
+    }
+}
 
 /// A mailbox of the store, with the properties that JMAP derives for it.
 #[derive(Debug, Clone)]
 pub(crate) struct Folder {
+    /// Its `subscribed` field refers to the user.
     pub(crate) mailbox: Mailbox,
+    /// Those of an empty mailbox if the user may not read it.
     pub(crate) counters: Counters,
     pub(crate) id: String,
     /// The last level of the mailbox's name.
@@ -17,12 +49,18 @@ pub(crate) struct Folder {
     /// Identifier of the parent mailbox.
     pub(crate) parent: Option<String>,
     pub(crate) role: Option<&'static str>,
+    /// The user's rights.
+    pub(crate) rights: Rights,
+    /// Whether the user has `\Seen` flags of its own here ([`MailStore::open_shared`]).
+    pub(crate) has_own_seen: bool,
 }
 
-/// All mailboxes of an account, sorted by name.
+/// The mailboxes of an account that a user may see, sorted by name.
 #[derive(Debug, Clone)]
 pub(crate) struct Folders {
     pub(crate) list: Vec<Folder>,
+    /// Whether the user may read every mailbox of the account.
+    pub(crate) is_complete: bool,
     /// Positions in `list`, by JMAP identifier and by identifier in the store.
     by_id: HashMap<String, usize>,
     by_mailbox: HashMap<MailboxId, usize>,
@@ -60,20 +98,47 @@ impl Folders {
         Ok(Self::new(account, store.counted_mailboxes(account).await?))
     }
 
+    /// Reads the mailboxes on which a user has the right `l`, with their counters.
+    pub(crate) async fn read_for(store: &MailStore, viewer: Viewer) -> Result<Self> {
+        let Viewer { user, account, .. } = viewer;
+        if viewer.is_owner() {
+            return Self::read(store, account).await;
+        }
+        let mut shared = store.mailboxes_with_rights(user, account, usize::MAX).await?.unwrap_or_default();
+        let is_complete = shared.iter().all(|one| one.rights.contains(Rights::LOOKUP.union(Rights::READ)));
+        shared.retain(|one| one.rights.contains(Rights::LOOKUP));
+        let keys: Vec<_> = shared.iter().map(|one| MailboxKey { account, mailbox: one.mailbox.id }).collect();
+        let counted = shared.into_iter().zip(store.statuses(&keys).await?).filter_map(|(one, counters)| {
+            let readable = Some(counters?).filter(|_| one.rights.contains(Rights::READ));
+            let counters = readable.unwrap_or_else(|| Counters::new(one.mailbox.uid_validity));
+            Some((one.mailbox, counters, one.rights))
+        });
+        let folders = Self::with_rights(viewer, counted.collect());
+        Ok(Self { is_complete: is_complete && !folders.list.is_empty(), ..folders })
+    }
+
     fn new(account: AccountId, mailboxes: Vec<(Mailbox, Counters)>) -> Self {
+        let owned = mailboxes.into_iter().map(|(mailbox, counters)| (mailbox, counters, Rights::ALL));
+        Self::with_rights(Viewer::owner(account), owned.collect())
+    }
+
+    fn with_rights(viewer: Viewer, mailboxes: Vec<(Mailbox, Counters, Rights)>) -> Self {
+        let account = viewer.account;
         let ids: HashMap<MailboxName, String> = mailboxes
             .iter()
-            .map(|(mailbox, _)| (mailbox.name.clone(), mailbox_id(account, mailbox.uid_validity)))
+            .map(|(mailbox, ..)| (mailbox.name.clone(), mailbox_id(account, mailbox.uid_validity)))
             .collect();
         // Each role is given to only one mailbox: the first by name.
         let mut roles = Vec::new();
         let mut role_of = |mailbox: &Mailbox| {
-            let wanted = if mailbox.name.is_inbox() { Some("inbox") } else { mailbox.special_use.map(role) };
+            // With a role such as `sent`, clients would file their mail in another person's mailbox.
+            let special_use = mailbox.special_use.filter(|_| !viewer.is_other_person());
+            let wanted = if mailbox.name.is_inbox() { Some("inbox") } else { special_use.map(role) };
             let role = wanted.filter(|role| !roles.contains(role))?;
             roles.push(role);
             Some(role)
         };
-        let folder = |(mailbox, counters): (Mailbox, Counters)| {
+        let folder = |(mailbox, counters, rights): (Mailbox, Counters, Rights)| {
             // The parent is the nearest ancestor that exists. For example, if `a/b` was deleted, then `a/b/c`
             // becomes a child of `a`, with the name `b/c`.
             let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
@@ -84,6 +149,8 @@ impl Folders {
                 name: name.to_owned(),
                 parent: parent.map(|parent| ids[&parent].clone()),
                 role: role_of(&mailbox),
+                rights,
+                has_own_seen: viewer.is_other_person() && rights.contains(Rights::SEEN),
                 mailbox,
                 counters,
             }
@@ -91,7 +158,7 @@ impl Folders {
         let list: Vec<Folder> = mailboxes.into_iter().map(folder).collect();
         let by_id = list.iter().map(|folder| folder.id.clone()).zip(0..).collect();
         let by_mailbox = list.iter().map(|folder| folder.mailbox.id).zip(0..).collect();
-        Self { list, by_id, by_mailbox }
+        Self { list, is_complete: true, by_id, by_mailbox }
     }
 
     /// Finds a mailbox by its JMAP identifier.
@@ -106,6 +173,11 @@ impl Folders {
 }
 
 impl Folder {
+    /// Returns whether the user may read the messages.
+    pub(crate) fn is_readable(&self) -> bool {
+        self.rights.contains(Rights::READ)
+    }
+
     /// Returns the mailbox's `sortOrder`, which puts mailboxes with a role first.
     pub(crate) fn sort_order(&self) -> u32 {
         sort_order(self.role)
