@@ -13,6 +13,7 @@ domain = st.just("example.test") | st.builds("{}.{}".format, label, st.sampled_f
 local = st.sampled_from(["ann", "bob", "all", "news"]) | st.text(string.ascii_letters + string.digits + "+-_'", min_size=1)
 schemathesis.openapi.format("idn-hostname", domain)
 schemathesis.openapi.format("host-port", domain | st.builds("{}:{}".format, domain, st.integers(1, 65535)))
+schemathesis.openapi.format("age-limit", label.map("{}=30".format))
 schemathesis.openapi.format("mail-rule", domain.map("accept sender {}".format) | label.map("refuse attachment .{}".format))
 schemathesis.openapi.format("idn-email", st.builds("{}@{}".format, local.filter(lambda text: len(text) <= 64), domain))
 

@@ -88,7 +88,7 @@ fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
         }
         RuleAction::Refuse if facts.addressees != Addressees::Roles => (Action::Refuse, *junk_score_tenths),
         _ if matches!(verdict.action, Action::Refuse | Action::Defer) => return,
-        RuleAction::Junk | RuleAction::Refuse => (Action::Junk, *junk_score_tenths),
+        RuleAction::Junk | RuleAction::Quarantine | RuleAction::Refuse => (Action::Junk, *junk_score_tenths),
     };
     (verdict.action, verdict.reason) = (action, rule.code.clone());
     verdict.score_tenths += score_tenths;

@@ -19,6 +19,9 @@ use super::domain_names::is_same_or_below;
 /// has one.
 const RULE_AUTHORS: usize = 100;
 
+/// End of the reason code of a rule that puts mail into quarantine.
+pub const QUARANTINE_SUFFIX: &str = "-quarantine";
+
 /// A rule that a message matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MatchedRule {
@@ -77,7 +80,8 @@ impl<'m> RuleView<'m> {
             RuleTest::Attachment(types) => self.has_attachment(types),
             RuleTest::Header { name, text } => self.has_field(name, text),
         })?;
-        Some(MatchedRule { action: rule.action, code: format!("{}-rule-{number}", rule.test.name()) })
+        let end = if rule.action == RuleAction::Quarantine { QUARANTINE_SUFFIX } else { "" };
+        Some(MatchedRule { action: rule.action, code: format!("{}-rule-{number}{end}", rule.test.name()) })
     }
 
     /// Returns whether the envelope sender or an author matches a pattern. For `Accept`, an address is

@@ -21,6 +21,9 @@ pub struct DeletedMailView {
     pub mailbox_deleted: bool,
     /// Messages that can be restored.
     pub messages: u64,
+    /// Messages that are recalled or in quarantine. Only the admin token learns of them, and can export them.
+    #[serde(default)]
+    pub withheld: u64,
     /// When the last of them was deleted, in milliseconds since 1970.
     #[schemars(with = "i64")]
     pub at: Timestamp,
@@ -28,8 +31,8 @@ pub struct DeletedMailView {
 
 impl From<DeletedMail> for DeletedMailView {
     fn from(found: DeletedMail) -> Self {
-        let DeletedMail { mailbox, name, uid_validity, is_deleted, messages, last } = found;
-        Self { id: mailbox.0, name, uid_validity, mailbox_deleted: is_deleted, messages, at: last }
+        let DeletedMail { mailbox, name, uid_validity, is_deleted, messages, withheld, last } = found;
+        Self { id: mailbox.0, name, uid_validity, mailbox_deleted: is_deleted, messages, withheld, at: last }
     }
 }
 

@@ -5,14 +5,16 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_stores::directory::{
-    DkimAlgorithm, DkimKey, Domain, FailureAction, ListedAction, MailRule, StsMode,
+    AgeLimit, DEFAULT_QUARANTINE_DAYS, DkimAlgorithm, DkimKey, Domain, FailureAction, ListedAction, MailRule,
+    StsMode,
 };
 use sterna_storage_types::{Address, DomainName, Timestamp};
 
 use super::nullable;
 use super::relay::RelayTarget;
 use super::text_schemas::{
-    AddressText, DomainText, FailureActionText, ListedActionText, RelayText, RuleText, StsModeText,
+    AddressText, AgeLimitText, DomainText, FailureActionText, ListedActionText, RelayText, RuleText,
+    StsModeText,
 };
 use super::typed_address::TypedAddress;
 
@@ -86,6 +88,29 @@ pub struct DomainView {
     /// Whether it also receives the mail of its subdomains.
     #[serde(default)]
     pub subdomains: bool,
+    /// Age limits of folders, each `FOLDER=DAYS`. The first that applies to a folder decides.
+    #[serde(default)]
+    #[schemars(with = "Vec<AgeLimitText>")]
+    pub age_limits: Vec<AgeLimit>,
+    /// Spam score at or above which junk goes into quarantine; `null`: only rules put mail there.
+    #[serde(default)]
+    pub quarantine_score: Option<f64>,
+    /// Days for which a message stays in quarantine.
+    #[serde(default = "default_quarantine_days")]
+    pub quarantine_days: u32,
+    /// Whether incoming mail is checked for signs of phishing.
+    #[serde(default)]
+    pub phishing_checks: bool,
+    /// Whether mail from outside the domain gets a header field and a keyword.
+    #[serde(default)]
+    pub mark_external: bool,
+    /// Text that is added to the mail that leaves the domain.
+    #[serde(default)]
+    pub footer: Option<String>,
+}
+
+fn default_quarantine_days() -> u32 {
+    DEFAULT_QUARANTINE_DAYS
 }
 
 /// A DKIM key, without its private part.
@@ -130,6 +155,12 @@ impl From<&Arc<Domain>> for DomainView {
             rules: domain.rules.clone(),
             personal_aliases: domain.personal_aliases,
             subdomains: domain.subdomains,
+            age_limits: domain.age_limits.clone(),
+            quarantine_score: domain.quarantine_score_tenths.map(|tenths| f64::from(tenths) / 10.0),
+            quarantine_days: domain.quarantine_days,
+            phishing_checks: domain.phishing_checks,
+            mark_external: domain.mark_external,
+            footer: domain.footer.clone(),
         }
     }
 }
@@ -222,6 +253,27 @@ pub struct DomainChange {
     /// Whether it also receives the mail of its subdomains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subdomains: Option<bool>,
+    /// Replaces all its age limits of folders. Each is a text such as `Lists/*=90`.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<AgeLimitText>>")]
+    pub age_limits: Option<Option<Vec<AgeLimit>>>,
+    /// Spam score at or above which junk goes into quarantine, from 1 to 100.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<f64>")]
+    pub quarantine_score: Option<Option<f64>>,
+    /// Days for which a message stays in quarantine, from 1 to 30.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quarantine_days: Option<u32>,
+    /// Whether incoming mail is checked for signs of phishing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub phishing_checks: Option<bool>,
+    /// Whether mail from outside the domain gets a header field and a keyword.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mark_external: Option<bool>,
+    /// Text that is added to the mail that leaves the domain, up to 4,000 octets.
+    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub footer: Option<Option<String>>,
     /// The server that hosts the domain's mailboxes; `null` to host them in Sterna from now on.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<RelayText>")]

@@ -40,6 +40,7 @@ pub mod shown_id;
 pub mod text_schemas;
 mod trace;
 mod typed_address;
+mod withheld;
 
 pub use account::{
     AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, DeletedAccountView,
@@ -101,3 +102,4 @@ pub use share::{ShareChange, ShareView, SharesRepaired};
 pub use trace::{TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};
+pub use withheld::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};

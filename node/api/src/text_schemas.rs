@@ -48,6 +48,8 @@ texts! {
     ListedActionText { "enum": ["ignore", "score", "refuse"] }
     /// A rule for incoming mail, such as `refuse attachment .exe`.
     RuleText { "format": "mail-rule" }
+    /// The age limit of folders, such as `Lists/*=90`.
+    AgeLimitText { "format": "age-limit" }
     /// Mode of an MTA-STS policy.
     StsModeText { "enum": ["testing", "enforce"] }
     /// Addresses that may write to a group.

@@ -21,6 +21,7 @@ async fn deliver(node: &Node) {
         internal_date: Timestamp::now(),
     };
     let delivery = Delivery {
+        arrival: None,
         operation: OperationId::random(),
         account: node.account.id,
         target: MailboxTarget::Inbox,

@@ -1,4 +1,4 @@
-//! Daily upkeep of mailboxes. Deletes old messages in Junk and Trash, if that is configured for the domain.
+//! Daily upkeep of mailboxes. Deletes old messages in the folders for which the domain has an age limit.
 //! Also warns the owners of mailboxes that are almost full.
 
 use std::sync::Arc;
@@ -129,7 +129,6 @@ async fn look_after(
     let mut expired = 0_usize;
     let mut failed = 0_u64;
     let mut first_failure = None;
-    let oldest = domain.trash_days.map(|days| now.minus(DAY * days));
     loop {
         let page = stores.directory.accounts(&domain.name, after.as_deref(), UPKEEP_BATCH).await?;
         let own = page.items.iter().filter(|account| shards.has_account(account.id));
@@ -137,7 +136,7 @@ async fn look_after(
             .map(|account| async move {
                 (
                     account,
-                    expire(stores, account, oldest).await,
+                    expire(stores, domain, account, now).await,
                     warn_of_quota(stores, account, notices).await,
                 )
             })
@@ -164,13 +163,18 @@ async fn look_after(
     Ok(())
 }
 
-/// Deletes the messages that were added to Junk or Trash before `oldest`. Returns how many were deleted.
-async fn expire(stores: &Stores, account: &Account, oldest: Option<Timestamp>) -> Result<usize> {
-    let Some(oldest) = oldest else { return Ok(0) };
+/// Deletes the messages that are older than the age limit of their folder. Returns how many were deleted.
+async fn expire(stores: &Stores, domain: &Domain, account: &Account, now: Timestamp) -> Result<usize> {
+    if domain.trash_days.is_none() && domain.age_limits.is_empty() {
+        return Ok(0);
+    }
     let mut expired = 0;
     for mailbox in stores.mail.mailboxes(account.id).await? {
-        if matches!(mailbox.special_use, Some(SpecialUse::Junk | SpecialUse::Trash)) {
-            expired += stores.mail.expire(account.id, mailbox.id, oldest).await?;
+        let attribute = mailbox.special_use.map(SpecialUse::attribute);
+        let limit = domain.age_limits.iter().find(|limit| limit.applies_to(mailbox.name.as_str(), attribute));
+        let is_trash = matches!(mailbox.special_use, Some(SpecialUse::Junk | SpecialUse::Trash));
+        if let Some(days) = limit.map(|limit| limit.days).or(domain.trash_days.filter(|_| is_trash)) {
+            expired += stores.mail.expire(account.id, mailbox.id, now.minus(DAY * days)).await?;
         }
     }
     Ok(expired)
@@ -243,6 +247,47 @@ mod tests {
         assert_eq!(due(Shard::all().take(6).collect()).await, 6);
         assert_eq!(due(ShardSet::ALL).await, 250, "a node that takes over does the other shards");
         assert_eq!(due(ShardSet::ALL).await, 0);
+    }
+
+    #[tokio::test]
+    async fn first_age_limit_of_a_folder_decides() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = Stores::in_memory(folder.path()).await;
+        let name: DomainName = "a.example".parse().expect("a name");
+        stores.directory.create_domain(NewDomain::named(name.clone())).await.expect("made");
+        let new = NewAccount::at("ann@a.example".parse().expect("an address"));
+        let mailboxes = |id, domain| stores.mail.init_account(id, domain);
+        let account = stores.directory.create_account(new, mailboxes).await.expect("made");
+        let limit = |domain: &mut Domain| {
+            let limits = ["lists/Keep=90", "Lists/*=5", "\\Sent=10", "Trash=60"];
+            domain.age_limits = limits.map(|limit| limit.parse().expect("a limit")).into();
+            Ok(())
+        };
+        stores.directory.update_domain(&name, limit).await.expect("changed");
+        for name in ["Lists", "Lists/Keep", "Lists/News", "Listserv"] {
+            stores.mail.create_mailbox(account.id, &name.parse().expect("a name"), None).await.expect("made");
+        }
+        for name in ["INBOX", "Junk", "Lists", "Lists/Keep", "Lists/News", "Listserv", "Sent", "Trash"] {
+            append(&stores, &account, name).await;
+        }
+        for (days, expected) in [
+            (4, "INBOX Junk Lists Lists/Keep Lists/News Listserv Sent Trash"),
+            (6, "INBOX Junk Lists/Keep Listserv Sent Trash"),
+            (31, "INBOX Lists/Keep Listserv Trash"),
+            (91, "INBOX Listserv"),
+        ] {
+            look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
+                .await
+                .expect("done");
+            let mut left = Vec::new();
+            for mailbox in stores.mail.mailboxes(account.id).await.expect("listed") {
+                if stores.mail.status(account.id, mailbox.id).await.expect("read").messages > 0 {
+                    left.push(mailbox.name.as_str().to_owned());
+                }
+            }
+            left.sort();
+            assert_eq!(left.join(" "), expected, "after {days} days");
+        }
     }
 
     #[tokio::test]

@@ -102,6 +102,8 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         Command::Report(command) => commands.report(command).await,
         Command::Audit(wanted) => commands.audit(wanted).await,
         Command::Trace(wanted) => commands.trace(wanted).await,
+        Command::Recall(wanted) => commands.recall(wanted).await,
+        Command::Quarantine(command) => commands.quarantine(command).await,
         Command::Backup(command) => commands.backup(command).await,
         Command::Bodies(command) => commands.bodies(command).await,
         Command::Move(command) => commands.moving(command).await,

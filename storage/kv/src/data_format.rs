@@ -53,6 +53,8 @@ impl DataFormat {
     pub const SUBDOMAINS: Self = Self(8);
     /// Accounts have an index of their Emails and Threads, which deferred tasks keep current.
     pub const EMAIL_INDEX: Self = Self(9);
+    /// An expunged message can be marked as recalled or in quarantine, which a legal hold must respect.
+    pub const WITHHELD_MAIL: Self = Self(9);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::EMAIL_INDEX;
 

@@ -95,6 +95,8 @@ pub mod subspace {
     pub const DOCTOR: u8 = b'u';
     /// Messages that a backup region has handed over, and that a standby has not confirmed yet.
     pub const HAND_OVER: u8 = b'o';
+    /// The bodies of each received message, and the messages that are recalled or in quarantine.
+    pub const WITHHELD: u8 = b'q';
     /// Leases of the nodes that share the background work.
     pub const WORKER: u8 = b'W';
     /// First octet of the keys reserved for an engine.

@@ -55,6 +55,7 @@ async fn deliver(store: &MailStore, bodies: &BodyStore, task: u64, messages: usi
             internal_date: Timestamp::now(),
         };
         let delivery = Delivery {
+            arrival: None,
             operation: OperationId::random(),
             account: AccountId(1 + task % ACCOUNTS),
             target: MailboxTarget::Inbox,

@@ -84,6 +84,7 @@ impl Fixture {
         let work = (0..tasks).map(|task| async move {
             for _ in 0..each {
                 let delivery = Delivery {
+                    arrival: None,
                     operation: OperationId::random(),
                     account: AccountId(1 + task as u64 % accounts),
                     target: MailboxTarget::Inbox,

@@ -33,6 +33,7 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::RANGE_CHECKS,
         directory::fuzzing::ACCOUNT_CHECKS,
         mailstore::fuzzing::ORIGIN_CHECKS,
+        mailstore::fuzzing::WITHHELD_CHECKS,
     ]
     .concat()
 }

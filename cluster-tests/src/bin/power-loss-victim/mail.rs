@@ -201,7 +201,9 @@ impl Stores {
                 };
                 let target = MailboxTarget::Inbox;
                 let limits = Quota::default();
-                self.store.deliver(Delivery { operation, account: ACCOUNT, target, message, limits }).await
+                self.store
+                    .deliver(Delivery { operation, account: ACCOUNT, target, message, limits, arrival: None })
+                    .await
             };
             match attempt.await {
                 Ok(delivered) => return delivered,

@@ -23,6 +23,7 @@ use sterna_storage_types::{
 use super::failure::RecipientFailure;
 use super::filing::{Filing, RedirectEdits};
 use super::group_delivery::{GroupDelivery, ListCopy};
+use super::marks::{DomainMarks, EXTERNAL_FIELD};
 use super::paths::DeliveryPath;
 use super::routes::{Route, Routes};
 
@@ -105,6 +106,9 @@ pub struct Envelope {
     /// The header changes for redirected copies. An earlier release forwards the original header.
     #[serde(default)]
     pub redirect_edits: Vec<RedirectEdits>,
+    /// The domains that mark their copies or put them into quarantine.
+    #[serde(default)]
+    pub marks: Vec<DomainMarks>,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -273,6 +277,7 @@ impl Envelope {
             routes: Some(Routes::new(Route::new(DeliveryPath::Unstated))),
             unfiltered: Vec::new(),
             redirect_edits: Vec::new(),
+            marks: Vec::new(),
         }
     }
 
@@ -357,8 +362,21 @@ impl Envelope {
     }
 
     /// Returns the added header for copies in this domain. If the domain has its own verdict, the
-    /// X-Spam fields of that verdict replace those in `added_header`.
+    /// X-Spam fields of that verdict replace those in `added_header`. The mark of outside mail comes first.
     pub fn added_header_in(&self, domain: DomainId) -> Cow<'_, str> {
+        let header = self.judged_header_in(domain);
+        match self.marks_in(domain).is_some_and(|marks| marks.is_external) {
+            true => format!("{EXTERNAL_FIELD}: yes\r\n{header}").into(),
+            false => header,
+        }
+    }
+
+    /// Returns the marks of the copies in this domain.
+    pub fn marks_in(&self, domain: DomainId) -> Option<&DomainMarks> {
+        self.marks.iter().find(|marks| marks.domain == domain)
+    }
+
+    fn judged_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
         spam_fields::replaced(&self.added_header, &own.spam_status)
     }

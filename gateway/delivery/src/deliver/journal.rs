@@ -128,6 +128,11 @@ fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str
     }
 }
 
+/// Returns whether the local header of a stored message is that of a copy for an archive.
+pub fn is_archive_copy(local_header: &[u8]) -> bool {
+    local_header.split(|octet| *octet == b'\n').any(|line| line.starts_with(b"X-Envelope-From:"))
+}
+
 /// Returns the header fields that record the envelope. The fields are split into parts of limited length.
 /// Each part names the sender, and goes into a separate copy of the message.
 fn headers(sender: String, recipients: &[SmtpAddress]) -> Vec<String> {

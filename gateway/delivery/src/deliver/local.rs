@@ -12,14 +12,18 @@ use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_stores::bodies::{BodyStore, StagedBody};
 use sterna_storage_stores::mailstore::{
-    BodyRef, BodySource, Delivery, MailStore, MailboxTarget, NewMessage, Quota, SpecialUse,
+    Arrival, BodyRef, BodySource, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget, NewMessage,
+    Quarantine, Quota, SpecialUse,
 };
 use sterna_storage_stores::queue::Entry;
-use sterna_storage_types::{AccountId, DomainId, Error, Flags, MailboxKey, OperationId, QueueId, Result};
+use sterna_storage_types::{
+    AccountId, DomainId, Error, Flags, Keyword, MailboxKey, OperationId, QueueId, Result,
+};
 use tokio::sync::OnceCell;
 
 use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation};
 use super::failure::RecipientFailure;
+use super::marks::EXTERNAL_KEYWORD;
 use super::metrics;
 use crate::trace::{Trace, steps};
 
@@ -79,6 +83,8 @@ struct LocalCopy {
     account: AccountId,
     domain: DomainId,
     domain_body: DomainBody,
+    /// Whether the message has a queue entry.
+    is_queued: bool,
 }
 
 /// Stores messages in local mailboxes. Cheap to clone.
@@ -151,6 +157,7 @@ impl LocalDelivery {
     ) -> Result<()> {
         for copy in local_copies(id, envelope, 0..envelope.recipients.len()) {
             let recipient = copy.recipient;
+            let copy = LocalCopy { is_queued: false, ..copy };
             // The operation id is random, because this delivery is never repeated and another message may
             // have the same queue id.
             self.deliver_copy(OperationId::random(), envelope, message, copy).await?;
@@ -242,27 +249,39 @@ impl LocalDelivery {
             None if message.is_edited => BodySource::Staged(write().await?),
             None => BodySource::Staged(copy.domain_body.get_or_init(write).await.clone()?),
         };
+        let quarantine = quarantine(envelope, copy).filter(|_| self.mail.can_withhold());
+        let (name, reason, target) = match &quarantine {
+            // A released message is no longer junk.
+            Some(quarantine) if place.target == MailboxTarget::SpecialUse(SpecialUse::Junk) => {
+                ("quarantined", quarantine.reason.clone(), MailboxTarget::Inbox)
+            }
+            Some(quarantine) => ("quarantined", quarantine.reason.clone(), place.target),
+            None => ("filed", place.reason.to_owned(), place.target),
+        };
+        let is_filed = quarantine.is_none();
+        let id = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(copy.id);
         let message = NewMessage {
             body,
             local_header: local_header(envelope, copy.recipient, message.is_edited).into(),
             summary: message.summary.clone(),
-            flags: place.flags,
+            flags: with_keywords(place.flags, envelope, copy.domain),
             internal_date: envelope.origin.received,
         };
         let delivery = Delivery {
             operation: place.operation,
             account: copy.account,
-            target: place.target,
+            target,
             message,
             limits: Quota::default(),
+            arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine }),
         };
         let delivered = committing(Box::pin(self.mail.deliver(delivery))).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();
-        let step = steps::step("filed").with("recipient", recipient).with("reason", place.reason);
+        let step = steps::step(name).with("recipient", recipient).with("reason", reason);
         // The trace stores the mailbox's id, because the mailbox may be renamed later. The name is looked up
         // when the trace is shown.
         let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
-        self.trace.record(step.in_mailbox(mailbox).of(copy.id));
+        self.trace.record(if is_filed { step.in_mailbox(mailbox) } else { step }.of(copy.id));
         Ok(())
     }
 }
@@ -274,6 +293,24 @@ fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'sta
         true => (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk"),
         false => (MailboxTarget::Inbox, "default"),
     }
+}
+
+/// Returns the quarantine into which a copy goes, if any.
+fn quarantine(envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
+    let retention = envelope.marks_in(copy.domain)?.quarantine().filter(|_| envelope.is_junk(copy.domain))?;
+    Some(Quarantine { reason: envelope.verdict_for(copy.domain)?.reason.clone(), retention })
+}
+
+/// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.
+fn with_keywords(mut flags: Flags, envelope: &Envelope, domain: DomainId) -> Flags {
+    let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external);
+    let names = [is_external.then_some(EXTERNAL_KEYWORD)];
+    let marks: Vec<Keyword> = names.into_iter().flatten().filter_map(|name| name.parse().ok()).collect();
+    if !marks.is_empty() {
+        let others = std::mem::take(&mut flags.keywords).into_iter().filter(|one| !marks.contains(one));
+        flags.keywords = marks.iter().cloned().chain(others).take(KEYWORDS_PER_MESSAGE).collect();
+    }
+    flags
 }
 
 /// Returns the message with a changed header, for one copy.
@@ -303,7 +340,7 @@ fn local_copies(
         _ if envelope.recipients[recipient].is_final() => None,
         DeliveryTarget::Local { account, domain } => {
             let domain_body = bodies.entry(domain).or_default().clone();
-            Some(LocalCopy { id, recipient, account, domain, domain_body })
+            Some(LocalCopy { id, recipient, account, domain, domain_body, is_queued: true })
         }
         DeliveryTarget::Remote => None,
     };

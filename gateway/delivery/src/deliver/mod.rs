@@ -26,6 +26,8 @@ mod handoff;
 pub mod journal;
 pub mod list_bounces;
 mod local;
+pub(crate) mod marking;
+pub mod marks;
 pub mod metrics;
 pub mod paths;
 mod queue_id;

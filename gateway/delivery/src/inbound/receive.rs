@@ -20,13 +20,13 @@ use sterna_storage_stores::queue::SentRecipients;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, spans};
 
 use super::acceptor::Acceptor;
-use super::recipients::{Admission, RecipientResolver};
+use super::recipients::{Admission, RecipientResolver, recipient_domains};
 use super::{routing, sent_copy};
 use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction};
 use crate::deliver::metrics;
 use crate::deliver::paths::{Counted, DeliveryPath};
-use crate::deliver::{PreparedMessage, expand, journal, storage_reply};
+use crate::deliver::{PreparedMessage, expand, journal, marks, storage_reply};
 use crate::scripts::{FollowUp, MailFilter};
 
 /// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit
@@ -138,6 +138,7 @@ impl PendingMessage {
         self.check_required_tls(acceptor)?;
         let journal = self.find_archives(resolver).await?;
         self.remove_loops()?;
+        self.remove_forged_marks(resolver).await?;
         let restricted = self.restrict_forwards();
         let mut message = self.prepare(resolver, acceptor, peer).boxed().await?;
         stages.hold_junk_forwards(&mut message, restricted);
@@ -178,6 +179,19 @@ impl PendingMessage {
             !address.is_some_and(|address| received::was_delivered_to(section, &address))
         });
         if transaction.recipients.is_empty() { Err(FORWARDING_LOOP) } else { Ok(()) }
+    }
+
+    /// Removes the sender's own mark of outside mail, if a recipient's domain sets that mark.
+    async fn remove_forged_marks(&mut self, resolver: &RecipientResolver) -> Result<(), Reply> {
+        for id in recipient_domains(&self.transaction) {
+            let domain = resolver.directory().domain_by_id(id).await;
+            if domain.map_err(|error| storage_reply::reply_for(&error))?.is_some_and(|one| one.mark_external)
+            {
+                marks::remove_forged(&mut self.octets);
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Restricts the forwards that go to other systems, if the message is junk or would fail DMARC at those

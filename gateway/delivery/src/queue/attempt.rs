@@ -26,7 +26,7 @@ use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
 use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::deliver::{forwarding, metrics};
+use crate::deliver::{forwarding, marking, metrics};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -185,7 +185,11 @@ impl Worker {
     ) {
         let id = claim.entry.id;
         let local = self.inner.parts.deliverer.local();
-        let message = self.load(&claim.entry);
+        let marked = marking::mark(&self.inner.parts.directory, envelope).await;
+        let message = async {
+            marked?;
+            self.load(&claim.entry).await
+        };
         let failures = local.deliver(id, envelope, positions.iter().copied(), message).await;
         self.record_failures(id, envelope, servers, failures);
     }

@@ -23,7 +23,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure};
+use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, marking};
 use crate::trace::steps;
 
 /// What a round of scripts leaves to do.
@@ -108,6 +108,7 @@ impl MailFilter {
     async fn run_round(&self, message: &mut PreparedMessage, mut waiting: VecDeque<usize>) -> Result<Round> {
         let mut round = Round::default();
         let mut space = None;
+        marking::mark(&self.directory, &mut message.envelope).await?;
         while let Some(at) = waiting.pop_front() {
             let DeliveryTarget::Local { account, domain } = message.envelope.recipients[at].target else {
                 continue;
@@ -140,6 +141,9 @@ impl MailFilter {
                 space.add_recipients(&mut message.envelope, at, redirect, decision.route.clone());
             }
             space.add_filing(&mut message.envelope, decision.filing);
+            if message.envelope.recipients.len() > before {
+                marking::mark(&self.directory, &mut message.envelope).await?;
+            }
             waiting.extend(before..message.envelope.recipients.len());
         }
         Ok(round)

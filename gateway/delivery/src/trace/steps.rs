@@ -70,7 +70,7 @@ impl StepBuilder {
 /// Returns the terms by which the accounts that a step concerns, and their administrators, find the message.
 pub(super) fn party_terms(step: &Step) -> impl Iterator<Item = Term> {
     // Recipients at other servers are no parties.
-    let is_local = matches!(step.name.as_str(), "filed" | "discarded" | "journaled");
+    let is_local = matches!(step.name.as_str(), "filed" | "quarantined" | "discarded" | "journaled");
     let is_party = move |name: &str| matches!(name, "login" | "account") || (is_local && name == "recipient");
     let addresses =
         step.details.iter().filter(move |(name, _)| is_party(name)).map(|(_, address)| address.as_str());

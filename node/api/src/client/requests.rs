@@ -25,6 +25,7 @@ use crate::{
     StoredBackupView, SubjectView, SwitchRequest, TlsResultView, TokenView, TraceQuery, TraceView,
     TypedAddress, UndeleteRequest, UndeletedView, VerifyView, WithPropagation, WithReferences,
 };
+use crate::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
 
 type Changed<T> = WithPropagation<T>;
 
@@ -189,6 +190,14 @@ requests! {
     hold(address: &Address) -> HoldView = GET "/accounts/{address}/hold";
     begin_hold(address: &Address) body(NewHoldView) -> HoldView = PUT "/accounts/{address}/hold";
     release_hold(address: &Address) -> HoldView = DELETE "/accounts/{address}/hold";
+    recall() body(RecallRequest) -> ProgressLine<RecallView> = POST "/recalls";
+    restore_recalled() body(RecallRequest) -> ProgressLine<RecallView> = POST "/recalls/restore";
+    recalled(name: &DomainName) -> Page<WithheldView> = GET "/domains/{name}/recalls";
+    quarantine(name: &DomainName) -> Page<WithheldView> = GET "/domains/{name}/quarantine";
+    quarantined(id: QueueId) -> QuarantinedView = GET "/quarantine/{id}";
+    release_quarantined(id: QueueId) body(ReleaseRequest) -> ProgressLine<RecallView>
+        = POST "/quarantine/{id}/release";
+    delete_quarantined(name: &DomainName, id: QueueId) -> Empty = DELETE "/domains/{name}/quarantine/{id}";
     indexing() -> IndexingView = GET "/search";
     rebuild_indexes() -> Empty = POST "/search/rebuild";
     index(address: &Address) -> Page<MailboxIndexView> = GET "/accounts/{address}/search";

@@ -32,6 +32,7 @@ async fn deliver(stores: &Stores, account: &Account) -> Result<()> {
         internal_date: Timestamp::from_millis(0),
     };
     let delivery = Delivery {
+        arrival: None,
         operation: OperationId::random(),
         account: account.id,
         target: MailboxTarget::SpecialUse(SpecialUse::Junk),

@@ -25,6 +25,7 @@ use super::search::SearchCommand;
 use super::settings::SettingsCommand;
 use super::sieve::SieveCommand;
 use super::trace::TraceArgs;
+use super::withheld::{QuarantineCommand, RecallArgs};
 use crate::cli::moment::Moment;
 use crate::{demo, witness};
 
@@ -125,6 +126,11 @@ pub enum Command {
     Queue(QueueCommand),
     /// Show what has happened to a message, or find messages by address, Message-ID and time
     Trace(TraceArgs),
+    /// Remove a message from all mailboxes, or restore it
+    Recall(RecallArgs),
+    /// List, release and delete the messages in quarantine
+    #[command(subcommand)]
+    Quarantine(QuarantineCommand),
     /// Show what other mail systems report about your domains
     #[command(subcommand)]
     Report(ReportCommand),

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use clap::{Args, Subcommand, ValueEnum};
 use sterna_node_api::{AlgorithmView, RelayTarget, TypedAddress};
-use sterna_storage_stores::directory::{FailureAction, ListedAction, MailRule, StsMode};
+use sterna_storage_stores::directory::{AgeLimit, FailureAction, ListedAction, MailRule, StsMode};
 use sterna_storage_types::DomainName;
 
 use crate::cli::byte_size::Quota;
@@ -143,6 +143,13 @@ fn name_server(text: &str) -> Result<SocketAddr, String> {
     parsed.map_err(|_| "expected an IP address, as in 192.0.2.53 or [2001:db8::53]:5353".to_owned())
 }
 
+fn score(text: &str) -> Result<f64, String> {
+    text.parse()
+        .ok()
+        .filter(|score| (1.0..=100.0).contains(score))
+        .ok_or_else(|| "expected 1 to 100".to_owned())
+}
+
 /// `sterna domain set`
 #[derive(Debug, Args)]
 pub struct DomainChanges {
@@ -208,6 +215,40 @@ pub struct DomainChanges {
     /// Keep messages in Junk and Trash
     #[arg(long)]
     pub keep_trash: bool,
+    /// Replace the age limits of folders. Give this option once for each limit. The first that applies to a
+    /// folder decides. Examples: "Newsletters=30", "Lists/*=90", "\Sent=365"
+    #[arg(long = "age-limit", value_name = "FOLDER=DAYS", conflicts_with = "no_age_limits")]
+    pub age_limits: Vec<AgeLimit>,
+    /// Remove the age limits of folders
+    #[arg(long)]
+    pub no_age_limits: bool,
+    /// Put junk with at least this spam score into quarantine instead of Junk, from 1 to 100
+    #[arg(long, value_name = "SCORE", conflicts_with = "no_quarantine_score", value_parser = score)]
+    pub quarantine_score: Option<f64>,
+    /// Put mail into quarantine only by rules
+    #[arg(long)]
+    pub no_quarantine_score: bool,
+    /// Keep messages in quarantine for this many days, up to 30
+    #[arg(long, value_name = "DAYS")]
+    pub quarantine_days: Option<u32>,
+    /// Check incoming mail for names of colleagues, look-alike domains and misleading links
+    #[arg(long, conflicts_with = "no_phishing_checks")]
+    pub phishing_checks: bool,
+    /// Do not check for these signs of phishing
+    #[arg(long)]
+    pub no_phishing_checks: bool,
+    /// Give mail from outside the domain the field X-External-Sender and the keyword $External
+    #[arg(long, conflicts_with = "no_mark_external")]
+    pub mark_external: bool,
+    /// Do not mark mail from outside the domain
+    #[arg(long)]
+    pub no_mark_external: bool,
+    /// Add this text to the mail that leaves the domain. It may have several lines
+    #[arg(long, value_name = "TEXT", conflicts_with = "no_footer", allow_hyphen_values = true)]
+    pub footer: Option<String>,
+    /// Add no footer
+    #[arg(long)]
+    pub no_footer: bool,
     /// Let each account create this many aliases for itself, up to 200
     #[arg(long, value_name = "NUMBER")]
     pub personal_aliases: Option<u32>,

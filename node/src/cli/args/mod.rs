@@ -25,6 +25,7 @@ mod search;
 mod settings;
 mod sieve;
 mod trace;
+mod withheld;
 
 pub use account::{
     AccountChanges, AccountCommand, AccountImportArgs, AppPasswordArgs, PasswordSource, RoleArguments,
@@ -53,3 +54,4 @@ pub use search::SearchCommand;
 pub use settings::SettingsCommand;
 pub use sieve::{ScriptOwner, SieveCommand};
 pub use trace::TraceArgs;
+pub use withheld::{QuarantineCommand, RecallArgs};

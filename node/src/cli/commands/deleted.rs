@@ -16,6 +16,7 @@ const MAILBOX_COLUMNS: &[ApiColumn<DeletedMailView>] = &[
     ("MESSAGES", |item| shown!(item, messages)),
     ("LAST DELETION", |item| shown!(item, at)),
     ("MAILBOX DELETED", |item| shown!(item, mailbox_deleted)),
+    ("WITHHELD", |item| shown!(item, withheld)),
 ];
 
 const MESSAGE_COLUMNS: &[ApiColumn<DeletedMessageView>] = &[

@@ -120,6 +120,16 @@ impl ApiCommands {
             trash_days: changes.trash_days.map(Some).or(changes.keep_trash.then_some(None)),
             personal_aliases: changes.personal_aliases,
             subdomains: switch(changes.subdomains, changes.no_subdomains),
+            age_limits: (changes.no_age_limits || !changes.age_limits.is_empty())
+                .then_some(Some(changes.age_limits)),
+            quarantine_score: changes
+                .quarantine_score
+                .map(Some)
+                .or(changes.no_quarantine_score.then_some(None)),
+            quarantine_days: changes.quarantine_days,
+            phishing_checks: switch(changes.phishing_checks, changes.no_phishing_checks),
+            mark_external: switch(changes.mark_external, changes.no_mark_external),
+            footer: changes.footer.map(Some).or(changes.no_footer.then_some(None)),
             journal: changes.journal.map(Some).or(changes.no_journal.then_some(None)),
             relay_to: changes.relay_to.map(Some).or(changes.no_relay.then_some(None)),
             any_recipient: switch(changes.any_recipient, changes.listed_recipients),

@@ -39,3 +39,4 @@ pub(in crate::cli) mod settings;
 pub(in crate::cli) mod share;
 pub(in crate::cli) mod sieve;
 pub(in crate::cli) mod trace;
+mod withheld;

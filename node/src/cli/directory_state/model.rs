@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Deserializer, Serialize};
 use sterna_node_api::{RelayTarget, RoleView, TypedAddress};
 use sterna_storage_stores::directory::{
-    FailureAction, GroupSenders, ListedAction, MailRule, NEW_DOMAIN_TRASH_DAYS, SendAs, StsMode,
+    AgeLimit, DEFAULT_QUARANTINE_DAYS, FailureAction, GroupSenders, ListedAction, MailRule,
+    NEW_DOMAIN_TRASH_DAYS, SendAs, StsMode,
 };
 use sterna_storage_types::DomainName;
 
@@ -53,6 +54,12 @@ pub(super) struct DomainState {
     pub(super) journal: Option<TypedAddress>,
     pub(super) personal_aliases: u32,
     pub(super) subdomains: bool,
+    pub(super) age_limits: Vec<AgeLimit>,
+    pub(super) quarantine_score: Option<f64>,
+    pub(super) quarantine_days: u32,
+    pub(super) phishing_checks: bool,
+    pub(super) mark_external: bool,
+    pub(super) footer: Option<String>,
     pub(super) relay_to: Option<RelayTarget>,
     pub(super) any_recipient: bool,
     /// Recipients of a domain that relays its mail.
@@ -77,6 +84,12 @@ impl Default for DomainState {
             journal: None,
             personal_aliases: 0,
             subdomains: false,
+            age_limits: Vec::new(),
+            quarantine_score: None,
+            quarantine_days: DEFAULT_QUARANTINE_DAYS,
+            phishing_checks: false,
+            mark_external: false,
+            footer: None,
             relay_to: None,
             any_recipient: false,
             recipients: BTreeSet::new(),

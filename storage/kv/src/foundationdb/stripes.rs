@@ -8,7 +8,7 @@ use std::ops::Range;
 use crate::key::subspace::{
     ACCOUNT, ACL, BODY, BODY_PIECE, CHANGE, COUNTER, COUNTERS, DOMAIN_USAGE, DUE, ENGINE, EXPUNGED, IMPORTED,
     KEYWORD, MAILBOX, MAILBOX_NAME, MESSAGE, OPERATION, OPERATION_EXPIRY, OUTLINE, QUEUE, REFERENCE, SEARCH,
-    SEGMENT, SENT, SUMMARY, TRACE, UPLOAD, WORK,
+    SEGMENT, SENT, SUMMARY, TRACE, UPLOAD, WITHHELD, WORK,
 };
 use crate::range::KeyRange;
 
@@ -34,6 +34,12 @@ pub(super) fn selecting_offset(key: &[u8]) -> usize {
         // Steps and search terms, by queue id.
         [TRACE, 2, ..] => 15,
         [TRACE, 3, ..] => 23,
+        // The bodies of received messages, by queue id, and their copies in other domains, by body id.
+        [WITHHELD, b'b', ..] => 11,
+        [WITHHELD, b'c', ..] => 17,
+        // Withheld messages, by domain.
+        [WITHHELD, b'w', ..] => 9,
+        [WITHHELD, ..] => 1,
         // The journal, by its random octet.
         [ENGINE, b'j', ..] => 12,
         [SEARCH | WORK | BODY_PIECE | DUE | TRACE | ENGINE, ..] => 1,

@@ -1,7 +1,7 @@
 //! Adds, moves and drops references to bodies. A body is kept as long as it has at least one reference.
 
 use bytes::Bytes;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, BodyId, Error, MailboxKey, Result, Uid};
 
 use super::BodyStore;
@@ -31,6 +31,23 @@ impl BodyStore {
             }
         }
         Ok(found)
+    }
+
+    /// Returns at most `limit` owners of one kind, such as [`Owner::MESSAGE`], in order, starting after `after`.
+    pub(crate) async fn owners(
+        tx: &mut Transaction,
+        id: BodyId,
+        kind: u8,
+        after: Option<Owner>,
+        limit: usize,
+    ) -> Result<Vec<Owner>> {
+        let mut range = keys::references_of_kind(id, kind);
+        if let Some(after) = after {
+            range.begin = KeyRange::key(&keys::reference(id, after)).end;
+        }
+        let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
+        let references = tx.range(range, options).collect().await?;
+        references.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
     }
 
     /// Adds a reference to a committed body. The transaction must already have read a record that holds

@@ -75,6 +75,15 @@ impl Shared {
                 "cannot require a second factor until all nodes run this release".into(),
             ));
         }
+        // An earlier release would ignore these settings, and drop them when it changes the domain.
+        let has_newer_settings = !domain.age_limits.is_empty()
+            || domain.quarantine_score_tenths.is_some()
+            || domain.phishing_checks
+            || domain.mark_external
+            || domain.footer.is_some();
+        if has_newer_settings && !tx.may_write(DataFormat::WITHHELD_MAIL) {
+            return Err(Error::Invalid("this setting needs all nodes to run this release".into()));
+        }
         if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
             return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
         }

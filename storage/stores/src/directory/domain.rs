@@ -8,16 +8,21 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp};
 
+use super::age_limit::{AGE_LIMITS, TRASH_DAYS};
 use super::change_log::{self, CacheKey};
 use super::keys;
-use super::model::{AliasDomain, DkimKey, Domain, DomainPolicy, DomainRelay, Page, ScriptStage};
+use super::model::{
+    AliasDomain, DEFAULT_QUARANTINE_DAYS, DkimKey, Domain, DomainPolicy, DomainRelay, Page, ScriptStage,
+};
 use super::records::{DomainRecord, NameRecord, SettingsRecord};
 use super::store::{Directory, settings_in};
 
 /// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
 pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
-/// Longest time that can be configured for keeping messages in Junk and Trash, in days.
-const TRASH_DAYS: u32 = 3650;
+/// Longest time that can be configured for keeping messages in quarantine, in days.
+const QUARANTINE_DAYS: u32 = 30;
+/// Longest footer of a domain, in octets.
+const FOOTER_OCTETS: usize = 4_000;
 /// Highest limit that a domain can set for the number of personal aliases per account. One transaction reads
 /// all aliases of an account.
 pub(super) const PERSONAL_ALIASES: u32 = 200;
@@ -77,6 +82,12 @@ impl Directory {
             personal_aliases: 0,
             session_epoch: 0,
             subdomains: false,
+            age_limits: Vec::new(),
+            quarantine_score_tenths: None,
+            quarantine_days: DEFAULT_QUARANTINE_DAYS,
+            phishing_checks: false,
+            mark_external: false,
+            footer: None,
         };
         check(&domain)?;
         let id = domain.id;
@@ -318,11 +329,41 @@ pub fn check_personal_aliases(count: u32) -> Result<()> {
     }
 }
 
+/// Checks a value of [`Domain::quarantine_days`].
+pub fn check_quarantine_days(days: u32) -> Result<()> {
+    match (1..=QUARANTINE_DAYS).contains(&days) {
+        true => Ok(()),
+        false => {
+            Err(Error::Invalid(format!("quarantine_days must be between 1 and {QUARANTINE_DAYS}").into()))
+        }
+    }
+}
+
+/// Checks a value of [`Domain::footer`].
+pub fn check_footer(text: &str) -> Result<()> {
+    if text.len() > FOOTER_OCTETS {
+        return Err(Error::TooLarge(
+            format!("footer of {} octets, at most {FOOTER_OCTETS}", text.len()).into(),
+        ));
+    }
+    let has_control = text.lines().any(|line| line.contains(|one: char| one.is_control() && one != '\t'));
+    match text.trim().is_empty() || has_control {
+        true => Err(Error::Invalid("a footer must be lines of text without control characters".into())),
+        false => Ok(()),
+    }
+}
+
 fn check(domain: &Domain) -> Result<()> {
     if domain.subdomains && !domain.name.as_str().contains('.') {
         return Err(Error::Invalid("a top-level domain cannot receive the mail of its subdomains".into()));
     }
     domain.trash_days.map(check_trash_days).transpose()?;
+    check_quarantine_days(domain.quarantine_days)?;
+    domain.footer.as_deref().map(check_footer).transpose()?;
+    if domain.age_limits.len() > AGE_LIMITS {
+        let count = domain.age_limits.len();
+        return Err(Error::TooLarge(format!("{count} age limits, at most {AGE_LIMITS}").into()));
+    }
     check_personal_aliases(domain.personal_aliases)?;
     if let Some(DomainRelay { host, port, .. }) = &domain.relay {
         let is_host = host.parse::<DomainName>().is_ok() || host.parse::<IpAddr>().is_ok();

@@ -5,7 +5,7 @@
 //! rule    = action SP ( "sender" 1*( SP ( address / domain ) )
 //!                     / "attachment" 1*( SP ( "." extension / type "/" ( subtype / "*" ) ) )
 //!                     / "header" SP field-name [ ":" text ] )
-//! action  = "accept" / "junk" / "refuse"
+//! action  = "accept" / "junk" / "quarantine" / "refuse"
 //! ```
 
 use std::fmt;
@@ -35,6 +35,8 @@ pub enum RuleAction {
     Accept,
     /// The mail is junk.
     Junk,
+    /// The mail is junk, and goes into quarantine.
+    Quarantine,
     /// The mail is refused.
     Refuse,
 }
@@ -99,8 +101,9 @@ fn parse(text: &str) -> Result<MailRule, String> {
     let action = match words.next() {
         Some("accept") => RuleAction::Accept,
         Some("junk") => RuleAction::Junk,
+        Some("quarantine") => RuleAction::Quarantine,
         Some("refuse") => RuleAction::Refuse,
-        _ => return Err("it must begin with accept, junk or refuse".into()),
+        _ => return Err("it must begin with accept, junk, quarantine or refuse".into()),
     };
     let kind = words.next();
     let values = words.collect::<Vec<_>>();
@@ -161,6 +164,7 @@ impl fmt::Display for MailRule {
         let action = match self.action {
             RuleAction::Accept => "accept",
             RuleAction::Junk => "junk",
+            RuleAction::Quarantine => "quarantine",
             RuleAction::Refuse => "refuse",
         };
         write!(out, "{action} {}", self.test.name())?;

@@ -15,6 +15,7 @@
 mod account;
 mod account_notifier;
 mod admin_role;
+mod age_limit;
 mod alias;
 mod api_token;
 mod app_password;
@@ -61,12 +62,13 @@ mod web_session;
 
 pub use account::{NewAccount, check_display_name, check_targets, held_error};
 pub use admin_role::AdminRole;
+pub use age_limit::AgeLimit;
 pub use api_token::ApiToken;
 pub use app_password::{AppPassword, Restrictions};
 pub use create_accounts::ACCOUNTS_BATCH;
 pub use create_accounts::AccountCreation;
 pub use deletion::{ACCOUNT_RETENTION, RestorableAccount};
-pub use domain::NEW_DOMAIN_TRASH_DAYS;
+pub use domain::{NEW_DOMAIN_TRASH_DAYS, check_footer, check_quarantine_days};
 pub use domain::{NewDomain, check_personal_aliases, check_trash_days};
 pub use group::{AddressGroup, GroupSenders, NewGroup, SendAs};
 pub use group_members::GROUP_MEMBERS_BATCH;
@@ -75,10 +77,10 @@ pub use keys::all_of_log as bound_to_engine;
 pub use keys::is_account_key;
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use model::{
-    Account, Alias, AliasDomain, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy, DomainRelay,
-    DomainScripts, ExternalIdentity, FailureAction, FilterScript, FilterScriptEntry, ListedAction, MailGroup,
-    MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode,
-    TemporaryPassword,
+    Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, Domain,
+    DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
+    FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
+    ScriptStage, Settings, StsMode, TemporaryPassword,
 };
 pub use personal_alias::PersonalAlias;
 pub use references::{Reference, ReferenceKind};

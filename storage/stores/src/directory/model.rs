@@ -3,7 +3,11 @@
 
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Login, Secret, Timestamp};
 
+use super::age_limit::AgeLimit;
 use super::mail_rule::MailRule;
+
+/// Days for which a message stays in quarantine, unless its domain sets another time.
+pub const DEFAULT_QUARANTINE_DAYS: u32 = 14;
 
 /// A domain for which this system stores mail.
 #[derive(Debug, Clone)]
@@ -47,6 +51,18 @@ pub struct Domain {
     pub session_epoch: u32,
     /// Whether `ann@sales.example.org` is delivered like `ann@example.org`; see `Directory::receiving_domain`.
     pub subdomains: bool,
+    /// Age limits of folders. The first that applies to a folder decides, and takes precedence over `trash_days`.
+    pub age_limits: Vec<AgeLimit>,
+    /// Junk with at least this score, in tenths, goes into quarantine; `None`: no junk does, except by a rule.
+    pub quarantine_score_tenths: Option<u32>,
+    /// Days for which a message stays in quarantine.
+    pub quarantine_days: u32,
+    /// Whether incoming mail is checked for signs of phishing.
+    pub phishing_checks: bool,
+    /// Whether mail from outside the domain gets a header field and a keyword.
+    pub mark_external: bool,
+    /// Text that is added to the mail that leaves the domain.
+    pub footer: Option<String>,
 }
 
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::mail_rule::MailRule;
 use super::model::{
-    Account, Alias, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy, DomainRelay,
-    ExternalIdentity, FailureAction, ListedAction, MailGroup, ScramKeys, Settings, StsMode,
+    Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy,
+    DomainRelay, ExternalIdentity, FailureAction, ListedAction, MailGroup, ScramKeys, Settings, StsMode,
     TemporaryPassword,
 };
 #[cfg(doc)]
@@ -71,6 +71,19 @@ pub(super) struct DomainRecord {
     /// Requires [`DataFormat::SUBDOMAINS`].
     #[serde(default)]
     subdomains: bool,
+    /// Stored as text, like `rules`.
+    #[serde(default)]
+    age_limits: Vec<String>,
+    #[serde(default)]
+    quarantine_score_tenths: Option<u32>,
+    #[serde(default)]
+    quarantine_days: Option<u32>,
+    #[serde(default)]
+    phishing_checks: bool,
+    #[serde(default)]
+    mark_external: bool,
+    #[serde(default)]
+    footer: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -138,6 +151,12 @@ impl From<&Domain> for DomainRecord {
             personal_aliases: domain.personal_aliases,
             session_epoch: domain.session_epoch,
             subdomains: domain.subdomains,
+            age_limits: domain.age_limits.iter().map(ToString::to_string).collect(),
+            quarantine_score_tenths: domain.quarantine_score_tenths,
+            quarantine_days: Some(domain.quarantine_days),
+            phishing_checks: domain.phishing_checks,
+            mark_external: domain.mark_external,
+            footer: domain.footer.clone(),
         }
     }
 }
@@ -175,6 +194,12 @@ impl From<DomainRecord> for Domain {
             personal_aliases: record.personal_aliases,
             session_epoch: record.session_epoch,
             subdomains: record.subdomains,
+            age_limits: record.age_limits.iter().filter_map(|limit| limit.parse().ok()).collect(),
+            quarantine_score_tenths: record.quarantine_score_tenths,
+            quarantine_days: record.quarantine_days.unwrap_or(DEFAULT_QUARANTINE_DAYS),
+            phishing_checks: record.phishing_checks,
+            mark_external: record.mark_external,
+            footer: record.footer,
         }
     }
 }

@@ -102,7 +102,14 @@ mod tests {
         let (account, target) = LANE;
         let limits = Quota::default();
         PendingDelivery {
-            delivery: Delivery { operation: OperationId::random(), account, target, message, limits },
+            delivery: Delivery {
+                operation: OperationId::random(),
+                account,
+                target,
+                message,
+                limits,
+                arrival: None,
+            },
             answer: oneshot::channel().0,
         }
     }

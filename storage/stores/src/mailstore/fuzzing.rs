@@ -58,6 +58,9 @@ pub const ORIGIN_CHECKS: &[Check] = &[record::<OriginRecord>];
 /// Check of the legal hold.
 pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
 
+/// Check of recalled and quarantined messages.
+pub const WITHHELD_CHECKS: &[Check] = &[record::<super::WithheldMessage>];
+
 /// Checks of recent logins and push subscriptions.
 pub const DEVICE_CHECKS: &[Check] = &[record::<LoginHistory>, record::<PushSubscriptions>];
 

@@ -1,9 +1,11 @@
 //! Messages as callers pass them in and get them back.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{
-    AccountId, BodyId, Error, Flags, MailboxId, ModSeq, OperationId, Result, Timestamp, Uid,
+    AccountId, BodyId, Error, Flags, MailboxId, ModSeq, OperationId, QueueId, Result, Timestamp, Uid,
 };
 
 use super::{Quota, SpecialUse};
@@ -175,6 +177,28 @@ pub struct Delivery {
     pub message: NewMessage,
     /// Quota to enforce. It is unlimited for a message that the server has already accepted.
     pub limits: Quota,
+    /// The received message of which this is a copy. Without it, the copy cannot be recalled.
+    pub arrival: Option<Arrival>,
+}
+
+/// The received message to which a delivered copy belongs.
+#[derive(Debug, Clone)]
+pub struct Arrival {
+    /// Queue id under which the message was accepted.
+    pub id: QueueId,
+    /// Whether the message has waited in the queue, and so may have been recalled meanwhile.
+    pub is_queued: bool,
+    /// Set if the copy goes into quarantine. Requires [`super::MailStore::can_withhold`].
+    pub quarantine: Option<Quarantine>,
+}
+
+/// Why a copy goes into quarantine, and for how long.
+#[derive(Debug, Clone)]
+pub struct Quarantine {
+    /// A short code for administrators.
+    pub reason: String,
+    /// Time during which the copy can be released.
+    pub retention: Duration,
 }
 
 /// Location of a delivered message.
@@ -184,6 +208,6 @@ pub struct Delivered {
     pub mailbox: MailboxId,
     /// The mailbox's UIDVALIDITY.
     pub uid_validity: u32,
-    /// UID of the message.
+    /// UID of the message. The mailbox does not show it if the copy is withheld.
     pub uid: Uid,
 }

@@ -13,6 +13,7 @@
 //!   STORE, EXPUNGE, COPY and MOVE, listing and reading, annotations, restore of deleted messages, legal
 //!   hold, recent logins, push subscriptions, maildrop locks
 //! - the search index
+//! - withheld mail: recall and quarantine
 //! - deferred tasks, and recovery after data loss
 
 mod checkpoint;
@@ -34,6 +35,7 @@ mod snapshots;
 mod store;
 mod varint;
 mod views;
+mod withheld;
 mod word_tables;
 mod write;
 
@@ -61,6 +63,7 @@ pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
 pub use imported_message::{ImportOutcome, ImportedMessage};
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
+pub use message::{Arrival, Quarantine};
 pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
 pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS};
 pub use quota::{Quota, Usage};
@@ -84,4 +87,7 @@ pub use snapshots::snapshot::{MessageEntry, Snapshot};
 pub use store::{MailStore, MailStoreConfig};
 pub use views::user_view::UserView;
 pub use views::view::View;
+pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW};
+pub use withheld::copies::{CopyCounts, CopyFilter};
+pub use withheld::listing::{WithheldKind, WithheldMessage};
 pub use word_tables::pattern::SearchPattern;

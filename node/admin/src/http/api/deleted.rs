@@ -14,6 +14,7 @@ use sterna_storage_types::{AccountId, Address, Error, MailboxId, MailboxKey, Uid
 use super::account::{ADMIN_PAGE_ITEMS, load_or_404};
 use super::mail_export;
 use super::queue::DisplayClock;
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::Messages;
@@ -27,12 +28,18 @@ const UNDELETED_MESSAGES: usize = 5_000;
 
 pub(in crate::http) async fn mailboxes(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<DeletedMailView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let clocks = DisplayClock::rounded(&state.queue);
     let view = |mail: DeletedMail| DeletedMail { last: clocks.to_wall_clock(mail.last), ..mail }.into();
-    let items = state.mail.deleted_mail(account.id).await?.into_iter().map(view).collect();
+    let mut found = state.mail.deleted_mail(account.id).await?;
+    if caller.signed_in().is_some() {
+        found.retain(|mail| mail.messages > 0);
+        found.iter_mut().for_each(|mail| mail.withheld = 0);
+    }
+    let items = found.into_iter().map(view).collect();
     Ok(Json(Page { items, next: None }))
 }
 
@@ -73,12 +80,20 @@ async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types
     Ok(DeletedMessageView { uid, at, internal_date, from, subject, size_octets })
 }
 
-/// Streams the messages like [`mail_export::messages`].
-pub(in crate::http) async fn export(state: Context, path: ApiPath<(Address, u64)>) -> ApiResult<Messages> {
+/// Streams the messages like [`mail_export::messages`]. The admin token also gets withheld messages.
+pub(in crate::http) async fn export(
+    state: Context,
+    caller: Caller,
+    path: ApiPath<(Address, u64)>,
+) -> ApiResult<Messages> {
     let (address, mailbox) = path.0;
     let mailbox = mailbox_key(&state, &address, mailbox).await?;
     tracing::info!(account = %address, mailbox = %mailbox.mailbox, "deleted messages exported");
-    let records = state.mail.deleted_messages(mailbox, None, false).map_ok(|message| message.record);
+    let messages = match caller {
+        Caller::Token => state.mail.deleted_and_withheld_messages(mailbox).boxed(),
+        Caller::Account(_) => state.mail.deleted_messages(mailbox, None, false).boxed(),
+    };
+    let records = messages.map_ok(|message| message.record);
     Ok(mail_export::response(state.0, records))
 }
 

@@ -171,6 +171,12 @@ mod tests {
             personal_aliases: 0,
             session_epoch: 0,
             subdomains: false,
+            age_limits: Vec::new(),
+            quarantine_score_tenths: None,
+            quarantine_days: 1,
+            phishing_checks: false,
+            mark_external: false,
+            footer: None,
         };
         let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();
         let hosts = MailHosts {

@@ -12,7 +12,8 @@ use sterna_node_api::{
     WithPropagation,
 };
 use sterna_storage_stores::directory::{
-    AdminRole, Directory, DkimAlgorithm, DkimKey, Domain, NewDomain, check_personal_aliases, check_trash_days,
+    AdminRole, Directory, DkimAlgorithm, DkimKey, Domain, NewDomain, check_footer, check_personal_aliases,
+    check_quarantine_days, check_trash_days,
 };
 use sterna_storage_types::{Address, DomainName, Error, Result, Timestamp};
 
@@ -138,6 +139,7 @@ pub(in crate::http) async fn update(
 ) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
     let change = change.0;
     check_change(&state, &caller, &change)?;
+    let content = change.clone();
     let fields = changed_fields(&change);
     let relay_to = match change.relay_to {
         Some(Some(target)) => Some(Some(relay::relay(&state, target, false).await.in_field("relay_to")?)),
@@ -169,6 +171,7 @@ pub(in crate::http) async fn update(
         domain.trash_days = change.trash_days.unwrap_or(domain.trash_days);
         domain.personal_aliases = change.personal_aliases.unwrap_or(domain.personal_aliases);
         domain.subdomains = change.subdomains.unwrap_or(domain.subdomains);
+        apply_content_settings(domain, &content)?;
         let any_recipient = domain.relay.as_ref().is_some_and(|relay| relay.any_recipient);
         if let Some(relay) = &relay_to {
             domain.relay.clone_from(relay);
@@ -196,6 +199,23 @@ pub(in crate::http) async fn update(
     Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }
 
+/// Applies the settings for age limits, quarantine, phishing and the footer.
+fn apply_content_settings(domain: &mut Domain, change: &DomainChange) -> Result<()> {
+    if let Some(limits) = &change.age_limits {
+        domain.age_limits = limits.clone().unwrap_or_default();
+    }
+    if let Some(score) = change.quarantine_score {
+        domain.quarantine_score_tenths = score.map(junk_score_tenths).transpose()?;
+    }
+    if let Some(footer) = &change.footer {
+        domain.footer.clone_from(footer);
+    }
+    domain.quarantine_days = change.quarantine_days.unwrap_or(domain.quarantine_days);
+    domain.phishing_checks = change.phishing_checks.unwrap_or(domain.phishing_checks);
+    domain.mark_external = change.mark_external.unwrap_or(domain.mark_external);
+    Ok(())
+}
+
 /// Validates a change as far as is possible without loading the domain.
 fn check_change(state: &ApiState, caller: &Caller, change: &DomainChange) -> ApiResult<()> {
     let for_server = [
@@ -217,6 +237,9 @@ fn check_change(state: &ApiState, caller: &Caller, change: &DomainChange) -> Api
         return Err(ApiError::invalid(text).in_field("mta_sts"));
     }
     change.junk_score.flatten().map(junk_score_tenths).transpose().in_field("junk_score")?;
+    change.quarantine_score.flatten().map(junk_score_tenths).transpose().in_field("quarantine_score")?;
+    change.quarantine_days.map(check_quarantine_days).transpose().in_field("quarantine_days")?;
+    change.footer.iter().flatten().try_for_each(|footer| check_footer(footer)).in_field("footer")?;
     change.trash_days.flatten().map(check_trash_days).transpose().in_field("trash_days")?;
     change.personal_aliases.map(check_personal_aliases).transpose().in_field("personal_aliases").map(drop)
 }

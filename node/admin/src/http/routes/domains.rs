@@ -18,6 +18,12 @@ const DOMAIN_POLICY: &[&str] = &[
     "needs_second_factor",
     "trash_days",
     "personal_aliases",
+    "age_limits",
+    "quarantine_score",
+    "quarantine_days",
+    "phishing_checks",
+    "mark_external",
+    "footer",
 ];
 
 pub(super) fn domains() -> Section {

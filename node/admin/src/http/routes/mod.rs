@@ -13,6 +13,7 @@ mod nodes;
 mod route;
 mod server;
 mod table;
+mod withheld;
 
 pub(super) use nodes::region;
 pub(super) use route::{Route, Section};

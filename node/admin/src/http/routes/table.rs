@@ -1,7 +1,7 @@
 //! Puts the routes of all subjects into one table.
 
 use super::route::{Route, Section, get, post};
-use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server};
+use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server, withheld};
 use crate::http::access::Access::Anyone;
 use crate::http::api::session;
 use crate::http::auth;
@@ -51,6 +51,8 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         mail::scripts(),
         mail::messages(),
         mail::deleted_mail(),
+        withheld::recalls(),
+        withheld::quarantine(),
         mail::search_index(),
         delivery::queue(),
         delivery::trace(),

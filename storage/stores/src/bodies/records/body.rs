@@ -64,8 +64,8 @@ impl Owner {
         }
     }
 
-    pub(super) const MESSAGE: u8 = 1;
-    const EXPUNGED: u8 = 2;
+    pub(crate) const MESSAGE: u8 = 1;
+    pub(crate) const EXPUNGED: u8 = 2;
     const QUEUE: u8 = 3;
     const SEARCH_INDEX: u8 = 4;
 

@@ -68,6 +68,11 @@ pub(crate) fn all_references() -> KeyRange {
     KeyRange::prefix(&[subspace::REFERENCE])
 }
 
+/// Returns the key range of the references of one kind of owner, such as [`Owner::MESSAGE`].
+pub(crate) fn references_of_kind(id: BodyId, kind: u8) -> KeyRange {
+    KeyRange::prefix(&KeyWriter::new(subspace::REFERENCE).fixed(&id.0).u8(kind).finish())
+}
+
 /// Returns the body id and the owner in an `R` key.
 pub(crate) fn reference_of(key: &[u8]) -> Result<(BodyId, Owner)> {
     let mut reader = KeyReader::new(key, subspace::REFERENCE)?;

@@ -169,6 +169,8 @@ impl MailStore {
             };
             self.inner.db.run_idempotent(record).await?;
         }
+        let bodies: Vec<_> = resealed.iter().map(|one| (one.old_body, one.message.body.id())).collect();
+        self.record_resealed(&bodies, domain).await?;
         Ok((resealed, rest))
     }
 

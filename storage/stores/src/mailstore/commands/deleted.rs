@@ -37,6 +37,8 @@ pub struct DeletedMail {
     pub is_deleted: bool,
     /// Number of messages that can be restored.
     pub messages: u64,
+    /// Number of messages that are recalled or in quarantine. `messages` does not include them.
+    pub withheld: u64,
     /// Time of the most recent deletion among the messages that can be restored, by the store clock.
     pub last: Timestamp,
 }
@@ -57,27 +59,33 @@ struct RestoreTarget {
 }
 
 impl MailStore {
-    /// Returns the mailboxes with messages that can be restored, sorted by name. A deleted mailbox is listed
+    /// Returns the mailboxes with restorable or withheld messages, sorted by name. A deleted mailbox is listed
     /// once a deferred task has expunged its messages. Fails with `NotFound` if there is no such account.
     pub async fn deleted_mail(&self, account: AccountId) -> Result<Vec<DeletedMail>> {
         read_account(&mut self.inner.db.begin(), account).await?;
-        let mut counts = BTreeMap::<MailboxId, (u64, Timestamp)>::new();
+        let mut counts = BTreeMap::<MailboxId, (u64, u64, Timestamp)>::new();
         let mut left = keys::all_of_account(subspace::EXPUNGED, account);
         loop {
             let page = self.inner.db.begin().range(left.clone(), page_options(false)).collect().await?;
             let Some((last, _)) = page.last() else { break };
             left.begin = KeyRange::key(last).end;
             for (key, value) in &page {
-                let ExpungedMessage { at, moved: false, .. } = ExpungedMessage::decode(value)? else {
+                let ExpungedMessage { at, moved, withheld: mark, .. } = ExpungedMessage::decode(value)?;
+                if moved && mark.is_none() {
                     continue;
-                };
-                let (messages, last) =
-                    counts.entry(keys::read_mailbox_id(key, subspace::EXPUNGED)?).or_insert((0, at));
-                (*messages, *last) = (*messages + 1, at.max(*last));
+                }
+                let (messages, withheld, last) =
+                    counts.entry(keys::read_mailbox_id(key, subspace::EXPUNGED)?).or_insert((0, 0, at));
+                if moved {
+                    *withheld += 1;
+                } else {
+                    *last = if *messages == 0 { at } else { at.max(*last) };
+                    *messages += 1;
+                }
             }
         }
         let mut found = Vec::with_capacity(counts.len());
-        for (mailbox, (messages, last)) in counts {
+        for (mailbox, (messages, withheld, last)) in counts {
             let MailboxRecord { name, uid_validity, deleted, .. } =
                 match self.retained_mailbox(MailboxKey { account, mailbox }).await {
                     // The mailbox was purged meanwhile.
@@ -90,6 +98,7 @@ impl MailStore {
                 uid_validity,
                 is_deleted: deleted.is_some(),
                 messages,
+                withheld,
                 last,
             });
         }
@@ -105,6 +114,26 @@ impl MailStore {
         after: Option<Uid>,
         is_descending: bool,
     ) -> impl Stream<Item = Result<DeletedMessage>> + Send + 'static {
+        self.expunged_messages(mailbox, after, is_descending, |expunged| !expunged.moved)
+    }
+
+    /// Streams the restorable and the withheld messages of a mailbox, in the order of their UIDs.
+    pub fn deleted_and_withheld_messages(
+        &self,
+        mailbox: MailboxKey,
+    ) -> impl Stream<Item = Result<DeletedMessage>> + Send + 'static {
+        self.expunged_messages(mailbox, None, false, |expunged| {
+            !expunged.moved || expunged.withheld.is_some()
+        })
+    }
+
+    fn expunged_messages(
+        &self,
+        mailbox: MailboxKey,
+        after: Option<Uid>,
+        is_descending: bool,
+        is_wanted: fn(&ExpungedMessage) -> bool,
+    ) -> impl Stream<Item = Result<DeletedMessage>> + Send + 'static {
         let pages = stream::try_unfold((self.clone(), after), move |(store, after)| async move {
             let mut left = keys::all_of_mailbox(subspace::EXPUNGED, mailbox);
             match after.map(|uid| keys::expunged(mailbox, uid.get())) {
@@ -118,7 +147,9 @@ impl MailStore {
             let keywords = read_keywords(&mut tx, mailbox).await?;
             let mut found = Vec::new();
             for (key, value) in &page {
-                if let ExpungedMessage { at, moved: false, message } = ExpungedMessage::decode(value)? {
+                let expunged = ExpungedMessage::decode(value)?;
+                if is_wanted(&expunged) {
+                    let ExpungedMessage { at, message, .. } = expunged;
                     let flags = keywords.decode_flags(&message.flags);
                     let record = message.metadata(mailbox, keys::uid_of(key)?, flags);
                     found.push(Ok(DeletedMessage { at, record }));

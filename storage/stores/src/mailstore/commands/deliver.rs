@@ -15,6 +15,7 @@ use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
 use crate::mailstore::search_index::schedule::schedule_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
+use crate::mailstore::withheld::arrival::read_recall_ahead;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{
     BodySource, Delivered, Delivery, MailStore, MailboxName, MailboxTarget, NewMessage, Quota, SpecialUse,
@@ -125,6 +126,7 @@ impl MailStore {
             let deliver = async |tx: &mut Transaction| {
                 MailboxEdit::read_ahead(tx, mailbox);
                 tx.read_ahead(|| deliveries.iter().map(|delivery| idempotency::key(delivery.operation)));
+                read_recall_ahead(tx, self.inner.domains.get(&account), deliveries);
                 BodyStore::read_records_ahead(
                     tx,
                     deliveries.iter().map(|delivery| delivery.message.body.id()),
@@ -184,7 +186,7 @@ impl MailStore {
                 results.push(Err(error));
                 continue;
             }
-            let uid = self.insert_message(tx, &mut edit, &delivery.message, now).await?;
+            let uid = self.insert_delivery(tx, &mut edit, domain, delivery, now).await?;
             filed_octets += size;
             let delivered =
                 Delivered { mailbox: mailbox.mailbox, uid_validity: edit.counters.uid_validity, uid };

@@ -39,7 +39,8 @@ impl MailStore {
             self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
             let at = tx.now().await?.minus(early);
             // Mark the upload as moved, so that a restore does not put it into the mailbox.
-            let kept = ExpungedMessage { at, moved: true, message: StoredMessage::from_new(&message, now) };
+            let stored = StoredMessage::from_new(&message, now);
+            let kept = ExpungedMessage { at, moved: true, withheld: None, message: stored };
             tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
             tx.set(
                 keys::summary(mailbox, uid.get()),

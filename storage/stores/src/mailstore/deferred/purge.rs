@@ -61,7 +61,7 @@ impl MailStore {
                     // Skip messages that were expunged after `cutoff`. The purge task of a later day deletes
                     // them.
                     let Some(expunged) = expunged.filter(|expunged| expunged.at <= cutoff) else { continue };
-                    if is_held && !expunged.moved {
+                    if is_held && (!expunged.moved || expunged.withheld.is_some()) {
                         continue;
                     }
                     let uid = keys::uid_of(key)?;

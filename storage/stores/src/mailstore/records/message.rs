@@ -130,14 +130,30 @@ pub(in crate::mailstore) struct ExpungedMessage {
     // Set if the message was moved to another mailbox of the account, or was already restored. Then a restore
     // should not bring it back.
     pub(in crate::mailstore) moved: bool,
+    // If set, `moved` is set too, so that the user cannot restore the message.
+    pub(in crate::mailstore) withheld: Option<WithheldMark>,
     pub(in crate::mailstore) message: StoredMessage,
+}
+
+/// Why an expunged message is kept from its user. The numbers are stored; earlier releases read them as
+/// `moved`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::mailstore) enum WithheldMark {
+    Recalled = 2,
+    /// The user had deleted the message before it was recalled.
+    RecalledAfterDeletion = 3,
+    Quarantined = 4,
+}
+
+impl WithheldMark {
+    const ALL: [Self; 3] = [Self::Recalled, Self::RecalledAfterDeletion, Self::Quarantined];
 }
 
 impl ExpungedMessage {
     pub(in crate::mailstore) fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(64);
         out.push(EXPUNGED_VERSION);
-        out.push(u8::from(self.moved));
+        out.push(self.withheld.map_or(u8::from(self.moved), |mark| mark as u8));
         varint::put_signed(&mut out, self.at.as_millis());
         self.message.encode_into(&mut out);
         out.into()
@@ -145,9 +161,10 @@ impl ExpungedMessage {
 
     pub(in crate::mailstore) fn decode(value: &[u8]) -> Result<Self> {
         let mut from = Reader::versioned(value, EXPUNGED_VERSION)?;
-        let moved = from.u8()? != 0;
+        let state = from.u8()?;
+        let withheld = WithheldMark::ALL.into_iter().find(|mark| *mark as u8 == state);
         let at = Timestamp::from_millis(from.signed()?);
-        Ok(Self { at, moved, message: StoredMessage::decode(from.0)? })
+        Ok(Self { at, moved: state != 0, withheld, message: StoredMessage::decode(from.0)? })
     }
 }
 
@@ -197,12 +214,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn message_records_round_trip(message in message(), at in any::<i64>(), moved in any::<bool>()) {
+        fn message_records_round_trip(message in message(), at in any::<i64>(), state in 0usize..5) {
             let value = message.encode();
             prop_assert_eq!(&StoredMessage::decode(&value).expect("decodes"), &message);
             let head = StoredMessage::decode_flags_and_modseq(&value).expect("decodes");
             prop_assert_eq!(head, (message.flags.clone(), message.modseq));
-            let expunged = ExpungedMessage { at: Timestamp::from_millis(at), moved, message };
+            let withheld = state.checked_sub(2).map(|at| WithheldMark::ALL[at]);
+            let expunged = ExpungedMessage { at: Timestamp::from_millis(at), moved: state > 0, withheld, message };
             prop_assert_eq!(ExpungedMessage::decode(&expunged.encode()).expect("decodes"), expunged);
         }
 

@@ -173,7 +173,7 @@ pub(super) fn delivery(message: NewMessage) -> Delivery {
     let operation = OperationId::random();
     let target = MailboxTarget::Inbox;
     let limits = Quota::default();
-    Delivery { operation, account: ACCOUNT, target, message, limits }
+    Delivery { operation, account: ACCOUNT, target, message, limits, arrival: None }
 }
 
 /// Returns the key of a mailbox of [`ACCOUNT`].

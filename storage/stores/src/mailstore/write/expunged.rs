@@ -20,7 +20,7 @@ pub(in crate::mailstore) struct ExpungeInfo {
 impl ExpungeInfo {
     /// Returns the record that retains `message`.
     pub(in crate::mailstore) fn record(self, message: StoredMessage) -> ExpungedMessage {
-        ExpungedMessage { at: self.at, moved: self.moved, message }
+        ExpungedMessage { at: self.at, moved: self.moved, withheld: None, message }
     }
 }
 

@@ -1,0 +1,90 @@
+//! Recalled messages, and the quarantine.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::{DomainName, Timestamp};
+
+use super::text_schemas::{AddressText, DomainText};
+use super::typed_address::TypedAddress;
+
+/// Selects the messages to recall or to restore: either by `ids`, or by `message_id` and `sender`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct RecallRequest {
+    /// Queue ids, as the message trace shows them.
+    pub ids: Vec<String>,
+    /// Message-ID from the header.
+    pub message_id: Option<String>,
+    /// Address or domain of the sender, in the envelope or in From.
+    pub sender: Option<String>,
+    /// Only messages that arrived since this time, in milliseconds since 1970.
+    #[schemars(with = "Option<i64>")]
+    pub since: Option<Timestamp>,
+    /// Only messages that arrived up to this time, in milliseconds since 1970.
+    #[schemars(with = "Option<i64>")]
+    pub until: Option<Timestamp>,
+    /// Only the copies in this domain. Default: all domains that the caller administers.
+    #[schemars(with = "Option<DomainText>")]
+    pub domain: Option<DomainName>,
+    /// A note for the list of recalled messages, up to 500 octets.
+    pub reason: Option<String>,
+    /// Count the copies that a recall would remove, and change nothing.
+    pub dry_run: bool,
+}
+
+/// What a recall, a restore or a release has done.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RecallView {
+    /// Number of selected messages.
+    pub messages: u64,
+    /// Number of copies that were removed from mailboxes, or added to them.
+    pub copies: u64,
+    /// Number of copies that could not be changed now. Repeat the request for them.
+    pub failed: u64,
+}
+
+/// A message that is recalled or in quarantine in one domain.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct WithheldView {
+    /// Its queue id.
+    pub id: String,
+    /// The domain.
+    #[schemars(with = "DomainText")]
+    pub domain: DomainName,
+    /// When it was recalled or put into quarantine, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub at: Timestamp,
+    /// Until when it can be restored or released, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub expires: Timestamp,
+    /// The note of the recall, or the reason code of the checks.
+    pub reason: String,
+    /// Address of its first author; empty if unknown.
+    pub from: String,
+    /// Up to 10 of the accounts whose copies are withheld.
+    pub recipients: Vec<String>,
+}
+
+/// A message in quarantine, with the beginning of its content.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct QuarantinedView {
+    /// The message, as it is listed for the first of its domains.
+    #[serde(flatten)]
+    pub message: WithheldView,
+    /// Its subject.
+    pub subject: String,
+    /// The beginning of its text.
+    pub preview: String,
+}
+
+/// Selects the copies to release from quarantine. An empty request releases all of them.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ReleaseRequest {
+    /// Only the copies in this domain. Default: all domains that the caller administers.
+    #[schemars(with = "Option<DomainText>")]
+    pub domain: Option<DomainName>,
+    /// Only the copies of these accounts, at most 100.
+    #[schemars(with = "Vec<AddressText>")]
+    pub recipients: Vec<TypedAddress>,
+}

@@ -1,0 +1,70 @@
+//! `sterna recall` and `sterna quarantine`
+
+use anyhow::ensure;
+use sterna_node_api::client::{Request, requests};
+use sterna_node_api::{ProgressLine, RecallRequest, RecallView, ReleaseRequest, WithheldView};
+
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::{QuarantineCommand, RecallArgs};
+use crate::cli::output::{ApiColumn, shown};
+
+const COLUMNS: &[ApiColumn<WithheldView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("DOMAIN", |item| shown!(item, domain)),
+    ("SINCE", |item| shown!(item, at)),
+    ("EXPIRES", |item| shown!(item, expires)),
+    ("FROM", |item| shown!(item, from)),
+    ("RECIPIENTS", |item| shown!(item, recipients)),
+    ("REASON", |item| shown!(item, reason)),
+];
+
+impl ApiCommands {
+    pub(in crate::cli) async fn recall(&self, wanted: RecallArgs) -> anyhow::Result<()> {
+        if wanted.list {
+            return self.list(wanted.domain, requests::recalled, COLUMNS).await;
+        }
+        let request = RecallRequest {
+            ids: wanted.id.iter().map(ToString::to_string).collect(),
+            message_id: wanted.message_id,
+            sender: wanted.sender,
+            since: wanted.since.map(|since| since.0),
+            until: wanted.until.map(|until| until.0),
+            domain: wanted.domain,
+            reason: wanted.reason,
+            dry_run: wanted.dry_run,
+        };
+        match (wanted.restore, wanted.dry_run) {
+            (true, _) => self.change_copies(&requests::restore_recalled(&request), "restored").await,
+            (false, true) => self.change_copies(&requests::recall(&request), "to recall").await,
+            (false, false) => self.change_copies(&requests::recall(&request), "recalled").await,
+        }
+    }
+
+    pub(in crate::cli) async fn quarantine(&self, command: QuarantineCommand) -> anyhow::Result<()> {
+        match command {
+            QuarantineCommand::List { domain } => self.list(domain, requests::quarantine, COLUMNS).await,
+            QuarantineCommand::Show { id } => self.show(&requests::quarantined(id)).await,
+            QuarantineCommand::Release { id, domain, recipients } => {
+                let request = requests::release_quarantined(id, &ReleaseRequest { domain, recipients });
+                self.change_copies(&request, "released").await
+            }
+            QuarantineCommand::Delete { id, domain } => {
+                let result = self.client.send(&requests::delete_quarantined(&domain, id)).await?;
+                self.changed(&format!("Message {id} is deleted from the quarantine of {domain}."), &result)
+            }
+        }
+    }
+
+    /// Runs a request that changes the copies of messages. `done` says what happens to them.
+    async fn change_copies(
+        &self,
+        request: &Request<ProgressLine<RecallView>>,
+        done: &str,
+    ) -> anyhow::Result<()> {
+        let result = self.follow(request, &format!("copies {done}")).await?;
+        let RecallView { messages, copies, failed } = result.parse()?;
+        self.changed(&format!("Messages: {messages}. Copies {done}: {copies}."), &result)?;
+        ensure!(failed == 0, "{failed} copies could not be changed now: run the command again");
+        Ok(())
+    }
+}

@@ -1,0 +1,168 @@
+//! Records which bodies the copies of a received message have, and withholds a copy at its delivery.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, DomainId, QueueId, Result, Timestamp, Uid};
+
+use super::keys;
+use super::listing::{WithheldKind, WithheldMessage};
+use crate::bodies::Owner;
+use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, WithheldMark, encode_summary};
+use crate::mailstore::write::expunged::schedule_purge;
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::{self, Delivery, MailStore, NewMessage};
+
+/// How long after its arrival a message can be recalled.
+pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// How long the bodies of a received message are known. It covers a recall at the end of its window followed by
+/// the time to restore, and days in the queue followed by the longest quarantine.
+const ARRIVAL_RETENTION: Duration = Duration::from_secs(45 * 24 * 60 * 60);
+/// Number of bodies of a message that one transaction reads.
+const BODIES_BATCH: usize = 1_000;
+/// Maximum bodies that copies by users add to a message, so that no user can make a recall endless.
+const COPIED_BODIES: usize = 10_000;
+
+/// A body that copies of a message have in one domain. A message has several bodies in a domain if scripts or
+/// mailing lists have changed it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DeliveredBody {
+    /// The domain of the accounts, at the time when they got their copies.
+    pub domain: DomainId,
+    /// The body.
+    pub body: BodyId,
+}
+
+/// Announces the reads with which deliveries to a domain learn of a recall.
+pub(in crate::mailstore) fn read_recall_ahead(
+    tx: &mut Transaction,
+    domain: Option<DomainId>,
+    deliveries: &[Delivery],
+) {
+    let Some(domain) = domain else { return };
+    let queued = deliveries.iter().filter_map(|one| one.arrival.as_ref()).filter(|one| one.is_queued);
+    tx.read_ahead(|| queued.map(|one| keys::message(domain, WithheldKind::Recalled as u8, one.id)));
+}
+
+impl MailStore {
+    /// Stores the copy of a delivery under the next UID. It is withheld if the message is recalled in the
+    /// domain, or goes into quarantine.
+    pub(in crate::mailstore) async fn insert_delivery(
+        &self,
+        tx: &mut Transaction,
+        edit: &mut MailboxEdit,
+        domain: DomainId,
+        delivery: &Delivery,
+        now: Timestamp,
+    ) -> Result<Uid> {
+        let message = &delivery.message;
+        let Some(arrival) = &delivery.arrival else {
+            return self.insert_message(tx, edit, message, now).await;
+        };
+        tx.set(keys::body(arrival.id, domain, message.body.id()), Bytes::new());
+        if let Some(quarantine) = &arrival.quarantine {
+            let record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
+            record.write(tx, domain, WithheldKind::Quarantined, arrival.id);
+            return self.insert_withheld(tx, edit, message, WithheldMark::Quarantined, record.expires).await;
+        }
+        // Either this read sees a recall, or the recall finds the reference that this transaction adds.
+        if arrival.is_queued
+            && let Some(recall) =
+                WithheldMessage::read(tx, domain, WithheldKind::Recalled, arrival.id).await?
+        {
+            return self.insert_withheld(tx, edit, message, WithheldMark::Recalled, recall.expires).await;
+        }
+        self.insert_message(tx, edit, message, now).await
+    }
+
+    /// Stores a copy that no mailbox shows, and that is purged after `expires`.
+    async fn insert_withheld(
+        &self,
+        tx: &mut Transaction,
+        edit: &mut MailboxEdit,
+        message: &NewMessage,
+        mark: WithheldMark,
+        expires: Timestamp,
+    ) -> Result<Uid> {
+        let mailbox = edit.mailbox;
+        let flags = edit.encode_flags(tx, &message.flags).await?;
+        // Uploads are the records without a MODSEQ, and their owner can read them.
+        let modseq = edit.modseq().0;
+        let stored = StoredMessage { flags, modseq, ..StoredMessage::from_new(message, Timestamp::now()) };
+        let uid = edit.skip_uid()?;
+        if !message.flags.keywords.is_empty() {
+            // The table of keywords is saved only with a new MODSEQ.
+            edit.own_flags_changed();
+        }
+        self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
+        let at = expires.minus(self.inner.config.restore_window);
+        let kept = ExpungedMessage { at, moved: true, withheld: Some(mark), message: stored };
+        tx.set(mailstore::keys::expunged(mailbox, uid.get()), kept.encode());
+        let summary = encode_summary(&message.local_header, &message.summary);
+        tx.set(mailstore::keys::summary(mailbox, uid.get()), summary);
+        schedule_purge(tx, mailbox, at);
+        Ok(uid)
+    }
+
+    /// Records that bodies (old, new) were encrypted again for a copy in `domain`.
+    pub(in crate::mailstore) async fn record_resealed(
+        &self,
+        bodies: &[(BodyId, BodyId)],
+        domain: DomainId,
+    ) -> Result<()> {
+        let oldest = Timestamp::now().minus(RECALL_WINDOW);
+        let recent = bodies.iter().filter(|(old, _)| old.time() >= oldest);
+        let copies: Vec<Bytes> = recent.map(|(old, new)| keys::copy(*old, domain, *new)).collect();
+        if copies.is_empty() {
+            return Ok(());
+        }
+        let record = async |tx: &mut Transaction| {
+            copies.iter().for_each(|key| tx.set(key.clone(), Bytes::new()));
+            Ok(())
+        };
+        self.inner.db.run_idempotent(record).await
+    }
+
+    /// Returns the bodies with which a message was delivered. There are none if no local account has got the
+    /// message, or if it is too old.
+    pub async fn delivered_bodies(&self, id: QueueId) -> Result<Vec<DeliveredBody>> {
+        self.read_bodies(keys::bodies(id), usize::MAX).await
+    }
+
+    /// Adds the bodies that users have made by copying one of these to another domain.
+    pub async fn add_copied_bodies(&self, bodies: &mut Vec<DeliveredBody>) -> Result<()> {
+        let limit = bodies.len() + COPIED_BODIES;
+        let mut next = 0;
+        while next < bodies.len() && bodies.len() < limit {
+            let copied = self.read_bodies(keys::copies(bodies[next].body), limit - bodies.len()).await?;
+            bodies.extend(copied);
+            next += 1;
+        }
+        Ok(())
+    }
+
+    async fn read_bodies(&self, mut range: KeyRange, limit: usize) -> Result<Vec<DeliveredBody>> {
+        let mut bodies = Vec::new();
+        loop {
+            let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
+            let pairs = self.inner.db.begin().range(range.clone(), options).collect().await?;
+            for (key, _) in &pairs {
+                let (domain, body) = keys::read_body(key)?;
+                bodies.push(DeliveredBody { domain, body });
+            }
+            match pairs.last().filter(|_| pairs.len() == BODIES_BATCH && bodies.len() < limit) {
+                Some((last, _)) => range.begin = KeyRange::key(last).end,
+                None => return Ok(bodies),
+            }
+        }
+    }
+
+    /// Deletes the records of old arrivals, and of withheld messages that have expired at `now`.
+    pub async fn delete_expired_arrivals(&self, now: Timestamp) -> Result<()> {
+        for range in keys::arrived_before(now.minus(ARRIVAL_RETENTION)) {
+            self.inner.db.clear_range_in_batches(range).await?;
+        }
+        self.delete_expired_withheld(now).await
+    }
+}

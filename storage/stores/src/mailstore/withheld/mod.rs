@@ -1,0 +1,13 @@
+//! Mail that is kept from its recipients: recalled messages, and those in quarantine. A withheld copy is an
+//! expunged message with a mark, so it counts in no quota, is purged like other expunged messages, and stays
+//! under a legal hold. Copies are found through the references to the message's bodies.
+//!
+//! Reading order: `keys`, `listing` (the withheld messages of a domain), `arrival` (the bodies of a received
+//! message), `copies` (visits all copies), `recall`, `release`.
+
+pub(in crate::mailstore) mod arrival;
+pub(in crate::mailstore) mod copies;
+mod keys;
+pub(in crate::mailstore) mod listing;
+mod recall;
+mod release;
