@@ -167,6 +167,8 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/mailstore/commands/import.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/replace.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/retain.rs", "SAVEDATE"),
+    ("storage/stores/src/mailstore/withheld/", "SAVEDATE; the age of a body, whose id contains the time"),
+    ("node/admin/src/http/api/recall.rs", "the age of a queue id"),
     ("storage/stores/src/mailstore/commands/mailboxes.rs", "UIDVALIDITY, which always increases"),
     (
         "storage/stores/src/bodies/objects/capabilities.rs",

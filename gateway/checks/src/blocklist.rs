@@ -112,6 +112,8 @@ pub(super) struct Blocklists(Vec<Blocklist>);
 
 struct Blocklist {
     config: BlocklistConfig,
+    /// Whether the list has domain names instead of addresses.
+    has_names: bool,
     state: Mutex<ListState>,
 }
 
@@ -143,9 +145,36 @@ impl Blocklists {
     pub(super) fn new(configs: &[BlocklistConfig]) -> Self {
         let list = |config: &BlocklistConfig| Blocklist {
             config: config.clone(),
+            has_names: false,
             state: Mutex::new(ListState { is_working: true, has_passed: false, test_at: Instant::now() }),
         };
         Self(configs.iter().map(list).collect())
+    }
+
+    /// Creates lists of domain names (RFC 5782 §3).
+    pub(super) fn of_domains(configs: &[BlocklistConfig]) -> Self {
+        Self(Self::new(configs).0.into_iter().map(|list| Blocklist { has_names: true, ..list }).collect())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the lists that have one of the names, each with the first such name. A lookup that is not
+    /// answered by the deadline counts as not listed.
+    pub(super) async fn listed_names_until(
+        &self,
+        resolver: &Resolver,
+        names: &[String],
+        deadline: Instant,
+    ) -> Vec<(Listing, String)> {
+        let answers = join_all(self.0.iter().map(|list| async move {
+            timeout_at(deadline, list.is_usable(resolver)).await.ok().filter(|is_usable| *is_usable)?;
+            let answers = join_all(names.iter().map(|name| timeout_at(deadline, list.has(resolver, name)))).await;
+            let at = answers.iter().position(|answer| matches!(answer, Ok(true)))?;
+            Some((list.listing(), names[at].clone()))
+        }));
+        answers.await.into_iter().flatten().collect()
     }
 
     /// Tests the lists that are switched off and due for a test. Incoming mail triggers this test too, but
@@ -170,23 +199,33 @@ impl Blocklists {
         let answers = join_all(self.0.iter().map(async |list| {
             timeout_at(deadline, list.lists(resolver, client)).await.unwrap_or(false).then_some(list)
         }));
-        let listing = |list: &Blocklist| Listing {
-            name: list.config.name().to_owned(),
-            score_tenths: (list.config.score * 10.0).clamp(0.0, 1_000.0) as u32,
-        };
-        answers.await.into_iter().flatten().map(listing).collect()
+        answers.await.into_iter().flatten().map(Blocklist::listing).collect()
     }
 }
 
 impl Blocklist {
+    fn listing(&self) -> Listing {
+        Listing {
+            name: self.config.name().to_owned(),
+            score_tenths: (self.config.score * 10.0).clamp(0.0, 1_000.0) as u32,
+        }
+    }
+
     async fn lists(&self, resolver: &Resolver, client: IpAddr) -> bool {
+        self.is_usable(resolver).await && self.has(resolver, &reversed(client)).await
+    }
+
+    /// Tests the list if that is due, and returns whether it works.
+    async fn is_usable(&self, resolver: &Resolver) -> bool {
         if self.claim_test() {
             self.test(resolver).await;
         }
-        if !self.state.lock().is_working {
-            return false;
-        }
-        match self.config.ask(resolver, client).await {
+        self.state.lock().is_working
+    }
+
+    /// Returns whether the list has an entry: a reversed address, or a domain name.
+    async fn has(&self, resolver: &Resolver, entry: &str) -> bool {
+        match self.config.ask_for(resolver, entry).await {
             ListAnswer::Listed(_) => true,
             ListAnswer::NotListed | ListAnswer::Other(_) | ListAnswer::Unknown => false,
             ListAnswer::Invalid(answer) => {
@@ -207,8 +246,15 @@ impl Blocklist {
     }
 
     async fn test(&self, resolver: &Resolver) {
-        let answers = self.config.test_answers(resolver).await;
-        let failure = check_test(&answers).err();
+        let answers = match self.has_names {
+            // RFC 5782 §5
+            true => tokio::join!(self.config.ask_for(resolver, "test"), self.config.ask_for(resolver, "invalid")),
+            false => self.config.test_answers(resolver).await,
+        };
+        let failure = check_test(&answers).err().map(|text| match self.has_names {
+            true => format!("TEST is {:?}, INVALID is {:?}", answers.0, answers.1),
+            false => text,
+        });
         let is_unanswered = matches!(
             answers,
             (ListAnswer::Unknown, ListAnswer::Unknown | ListAnswer::NotListed)
@@ -266,9 +312,13 @@ impl BlocklistConfig {
 
     /// Looks up `client` in this list.
     pub async fn ask(&self, resolver: &Resolver, client: IpAddr) -> ListAnswer {
-        let name = format!("{}.{}", reversed(client), self.zone.0);
+        self.ask_for(resolver, &reversed(client)).await
+    }
+
+    async fn ask_for(&self, resolver: &Resolver, entry: &str) -> ListAnswer {
+        let name = format!("{entry}.{}", self.zone.0);
         let Ok(answers) = resolver.addresses_of_secret_name(&name).await else {
-            tracing::debug!(zone = self.name(), %client, "DNS list lookup failed");
+            tracing::debug!(zone = self.name(), entry, "DNS list lookup failed");
             return ListAnswer::Unknown;
         };
         let is_listed = |answer: &IpAddr| self.listed.iter().any(|range| range.contains(*answer));

@@ -21,6 +21,7 @@ use super::domain_verdicts::combine;
 use super::facts::{Facts, ReverseName};
 use super::gather::{MessageToCheck, Sources, author_domains, gather, reverse_name};
 use super::observation::{Observation, observe};
+use super::phishing::{self, Inspector, Sign};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig};
 use super::rules::{MatchedRule, RuleView, Senders};
 use super::verdict::{Action, DomainVerdict, Verdict, VirusScan};
@@ -38,6 +39,7 @@ const CLIENT_NAME_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub struct Judge {
     sources: Arc<Sources>,
+    inspector: Arc<Inspector>,
     directory: Directory,
     policy: PolicyConfig,
     /// Host names of this server. The first one is used in the header fields that the server adds.
@@ -62,6 +64,8 @@ pub struct Judged {
     pub fails_dmarc_elsewhere: bool,
     /// Data for the DMARC report to the domain in From; `None` if that domain requests no reports.
     pub observation: Option<Observation>,
+    /// The signs of phishing that were found.
+    pub signs: Vec<Sign>,
 }
 
 impl Judged {
@@ -96,6 +100,7 @@ impl Judged {
                 is_author_confirmed: false,
                 fails_dmarc_elsewhere: false,
                 observation: None,
+                signs: Vec::new(),
             },
         }
     }
@@ -114,7 +119,8 @@ impl Judge {
         let blocklists = Blocklists::new(&policy.dnsbl);
         let allow_lists = Blocklists::new(&policy.dnswl);
         let sources = Arc::new(Sources { resolver, blocklists, allow_lists, filters: Filters::new(filters) });
-        Self { sources, directory, policy, names }
+        let inspector = Arc::new(Inspector::new(&policy.dbl));
+        Self { sources, inspector, directory, policy, names }
     }
 
     /// Periodically retests the DNS lists that were switched off after an error. Runs until shutdown starts.
@@ -124,6 +130,7 @@ impl Judge {
             loop {
                 tokio::time::sleep(BLOCKLIST_WATCH_INTERVAL).await;
                 tokio::join!(blocklists.test_switched_off(resolver), allow_lists.test_switched_off(resolver));
+                self.inspector.lists().test_switched_off(resolver).await;
             }
         };
         tokio::select! {
@@ -184,8 +191,9 @@ impl Judge {
                 }
             }
         }
-        let facts = gather(&self.sources, message, &authors, &own_domains).await;
-        let (judgement, domain_verdicts) = self.decide_for(&facts, message).await;
+        let inspect = Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message));
+        let (facts, signs) = tokio::join!(gather(&self.sources, message, &authors, &own_domains), inspect);
+        let (judgement, domain_verdicts) = self.decide_for(&facts, &signs, message).await;
         let header = header_fields::fields(
             self.names.first().map_or("localhost", DomainName::as_str),
             &facts,
@@ -207,6 +215,7 @@ impl Judge {
             is_author_confirmed,
             fails_dmarc_elsewhere,
             observation,
+            signs,
         }
     }
 
@@ -214,6 +223,7 @@ impl Judge {
     async fn decide_for(
         &self,
         facts: &Facts,
+        signs: &[Sign],
         message: MessageToCheck<'_>,
     ) -> (Judgement, Vec<DomainVerdict>) {
         let mut domains = Vec::with_capacity(message.domains.len());
@@ -224,7 +234,8 @@ impl Judge {
         let mut rules = matched_rules(&domains, facts, message).await.into_iter();
         let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
             let policy = domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy);
-            (*id, decide_with_rule(facts, &self.policy.of_domain(&policy), rules.next().flatten()))
+            let judgement = decide_with_rule(facts, &self.policy.of_domain(&policy), rules.next().flatten());
+            (*id, phishing::apply(signs, *id, judgement))
         };
         let judged = message.domains.iter().zip(&domains).map(decide).collect();
         combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))

@@ -19,6 +19,7 @@ pub mod judge;
 pub mod list_copy;
 pub mod metrics;
 pub mod observation;
+pub mod phishing;
 pub mod policy;
 pub mod rules;
 pub mod signatures;

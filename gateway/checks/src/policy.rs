@@ -35,6 +35,8 @@ pub struct PolicyConfig {
     pub dnsbl: Vec<BlocklistConfig>,
     /// DNS allow lists. Their scores are subtracted.
     pub dnswl: Vec<BlocklistConfig>,
+    /// DNS block lists for the domains of senders and links.
+    pub dbl: Vec<BlocklistConfig>,
     /// Action for junk that is sent to an address that only forwards to other systems.
     pub junk_without_mailbox: UnforwardedAction,
     /// Rate limits for mail from other servers.
@@ -102,6 +104,7 @@ impl Default for PolicyConfig {
             unknown_recipients: 100,
             dnsbl: Vec::new(),
             dnswl: Vec::new(),
+            dbl: Vec::new(),
             junk_without_mailbox: UnforwardedAction::Hold,
             messages_per_hour: MessagesPerHour::default(),
         }

@@ -35,6 +35,7 @@ pub mod offload;
 
 // Modules for the fields and messages that the server writes.
 pub mod dsn;
+pub mod footer;
 pub mod line_length;
 pub mod mailing_list;
 mod part_encoding;

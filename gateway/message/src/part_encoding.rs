@@ -12,9 +12,9 @@ use super::{header, parse, transfer_encoding};
 const ENCODED_LINE_OCTETS: usize = 76;
 
 /// A part's new body.
-struct EncodedBody {
-    octets: Vec<u8>,
-    encoding: &'static str,
+pub(super) struct EncodedBody {
+    pub(super) octets: Vec<u8>,
+    pub(super) encoding: &'static str,
 }
 
 /// Returns a copy of the message in which a part's body is encoded if `must_encode` returns true for it.
@@ -61,7 +61,7 @@ pub(super) fn rewrite(
     out
 }
 
-fn as_usize(range: &Range<u64>) -> Range<usize> {
+pub(super) fn as_usize(range: &Range<u64>) -> Range<usize> {
     range.start as usize..range.end as usize
 }
 
@@ -85,14 +85,18 @@ fn encode_body(
         }
         Encoding::Other(_) => return None,
     };
-    let content = decoded.as_deref().unwrap_or(body);
+    Some(encode_content(part, decoded.as_deref().unwrap_or(body)))
+}
+
+/// Encodes the decoded content of a part in the shorter encoding. Base64 stays base64.
+pub(super) fn encode_content(part: &Part<'_>, content: &[u8]) -> EncodedBody {
     // Quoted-printable adds two octets for each octet that it escapes; base64 adds a third of the total
     // length. So base64 is shorter if more than a sixth of the octets need an escape.
     let escaped = count_escapes(content);
-    Some(match part.encoding == Encoding::Base64 || escaped > content.len() / 6 {
+    match part.encoding == Encoding::Base64 || escaped > content.len() / 6 {
         true => EncodedBody { octets: base64(content), encoding: "base64" },
         false => EncodedBody { octets: quoted_printable(content), encoding: "quoted-printable" },
-    })
+    }
 }
 
 /// Counts the octets that [`quoted_printable`] escapes, except for hyphens after soft line breaks.
@@ -166,7 +170,7 @@ fn quoted_printable(content: &[u8]) -> Vec<u8> {
 
 /// Returns the header section with its Content-Transfer-Encoding replaced by `encoding`. If the section is
 /// the header of a message (`is_message`), also adds MIME-Version if it is missing.
-fn with_encoding(section: &[u8], encoding: &str, is_message: bool) -> Vec<u8> {
+pub(super) fn with_encoding(section: &[u8], encoding: &str, is_message: bool) -> Vec<u8> {
     let mut out = format!("Content-Transfer-Encoding: {encoding}\r\n").into_bytes();
     if is_message && !header::fields(section).any(|field| field.is("MIME-Version")) {
         out.extend_from_slice(b"MIME-Version: 1.0\r\n");

@@ -111,6 +111,7 @@ fn errors_name_line_and_key() {
     assert_wrong(list, 4, "policy.dnsbl.listed", "use an address, or a range");
     let list = "[[policy.dnswl]]\nzone = \"x.test\"\nscore = -4\nlisted = [\"127.0.0.2\"]\n";
     assert_wrong(list, 1, "policy.dnswl.score", "it is subtracted");
+    assert_wrong(&list.replace("dnswl", "dbl"), 1, "policy.dbl.score", "between 0 and 100");
     assert_wrong("[filters]\nclamd = { address = \"x\" }\n", 2, "filters.clamd.address", "use HOST:PORT");
     let slow = "[[filters.milter]]\naddress = \"x:1\"\ntimeout_seconds = 301\n";
     assert_wrong(slow, 1, "filters.milter.timeout_seconds", "between 1 and 300");

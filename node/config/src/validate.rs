@@ -176,6 +176,7 @@ pub(super) fn warnings(config: &Config) -> Vec<String> {
         )
     }));
     let ignored = ignored.chain(same_names(&config.policy.dnsbl)).chain(same_names(&config.policy.dnswl));
+    let ignored = ignored.chain(same_names(&config.policy.dbl));
     let routes = outbound_route::warnings(&config.outbound.route).into_iter();
     let routes = routes.chain(ldap::warnings(&config.login.ldap));
     let routes = routes.chain(config.login.sql.iter().filter_map(|table| table.warning()));
@@ -258,6 +259,9 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
             "policy.dnswl.score",
             format!("{} is not between 0 and 100: it is subtracted", list.score),
         ));
+    }
+    for list in config.policy.dbl.iter().filter(|list| !(0.0..=100.0).contains(&list.score)) {
+        wrong.push(("policy.dbl.score", format!("{} is not between 0 and 100", list.score)));
     }
     if !(1.0..=100.0).contains(&config.policy.junk_score) {
         wrong.push(("policy.junk_score", format!("{} is not between 1 and 100", config.policy.junk_score)));

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use sterna_gateway_checks::phishing::is_impersonation;
 use sterna_gateway_message::offload;
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
@@ -23,7 +24,7 @@ use tokio::sync::OnceCell;
 
 use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation};
 use super::failure::RecipientFailure;
-use super::marks::EXTERNAL_KEYWORD;
+use super::marks::{EXTERNAL_KEYWORD, PHISHING_KEYWORD};
 use super::metrics;
 use crate::trace::{Trace, steps};
 
@@ -304,7 +305,8 @@ fn quarantine(envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.
 fn with_keywords(mut flags: Flags, envelope: &Envelope, domain: DomainId) -> Flags {
     let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external);
-    let names = [is_external.then_some(EXTERNAL_KEYWORD)];
+    let is_phishing = envelope.verdict.is_some() && is_impersonation(&envelope.added_header_in(domain));
+    let names = [is_external.then_some(EXTERNAL_KEYWORD), is_phishing.then_some(PHISHING_KEYWORD)];
     let marks: Vec<Keyword> = names.into_iter().flatten().filter_map(|name| name.parse().ok()).collect();
     if !marks.is_empty() {
         let others = std::mem::take(&mut flags.keywords).into_iter().filter(|one| !marks.contains(one));

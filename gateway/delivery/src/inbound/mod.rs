@@ -1,6 +1,7 @@
 //! Decides which mail the SMTP server accepts in each of its roles: MX, LMTP and submission.
 
 pub mod acceptor;
+mod footer;
 mod group_rules;
 mod message_trace;
 mod milter_changes;

@@ -23,11 +23,12 @@ use super::acceptor::Acceptor;
 use super::recipients::{Admission, RecipientResolver, recipient_domains};
 use super::{routing, sent_copy};
 use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
-use crate::deliver::forwarding::{RestrictedForwards, Restriction};
+use crate::deliver::forwarding::{RestrictedForwards, Restriction, TRACE_RECIPIENTS};
 use crate::deliver::metrics;
 use crate::deliver::paths::{Counted, DeliveryPath};
 use crate::deliver::{PreparedMessage, expand, journal, marks, storage_reply};
 use crate::scripts::{FollowUp, MailFilter};
+use crate::trace::{Trace, steps};
 
 /// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit
 /// of at least 100.
@@ -139,6 +140,7 @@ impl PendingMessage {
         let journal = self.find_archives(resolver).await?;
         self.remove_loops()?;
         self.remove_forged_marks(resolver).await?;
+        self.record_signs(acceptor.trace());
         let restricted = self.restrict_forwards();
         let mut message = self.prepare(resolver, acceptor, peer).boxed().await?;
         stages.hold_junk_forwards(&mut message, restricted);
@@ -192,6 +194,17 @@ impl PendingMessage {
             }
         }
         Ok(())
+    }
+
+    /// Records the signs of phishing in the trace, each for the recipients that it concerns.
+    fn record_signs(&self, trace: &Trace) {
+        for sign in self.judged.iter().flat_map(|judged| &judged.signs) {
+            let admitted = self.transaction.recipients.iter().map(|recipient| &recipient.admission);
+            let concerned = admitted.filter(|one| sign.domain.is_none() || one.domain == sign.domain);
+            let addresses: Vec<_> = concerned.take(TRACE_RECIPIENTS).map(|one| one.wanted.address.to_string()).collect();
+            let step = steps::step("suspected").with("recipients", addresses.join(", "));
+            trace.record(step.with("reason", sign.code.clone()).with("evidence", sign.evidence.clone()).of(self.id));
+        }
     }
 
     /// Restricts the forwards that go to other systems, if the message is junk or would fail DMARC at those

@@ -57,5 +57,6 @@ pub(super) async fn judge(
         is_author_confirmed: false,
         fails_dmarc_elsewhere: false,
         observation: None,
+        signs: Vec::new(),
     })
 }

@@ -24,6 +24,7 @@ use sterna_storage_stores::directory::Account;
 use sterna_storage_types::{DomainName, QueueId};
 
 use super::acceptor::Acceptor;
+use super::footer;
 use super::group_rules::Submitted;
 use super::message_trace::{self, MessageTrace, Refusal};
 use super::milter_changes::MilterOutcome;
@@ -334,6 +335,7 @@ impl SubmissionPolicy {
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
         }
         apply_cleanup(&mut message, &self.host);
+        Box::pin(footer::add(directory, &author.domain, &mut message)).await?;
         encode(&mut message).await?;
         if let Some(filter) = &self.shared.outgoing_filter {
             filter.check(&self.shared.acceptor, peer, account, &mut message).await?;

@@ -1,0 +1,111 @@
+//! Finds the hosts to which the links of a message lead, and links whose text names another host.
+
+use percent_encoding::percent_decode_str;
+use sterna_gateway_message::search::folded;
+use sterna_gateway_message::{Kind, charset, outline, transfer_encoding};
+use sterna_storage_types::DomainName;
+
+use super::html_links::{Anchor, each_anchor};
+use super::lookalike::site;
+
+/// Maximum encoded text of a message in which links are looked for, in octets.
+const LINKED_TEXT_OCTETS: usize = 1 << 20;
+/// Maximum links of a message that are examined.
+const EXAMINED_LINKS: usize = 2_000;
+/// Maximum hosts of a message's links that are kept.
+const LINK_HOSTS: usize = 50;
+/// Maximum hosts that are kept of one site, so that many hosts of one site do not displace the others.
+const SITE_HOSTS: usize = 2;
+/// Longest host, with escapes and before the conversion to ASCII, in octets.
+const HOST_OCTETS: usize = 1_000;
+/// A text without `http` or `www.` names a host only with one of these ends. Others are often file names.
+const COMMON_TOP_LEVELS: [&str; 16] = [
+    "au", "biz", "br", "ca", "cn", "com", "de", "edu", "eu", "fr", "gov", "info", "jp", "net", "org", "uk",
+];
+
+/// The links of a message.
+#[derive(Debug, Default)]
+pub(super) struct Links {
+    /// The distinct hosts to which they lead.
+    pub(super) hosts: Vec<DomainName>,
+    /// For the first misleading link, the host that its text names, and the host to which it leads.
+    pub(super) mismatch: Option<(DomainName, DomainName)>,
+    examined: usize,
+}
+
+impl Links {
+    /// Reads the text parts of a message, those in HTML first.
+    pub(super) fn of(message: &[u8]) -> Self {
+        let mut links = Self::default();
+        let Some(structure) = outline(message, 8, &|_| true) else { return links };
+        let mut parts: Vec<_> = structure.parts().iter().filter(|part| part.kind == Kind::Text).collect();
+        parts.sort_by_key(|part| !part.is_type("text", "html"));
+        let mut left = LINKED_TEXT_OCTETS;
+        for part in parts {
+            let body = message.get(part.body.start as usize..part.body.end as usize).unwrap_or_default();
+            let body = &body[..body.len().min(left)];
+            left -= body.len();
+            let Some(octets) = transfer_encoding::decode_part(&part.encoding, body) else { continue };
+            let text = charset::decode(part.parameter("charset").unwrap_or_default(), &octets);
+            match part.is_type("text", "html") {
+                true => each_anchor(&text, |anchor| links.add_anchor(&anchor)),
+                false => links.add_plain(&text),
+            }
+            if left == 0 {
+                break;
+            }
+        }
+        links
+    }
+
+    fn add_anchor(&mut self, anchor: &Anchor) {
+        let Some(host) = self.add(&anchor.target).filter(|_| self.mismatch.is_none()) else { return };
+        let named = named_host(&anchor.text).filter(|named| site(named.as_str()) != site(host.as_str()));
+        self.mismatch = named.map(|named| (named, host));
+    }
+
+    fn add_plain(&mut self, text: &str) {
+        let is_end = |one: char| one.is_whitespace() || "<>()[]\",;，。".contains(one);
+        for word in text.split(is_end) {
+            let start = word.find("://").and_then(|at| word[..at].to_ascii_lowercase().rfind("http"));
+            if let Some(start) = start {
+                self.add(word[start..].trim_end_matches(['.', '!', ':', '\'']));
+            }
+        }
+    }
+
+    /// Adds the host of a web address, and returns it.
+    fn add(&mut self, url: &str) -> Option<DomainName> {
+        let rest = after_scheme(url.trim()).filter(|_| self.examined < EXAMINED_LINKS)?;
+        self.examined += 1;
+        let host = host_of(rest)?;
+        let of_site = self.hosts.iter().filter(|known| site(known.as_str()) == site(host.as_str())).count();
+        if self.hosts.len() < LINK_HOSTS && of_site < SITE_HOSTS && !self.hosts.contains(&host) {
+            self.hosts.push(host.clone());
+        }
+        Some(host)
+    }
+}
+
+fn after_scheme(url: &str) -> Option<&str> {
+    let (scheme, rest) = url.split_once(':')?;
+    let is_web = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
+    is_web.then(|| rest.trim_start_matches(['/', '\\']))
+}
+
+/// Returns the host of an address without its scheme, as a browser reads it: without user name and port.
+fn host_of(rest: &str) -> Option<DomainName> {
+    let authority = rest.split(['/', '\\', '?', '#']).next()?;
+    let host = authority.rsplit('@').next()?.split(':').next().filter(|host| host.len() <= HOST_OCTETS)?;
+    percent_decode_str(&host.replace(['\t', '\r', '\n'], "")).decode_utf8().ok()?.parse().ok()
+}
+
+/// Returns the host that the text of a link names, if the text is a web address or a host name.
+fn named_host(text: &str) -> Option<DomainName> {
+    let text = folded(text);
+    let text = Some(text.trim()).filter(|text| !text.contains(char::is_whitespace))?;
+    let (rest, is_address) = after_scheme(text).map_or((text, text.starts_with("www.")), |rest| (rest, true));
+    let host = host_of(rest).filter(|_| is_address || !text.contains('@'))?;
+    let (_, top) = host.as_str().rsplit_once('.')?;
+    (is_address || COMMON_TOP_LEVELS.contains(&top)).then_some(host)
+}

@@ -1,0 +1,70 @@
+//! The signs of phishing, and their effect on a judgement. No built-in sign makes a message junk by itself at
+//! the default threshold; any two do.
+
+use sterna_gateway_message::header;
+use sterna_storage_types::DomainId;
+
+use crate::decision::{Judgement, Signal, Subject};
+use crate::verdict::Action;
+
+/// Code and score, in tenths, of each built-in sign.
+pub(super) const COLLEAGUE_NAME: (&str, u32) = ("colleague-name", 35);
+pub(super) const LOOKALIKE_DOMAIN: (&str, u32) = ("lookalike-domain", 35);
+pub(super) const LINK_MISMATCH: (&str, u32) = ("link-mismatch", 15);
+
+/// A sign of phishing in a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sign {
+    /// The recipient domain for which it counts; `None` for all.
+    pub domain: Option<DomainId>,
+    /// Its code, as listed in docs/admin/phishing.md.
+    pub code: String,
+    /// What it adds to the spam score, in tenths.
+    pub score_tenths: u32,
+    /// What was found, for the message trace. It contains text of the sender.
+    pub evidence: String,
+}
+
+impl Sign {
+    pub(super) fn new(domain: DomainId, (code, score_tenths): (&str, u32), evidence: String) -> Self {
+        Self { domain: Some(domain), code: code.to_owned(), score_tenths, evidence }
+    }
+}
+
+/// Adds the signs that count for a domain to its judgement, unless a rule of the domain accepts the sender.
+pub fn apply(signs: &[Sign], domain: DomainId, mut judgement: Judgement) -> Judgement {
+    let Judgement { verdict, signals, junk_score_tenths, .. } = &mut judgement;
+    if signals.iter().any(|signal| signal.subject == Subject::Rule && signal.score_tenths == 0) {
+        return judgement;
+    }
+    let mut has_any = false;
+    for sign in signs.iter().filter(|sign| sign.domain.is_none_or(|own| own == domain)) {
+        let Sign { code, score_tenths, .. } = sign.clone();
+        let is_lighter = |signal: &Signal| match signal.subject {
+            Subject::Rule => false,
+            Subject::AllowList => true,
+            _ => signal.score_tenths < score_tenths,
+        };
+        let at = signals.iter().position(is_lighter).unwrap_or(signals.len());
+        signals.insert(at, Signal { code, score_tenths, subject: Subject::Content });
+        verdict.score_tenths += score_tenths;
+        has_any = true;
+    }
+    if let Some(first) = signals.first().filter(|_| has_any && verdict.action == Action::Accept) {
+        verdict.reason.clone_from(&first.code);
+        if verdict.score_tenths >= *junk_score_tenths {
+            verdict.action = Action::Junk;
+        }
+    }
+    judgement
+}
+
+/// Returns whether the fields that this server has added say that the sender poses as a colleague or as the
+/// domain. A misleading link does not count, because most newsletters have some.
+pub fn is_impersonation(added_header: &str) -> bool {
+    let Some(status) = header::fields(added_header.as_bytes()).find(|field| field.is("X-Spam-Status")) else {
+        return false;
+    };
+    let mut words = status.value.split(|octet| b"=, \t\r\n".contains(octet));
+    words.any(|word| [COLLEAGUE_NAME, LOOKALIKE_DOMAIN].iter().any(|(code, _)| word == code.as_bytes()))
+}
