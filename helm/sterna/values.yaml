@@ -221,6 +221,35 @@ outbound:
   # "2001:db8::/64"]. They are used in SPF records. Default: the addresses of the MX hosts.
   addresses: []
 
+# Starts rspamd with Redis in a pod of its own. It scans incoming mail, and learns from what users move into and out of
+# Junk (docs/operate/kubernetes-filters.md).
+rspamd:
+  enabled: false
+  # Defaults: rspamd/rspamd:3.12 and redis:7.2-alpine, from global.imageRegistry if that is set.
+  image: ""
+  redisImage: ""
+  # Secret with the key `password`, of letters and digits, for rspamd's controller. Default: generated. With Argo CD or
+  # Flux, create the Secret yourself.
+  existingSecret: ""
+  # Files of rspamd's folder local.d, such as {actions.conf: "add_header = 8;"}.
+  config: {}
+  # `size` (default: 2Gi) and `className`.
+  volume: {}
+  # For rspamd, and again for Redis. Default: 256Mi requested, at most 1Gi.
+  resources: {}
+
+# Starts ClamAV in a pod of its own. It scans incoming mail, which waits at its senders while that pod is not ready.
+clamav:
+  enabled: false
+  # Default: clamav/clamav:1.4_base, from global.imageRegistry if that is set.
+  image: ""
+  # Host or URL from which it gets signatures. Default: database.clamav.net.
+  mirror: ""
+  # `size` (default: 2Gi) and `className`.
+  volume: {}
+  # Default: 1536Mi requested, at most 4Gi: clamd holds the signatures twice while it loads new ones.
+  resources: {}
+
 # Secret with the key `secret`: the shared secret by which nodes create the cluster and join it. Default: generated.
 # With Argo CD or Flux, create the Secret yourself. These tools would generate a new secret at each sync.
 join:

@@ -1,8 +1,8 @@
 {{/* Finds conflicting values, which the schema cannot detect. Fails with one message for each conflict. */}}
 {{- define "sterna.checks" -}}
 {{- $wrong := list -}}
-{{- $subjects := list "node" "image" "job" "metadata" "bucket" "mail" "region" "failover" "recovery" "config" "upgrade" -}}
-{{- if (.Values.witness).enabled }}{{ $subjects = list "image" "witness" }}{{ end -}}
+{{- $subjects := list "node" "image" "job" "metadata" "bucket" "mail" "region" "failover" "recovery" "config" "filter" "upgrade" -}}
+{{- if (.Values.witness).enabled }}{{ $subjects = list "image" "witness" "filter" }}{{ end -}}
 {{- range $subjects -}}
 {{- $wrong = concat $wrong (include (printf "sterna.%sChecks" .) $ | fromJsonArray) -}}
 {{- end -}}

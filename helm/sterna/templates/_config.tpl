@@ -243,6 +243,7 @@ route:
 {{- with .Values.tls.acme.contact }}{{ $_ := set $acme "contact" . }}{{ end -}}
 {{- $_ := set $config "acme" $acme -}}
 {{- end -}}
+{{- with include "sterna.filtersConfig" . | fromYaml }}{{ $_ := set $config "filters" . }}{{ end -}}
 {{- $_ := set $config "outbound" (include "sterna.outboundConfig" . | fromYaml) -}}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml -}}
 {{- end -}}

@@ -193,6 +193,7 @@ standby-bodies-credentials: {{ ((.Values.standbyBodies).credentials).existingSec
 standby-bodies-authority: {{ (.Values.standbyBodies).caSecret | quote }}
 witness: {{ and (.Values.failover).witness .Values.failover.existingSecret | quote }}
 relay: {{ .Values.outbound.relay.existingSecret | quote }}
+rspamd: {{ include "sterna.rspamdSecret" . | quote }}
 admin-api: {{ (.Values.adminApi).existingSecret | quote }}
 {{- end -}}
 
