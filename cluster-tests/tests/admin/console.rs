@@ -35,7 +35,7 @@ const FAULTS: &str = "const all = (selector) => [...document.querySelectorAll(se
     ].filter(Boolean)";
 
 /// Checks the page when it has loaded, and stores screenshots in the folder that `STERNA_SCREENSHOTS` names.
-fn inspect(browser: &Browser, page: &str) {
+pub(super) fn inspect(browser: &Browser, page: &str) {
     let is_loaded = "return !!document.querySelector('h1') && !document.querySelector('[aria-busy]')";
     wait_for(&format!("all lists of {page}"), || (browser.run(is_loaded) == true).then_some(()));
     assert_eq!(browser.unnamed_elements(), [""; 0], "{page}");
@@ -91,7 +91,7 @@ fn check_devices(server: &TestServer, browser: &Browser) {
 }
 
 /// Opens the console of a server.
-fn open(server: &TestServer) -> Browser {
+pub(super) fn open(server: &TestServer) -> Browser {
     let browser = Browser::start();
     browser.set_view(DESKTOP);
     browser.open(&format!("http://127.0.0.1:{}/", server.port(Service::Http)));

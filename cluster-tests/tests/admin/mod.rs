@@ -12,5 +12,7 @@ mod mail_backup;
 mod migrate;
 mod monitoring;
 mod openapi;
+mod quarantine;
 mod readme;
+mod recall;
 mod set_up;

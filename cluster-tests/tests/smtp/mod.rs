@@ -2,6 +2,7 @@
 
 mod dane;
 mod downtime;
+mod footer;
 mod forwarding;
 mod groups;
 mod incoming_checks;
@@ -9,6 +10,7 @@ mod journal;
 mod mail_filters;
 mod message_trace;
 mod outbound;
+mod phishing;
 mod proxy_protocol;
 mod relay;
 mod relay_domain;

@@ -1,5 +1,6 @@
 //! Steps that several tests share.
 
+pub(crate) mod incoming;
 pub(crate) mod keys;
 pub(crate) mod load;
 pub(crate) mod mail;

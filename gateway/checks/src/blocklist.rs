@@ -170,7 +170,8 @@ impl Blocklists {
     ) -> Vec<(Listing, String)> {
         let answers = join_all(self.0.iter().map(|list| async move {
             timeout_at(deadline, list.is_usable(resolver)).await.ok().filter(|is_usable| *is_usable)?;
-            let answers = join_all(names.iter().map(|name| timeout_at(deadline, list.has(resolver, name)))).await;
+            let answers =
+                join_all(names.iter().map(|name| timeout_at(deadline, list.has(resolver, name)))).await;
             let at = answers.iter().position(|answer| matches!(answer, Ok(true)))?;
             Some((list.listing(), names[at].clone()))
         }));
@@ -248,7 +249,9 @@ impl Blocklist {
     async fn test(&self, resolver: &Resolver) {
         let answers = match self.has_names {
             // RFC 5782 §5
-            true => tokio::join!(self.config.ask_for(resolver, "test"), self.config.ask_for(resolver, "invalid")),
+            true => {
+                tokio::join!(self.config.ask_for(resolver, "test"), self.config.ask_for(resolver, "invalid"))
+            }
             false => self.config.test_answers(resolver).await,
         };
         let failure = check_test(&answers).err().map(|text| match self.has_names {

@@ -79,7 +79,9 @@ fn find_texts(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
         return;
     }
     let shown = match part.kind {
-        Kind::Text if part.is_type("text", "plain") || part.is_type("text", "html") => return texts.push(index),
+        Kind::Text if part.is_type("text", "plain") || part.is_type("text", "html") => {
+            return texts.push(index);
+        }
         Kind::Multipart if part.is_type("multipart", "alternative") => usize::MAX,
         Kind::Multipart if part.is_type("multipart", "mixed") || part.is_type("multipart", "related") => 1,
         _ => 0,
@@ -102,7 +104,8 @@ impl TextPart<'_> {
         let is_html = part.is_type("text", "html");
         let added = if is_html { html(footer) } else { self.plain(footer) };
         let label = part.parameter("charset").unwrap_or(b"us-ascii");
-        let is_converted = !label.eq_ignore_ascii_case(b"utf-8") && (charset::is_wide(label) || !added.is_ascii());
+        let is_converted =
+            !label.eq_ignore_ascii_case(b"utf-8") && (charset::is_wide(label) || !added.is_ascii());
         let mut section = self.section.to_vec();
         if header::fields(&section).last().is_some_and(|last| last.offset + last.raw.len() == section.len())
             || section.is_empty()
@@ -131,7 +134,8 @@ impl TextPart<'_> {
 
     /// Returns the footer after an empty line. In flowed text, its lines stay as they are (RFC 3676 §4.4).
     fn plain(&self, footer: &str) -> String {
-        let is_flowed = self.part.parameter("format").is_some_and(|format| format.eq_ignore_ascii_case(b"flowed"));
+        let is_flowed =
+            self.part.parameter("format").is_some_and(|format| format.eq_ignore_ascii_case(b"flowed"));
         let mut text = String::from("\r\n");
         for line in footer.lines() {
             if is_flowed && line.starts_with([' ', '>']) {

@@ -34,7 +34,9 @@ pub(super) fn each_anchor(mut html: &str, mut found: impl FnMut(Anchor)) {
     let mut hidden: Option<(&str, usize)> = None;
     while !html.is_empty() {
         let (text, rest) = html.split_at(html.find('<').unwrap_or(html.len()));
-        if let Some(anchor) = open.as_mut().filter(|one| hidden.is_none() && one.text.len() < LINK_TEXT_OCTETS) {
+        if let Some(anchor) =
+            open.as_mut().filter(|one| hidden.is_none() && one.text.len() < LINK_TEXT_OCTETS)
+        {
             anchor.text.push_str(&displayed_text(text));
         }
         if let Some(comment) = rest.strip_prefix("<!--") {
@@ -48,8 +50,12 @@ pub(super) fn each_anchor(mut html: &str, mut found: impl FnMut(Anchor)) {
             open = tag.href.map(|href| Anchor { target: displayed_text(href), text: String::new() });
             hidden = None;
         } else if let Some((name, depth)) = hidden.filter(|(name, _)| name.eq_ignore_ascii_case(tag.name)) {
-            hidden = Some((name, if tag.is_end { depth - 1 } else { depth + 1 })).filter(|(_, depth)| *depth > 0);
-        } else if hidden.is_none() && tag.is_hidden && !VOID.iter().any(|void| void.eq_ignore_ascii_case(tag.name)) {
+            hidden =
+                Some((name, if tag.is_end { depth - 1 } else { depth + 1 })).filter(|(_, depth)| *depth > 0);
+        } else if hidden.is_none()
+            && tag.is_hidden
+            && !VOID.iter().any(|void| void.eq_ignore_ascii_case(tag.name))
+        {
             hidden = Some((tag.name, 1));
         }
     }
@@ -104,10 +110,15 @@ fn split_before(text: &str, is_end: impl Fn(char) -> bool) -> (&str, &str) {
 fn hides(style: &str) -> bool {
     let style = style.to_ascii_lowercase().replace(|one: char| one.is_ascii_whitespace(), "");
     let is_zero = |value: &str| {
-        split_before(value, |one| !one.is_ascii_digit() && one != '.').0.parse::<f32>().is_ok_and(|size| size <= 0.0)
+        split_before(value, |one| !one.is_ascii_digit() && one != '.')
+            .0
+            .parse::<f32>()
+            .is_ok_and(|size| size <= 0.0)
     };
     style.split(';').any(|declaration| {
         HIDING.iter().any(|hiding| declaration.starts_with(hiding))
-            || declaration.split_once(':').is_some_and(|(name, value)| HIDING_AT_ZERO.contains(&name) && is_zero(value))
+            || declaration
+                .split_once(':')
+                .is_some_and(|(name, value)| HIDING_AT_ZERO.contains(&name) && is_zero(value))
     })
 }

@@ -50,12 +50,15 @@ struct Content {
 impl Content {
     fn read(message: &[u8], sender: Option<DomainName>) -> Self {
         let section = &message[..header::length(message)];
-        let domain = |one: &HeaderAddress<'_>| str::from_utf8(one.host.as_deref()?).ok()?.parse::<DomainName>().ok();
+        let domain =
+            |one: &HeaderAddress<'_>| str::from_utf8(one.host.as_deref()?).ok()?.parse::<DomainName>().ok();
         let author = |one: &HeaderAddress<'_>| {
-            let name = one.name.as_deref().filter(|name| name.len() <= DISPLAY_NAME_OCTETS).unwrap_or_default();
+            let name =
+                one.name.as_deref().filter(|name| name.len() <= DISPLAY_NAME_OCTETS).unwrap_or_default();
             (encoded_word::decode(name).into_owned(), domain(one))
         };
-        let authors: Vec<_> = authors::authors(section).from.iter().take(AUTHOR_DOMAINS).map(author).collect();
+        let authors: Vec<_> =
+            authors::authors(section).from.iter().take(AUTHOR_DOMAINS).map(author).collect();
         let reply_to = header::fields(section).find(|field| field.is("Reply-To"));
         let reply_to = reply_to.map(|field| address::parse(field.value)).unwrap_or_default();
         let senders = authors.iter().filter_map(|(_, domain)| domain.clone()).chain(sender);
@@ -69,9 +72,11 @@ impl Content {
 
     fn signs(&self, domain: &Domain, own: &OwnNames) -> Vec<Sign> {
         let is_own = |name: &str| own.domains.iter().any(|one| is_same_or_below(name, &one.name));
-        let mut outside = self.authors.iter().filter(|(_, from)| !from.as_ref().is_some_and(|one| is_own(one.as_str())));
+        let mut outside =
+            self.authors.iter().filter(|(_, from)| !from.as_ref().is_some_and(|one| is_own(one.as_str())));
         let colleague = outside.find(|(name, _)| {
-            let is_own_address = name.rsplit_once('@').is_some_and(|(_, end)| is_own(end.trim_end_matches(['>', ')', '\''])));
+            let is_own_address =
+                name.rsplit_once('@').is_some_and(|(_, end)| is_own(end.trim_end_matches(['>', ')', '\''])));
             is_own_address || person_key(name).is_some_and(|key| own.people.contains(&key))
         });
         let colleague = colleague.map(|(name, _)| (COLLEAGUE_NAME, format!("{name:?} writes from outside")));
@@ -80,7 +85,8 @@ impl Content {
             Some((LOOKALIKE_DOMAIN, format!("{} resembles {}", one.name, resembled.name)))
         });
         let mismatch = self.links.mismatch.as_ref();
-        let mismatch = mismatch.map(|(named, host)| (LINK_MISMATCH, format!("a link shows {named} and leads to {host}")));
+        let mismatch = mismatch
+            .map(|(named, host)| (LINK_MISMATCH, format!("a link shows {named} and leads to {host}")));
         let found = [colleague, lookalike, mismatch].into_iter().flatten();
         found.map(|(kind, evidence)| Sign::new(domain.id, kind, evidence)).collect()
     }
@@ -105,14 +111,16 @@ impl Inspector {
     ) -> Vec<Sign> {
         let mut domains: Vec<Arc<Domain>> = Vec::new();
         for id in message.domains.iter().take(DOMAIN_VERDICTS) {
-            domains.extend(directory.domain_by_id(*id).await.ok().flatten().filter(|one| one.phishing_checks));
+            domains
+                .extend(directory.domain_by_id(*id).await.ok().flatten().filter(|one| one.phishing_checks));
         }
         if domains.is_empty() && self.lists.is_empty() {
             return Vec::new();
         }
         let sender = message.sender.as_ref().and_then(SmtpAddress::address).map(|one| one.domain().clone());
         let octets = message.octets.clone();
-        let mut content = budget::spawn_compute(move || Content::read(&octets, sender)).await.unwrap_or_default();
+        let mut content =
+            budget::spawn_compute(move || Content::read(&octets, sender)).await.unwrap_or_default();
         // The domains of this server neither pose as each other nor are told to a list's operator.
         for one in std::mem::take(&mut content.names) {
             let Ok(name) = site(&one.name).parse::<DomainName>() else { continue };
@@ -139,7 +147,8 @@ impl Inspector {
                 names.push(name.to_owned());
             }
         }
-        let listed = self.lists.listed_names_until(resolver, &names, Instant::now() + DOMAIN_LISTS_TIMEOUT).await;
+        let listed =
+            self.lists.listed_names_until(resolver, &names, Instant::now() + DOMAIN_LISTS_TIMEOUT).await;
         let signs = listed.into_iter().map(|(list, name)| Sign {
             domain: None,
             code: format!("dbl-{}", list.name),

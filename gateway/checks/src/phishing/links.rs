@@ -19,9 +19,8 @@ const SITE_HOSTS: usize = 2;
 /// Longest host, with escapes and before the conversion to ASCII, in octets.
 const HOST_OCTETS: usize = 1_000;
 /// A text without `http` or `www.` names a host only with one of these ends. Others are often file names.
-const COMMON_TOP_LEVELS: [&str; 16] = [
-    "au", "biz", "br", "ca", "cn", "com", "de", "edu", "eu", "fr", "gov", "info", "jp", "net", "org", "uk",
-];
+const COMMON_TOP_LEVELS: [&str; 16] =
+    ["au", "biz", "br", "ca", "cn", "com", "de", "edu", "eu", "fr", "gov", "info", "jp", "net", "org", "uk"];
 
 /// The links of a message.
 #[derive(Debug, Default)]

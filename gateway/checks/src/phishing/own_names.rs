@@ -42,7 +42,8 @@ pub(super) struct OwnNames {
 /// word in Latin letters, such as `Support` or `Ann`, has none, because many honest senders share it.
 pub(super) fn person_key(name: &str) -> Option<u64> {
     let name = skeleton(name.split(['(', '（']).next()?);
-    let mut words: Vec<&str> = name.split(|one: char| !one.is_alphanumeric()).filter(|one| !one.is_empty()).collect();
+    let mut words: Vec<&str> =
+        name.split(|one: char| !one.is_alphanumeric()).filter(|one| !one.is_empty()).collect();
     let is_unspaced = |one: char| one >= '\u{2e80}';
     if words.len() < 2 && name.chars().filter(|one| is_unspaced(*one)).count() < 2 {
         return None;
@@ -70,7 +71,11 @@ impl OwnNamesCache {
         known.clone()
     }
 
-    fn subscribe(&self, directory: &Directory, domain: &Arc<Domain>) -> watch::Receiver<Option<Arc<OwnNames>>> {
+    fn subscribe(
+        &self,
+        directory: &Directory,
+        domain: &Arc<Domain>,
+    ) -> watch::Receiver<Option<Arc<OwnNames>>> {
         let mut entries = self.0.lock();
         if entries.len() >= NAMED_DOMAINS && !entries.contains_key(&domain.id) {
             entries.clear();
@@ -113,7 +118,9 @@ async fn read(directory: &Directory, domain: &Domain) -> Result<OwnNames> {
         let page = directory.accounts(&domain.name, after.as_deref(), DIRECTORY_PAGE_ITEMS).await?;
         names.accounts += page.items.len() as u32;
         // The name of a shared mailbox, such as "Customer Service", is no person's.
-        names.people.extend(page.items.iter().filter(|one| !one.shared).filter_map(|one| person_key(&one.name)));
+        names
+            .people
+            .extend(page.items.iter().filter(|one| !one.shared).filter_map(|one| person_key(&one.name)));
         after = page.next;
         if after.is_none() || names.accounts as usize >= COLLEAGUES {
             return Ok(names);

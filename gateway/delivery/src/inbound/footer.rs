@@ -16,8 +16,14 @@ const FOOTER_MEMORY_FACTOR: usize = 6;
 
 /// Adds the footer of the domain or domain alias `name`, if a recipient is outside that domain. Call it before
 /// the message is signed.
-pub(super) async fn add(directory: &Directory, name: &DomainName, message: &mut PendingMessage) -> Result<(), Reply> {
-    let Some(domain) = directory.domain(name).await.map_err(|error| reply_for(&error))? else { return Ok(()) };
+pub(super) async fn add(
+    directory: &Directory,
+    name: &DomainName,
+    message: &mut PendingMessage,
+) -> Result<(), Reply> {
+    let Some(domain) = directory.domain(name).await.map_err(|error| reply_for(&error))? else {
+        return Ok(());
+    };
     let leaves = || message.transaction.recipients.iter().any(|one| one.admission.domain != Some(domain.id));
     let Some(text) = domain.footer.clone().filter(|_| leaves()) else { return Ok(()) };
     let length = message.octets.len();

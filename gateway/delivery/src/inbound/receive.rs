@@ -201,9 +201,12 @@ impl PendingMessage {
         for sign in self.judged.iter().flat_map(|judged| &judged.signs) {
             let admitted = self.transaction.recipients.iter().map(|recipient| &recipient.admission);
             let concerned = admitted.filter(|one| sign.domain.is_none() || one.domain == sign.domain);
-            let addresses: Vec<_> = concerned.take(TRACE_RECIPIENTS).map(|one| one.wanted.address.to_string()).collect();
+            let addresses: Vec<_> =
+                concerned.take(TRACE_RECIPIENTS).map(|one| one.wanted.address.to_string()).collect();
             let step = steps::step("suspected").with("recipients", addresses.join(", "));
-            trace.record(step.with("reason", sign.code.clone()).with("evidence", sign.evidence.clone()).of(self.id));
+            trace.record(
+                step.with("reason", sign.code.clone()).with("evidence", sign.evidence.clone()).of(self.id),
+            );
         }
     }
 

@@ -43,14 +43,18 @@ pub(super) const FILES: &[File] = files![
     "pages/groups.js",
     "pages/mine.js",
     "pages/overview.js",
+    "pages/quarantine.js",
     "pages/queue.js",
+    "pages/recall.js",
     "pages/regions.js",
     "pages/trace.js",
     "password.js",
+    "protection.js",
     "second_factor.js",
     "steps.js",
     "ui.js",
     "usage.js",
+    "withheld.js",
     "zh.js",
 ];
 

@@ -52,8 +52,8 @@ export const patch = (where, body) => request('PATCH', where, body);
 export const remove = (where) => request('DELETE', where);
 
 /** Sends a request for a long operation, and returns the result from the last line of the response. */
-export async function work(method, where) {
-  const text = await (await send(method, where)).text();
+export async function work(method, where, body) {
+  const text = await (await send(method, where, body)).text();
   const last = JSON.parse(text.trim().split('\n').pop());
   if (last.error) throw new ApiError(500, last.error.kind, last.error.message);
   return last.result;

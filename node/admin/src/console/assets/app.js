@@ -16,6 +16,8 @@ const PAGES = {
   accounts: { title: () => t('Accounts'), for: isAdmin, load: () => import('./pages/accounts.js') },
   queue: { title: () => t('Queue'), for: isAdmin, load: () => import('./pages/queue.js') },
   trace: { title: () => t('Trace'), for: isAdmin, load: () => import('./pages/trace.js') },
+  quarantine: { title: () => t('Quarantine'), for: isAdmin, load: () => import('./pages/quarantine.js') },
+  recall: { title: () => t('Recall'), for: isAdmin, load: () => import('./pages/recall.js') },
   audit: { title: () => t('Changes'), for: isAdmin, load: () => import('./pages/audit.js') },
   doctor: { title: () => t('Doctor'), for: isServerAdmin, load: () => import('./pages/doctor.js') },
   cluster: { title: () => t('Cluster'), for: isServerAdmin, load: () => import('./pages/cluster.js') },

@@ -13,6 +13,10 @@ const STEPS = () => ({
   filtered: ['', t('Filtered')],
   filter_failed: ['bad', t('The filter failed')],
   filed: ['good', t('Filed')],
+  suspected: ['warn', t('Sign of phishing')],
+  quarantined: ['warn', t('In quarantine')],
+  recalled: ['bad', t('Recalled')],
+  restored: ['good', t('Restored')],
   discarded: ['warn', t('Discarded by a filter')],
   queued: ['', t('Queued')],
   expanded: ['', t('Sent to a group')],
@@ -29,16 +33,16 @@ const STEPS = () => ({
 
 const named = (step) => STEPS()[step] ?? ['', step];
 
-/** A list of messages that match the terms, newest first. */
-export function messages(terms) {
+/** A list of messages that match the terms, newest first. `action` may return a button for a message. */
+export function messages(terms, action) {
   return card(undefined, pages({
     load: (after) => get(path(['trace'], { ...terms, after, limit: 50 })),
-    show: (items) => items.map(message),
+    show: (items) => items.map((item) => message(item, action)),
     empty: t('No message matches.'),
   }));
 }
 
-function message(item) {
+function message(item, action) {
   const first = item.steps[0]?.details ?? {};
   const [kind, label] = named(item.steps.at(-1)?.step ?? '');
   const folder = item.steps.at(-1)?.details.folder;
@@ -47,7 +51,8 @@ function message(item) {
       h('span', { class: 'muted' }, time(item.created)),
       h('span', { class: 'break' }, `${first.sender || t('Report')} → ${first.recipients ?? first.recipient ?? ''}`),
       badge(folder ? `${label}: ${folder}` : label, kind)),
-    steps(item));
+    steps(item),
+    action && h('div', { class: 'body' }, action(item)));
 }
 
 /** All steps of a message with their details. */

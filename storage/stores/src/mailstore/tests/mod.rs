@@ -17,6 +17,7 @@ mod own_seen;
 mod sharing;
 mod unknown_commits;
 mod views;
+mod withheld;
 
 use std::time::Duration;
 

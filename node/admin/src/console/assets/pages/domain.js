@@ -7,6 +7,7 @@ import { date, readQuota, size } from '../format.js';
 import { groupsOfDomain } from '../groups.js';
 import { t } from '../i18n.js';
 import { readable } from '../names.js';
+import { protection } from '../protection.js';
 import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, confirm, copy, dialog, field, findings, form, head, pages, searchTitle, table } from '../ui.js';
 
 export async function showDomain(name, session) {
@@ -23,6 +24,7 @@ export async function showDomain(name, session) {
     checks(name),
     dns(records),
     h('div', { class: 'columns' }, settings(domain, session), h('div', { class: 'stack' }, keys(domain), names(domain, session))),
+    protection(domain),
     aliases(name),
     groupsOfDomain(name, session),
   ];

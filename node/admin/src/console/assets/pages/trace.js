@@ -8,16 +8,22 @@ import { card, choice, field, form, head } from '../ui.js';
 
 const HOUR = 3_600_000;
 
+/** A link to the recall of a message, if it has reached a mailbox here. */
+function recall({ id, steps: all }) {
+  const isStored = all.some(({ step }) => ['filed', 'expanded', 'released'].includes(step));
+  return isStored && h('a', { class: 'button', href: `#/${path(['recall'], { id })}` }, t('Recall this message'));
+}
+
 export async function show({ parts, query }) {
   if (parts[0]) {
     const message = await get(path(['trace', parts[0]]));
-    return [head(parts[0], { crumb: [t('Trace'), '#/trace'] }), card(t('Steps'), steps(message))];
+    return [head(parts[0], { crumb: [t('Trace'), '#/trace'], actions: [recall(message)] }), card(t('Steps'), steps(message))];
   }
   const results = h('div');
   const search = (given) => {
     const { period, ...terms } = given;
     const since = period ? Date.now() - Number(period) * HOUR : undefined;
-    fill(results, messages({ ...terms, since }));
+    fill(results, messages({ ...terms, since }, recall));
   };
   const content = h('div', { class: 'filters' },
     field(t('Sender'), h('input', { name: 'sender', value: query.sender ?? '', placeholder: t('Address or domain') })),

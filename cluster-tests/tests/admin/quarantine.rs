@@ -1,0 +1,164 @@
+//! Junk goes into quarantine by its score or by a rule, and an administrator releases it.
+
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::browser::Browser;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{DOMAIN, PASSWORD, TestServer, address};
+use sterna_cluster_tests::{needs, require};
+
+use super::console::{inspect, open};
+use crate::support::incoming::{checking_server, flags, json, send, trace_with};
+use crate::support::mail;
+
+const SUBJECT: &str = "<img src=x onerror=alert(1)> casino";
+
+fn start(names: &NameServer) -> TestServer {
+    names.add_text("_dmarc.bank.test", "v=DMARC1; p=reject");
+    let server = checking_server(names, &["ann", "bob", "boss"], "");
+    server.cli(&[
+        "domain",
+        "set",
+        DOMAIN,
+        "--rule",
+        "quarantine header Subject: casino",
+        "--quarantine-days",
+        "3",
+    ]);
+    ApiCaller::token(&server).ok(
+        "PUT",
+        &format!("/accounts/{}/role", address("boss")),
+        &json!({ "domains": [DOMAIN] }),
+    );
+    server
+}
+
+fn send_to(server: &TestServer, sender: &str, recipients: &[&str], subject: &str) -> String {
+    let id = send(
+        server,
+        sender,
+        recipients,
+        &format!("From: {sender}\r\nSubject: {subject}\r\n\r\nYou have won.\r\n"),
+    );
+    mail::wait_for_empty_queue(server);
+    id
+}
+
+/// Returns the number of messages in INBOX and in Junk.
+fn counts(server: &TestServer, account: &str) -> [usize; 2] {
+    ["INBOX", "Junk"].map(|folder| flags(server, account, folder).len())
+}
+
+#[test]
+fn quarantined_mail_waits_for_its_release() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    server.cli(&["account", "set", &bob, "--forward", "bob@far.test"]);
+    let id = send_to(&server, "win@spam.test", &[&ann, &bob], SUBJECT);
+    assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[0, 0]; 2]);
+    assert_eq!(ApiCaller::log_in(&server, &ann).get(&format!("/accounts/{ann}/deleted"))["items"], json!([]));
+    let listed = &json(&server, &["quarantine", "list"])[0];
+    assert_eq!(
+        [&listed["id"], &listed["from"], &listed["reason"]],
+        [&id[..], "win@spam.test", "header-rule-1-quarantine"]
+    );
+    assert_eq!(listed["recipients"], json!([ann, bob]));
+    let kept_ms = listed["expires"].as_i64().expect("a time") - listed["at"].as_i64().expect("a time");
+    assert_eq!(kept_ms, 3 * 24 * 60 * 60 * 1000);
+    let shown = json(&server, &["quarantine", "show", &id]);
+    assert_eq!([&shown["subject"], &shown["preview"]], [SUBJECT, "You have won."]);
+    trace_with(&server, &id, "quarantined");
+
+    assert_eq!(json(&server, &["quarantine", "release", &id, "--recipient", &bob])["copies"], 1);
+    assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[0, 0], [1, 0]]);
+    assert_eq!(json(&server, &["quarantine", "list"])[0]["recipients"], json!([ann]));
+    assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
+    assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[1, 0]; 2]);
+    assert_eq!(json(&server, &["quarantine", "list"]), json!([]));
+    let audit = server.cli(&["audit", "--object", DOMAIN]).stdout;
+    assert!(
+        audit.contains("Shows a message in quarantine") && audit.contains("Releases a message"),
+        "{audit}"
+    );
+}
+
+#[test]
+fn each_domain_has_its_own_quarantine() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let ann = address("ann");
+    let token = ApiCaller::token(&server);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": "eve@other.test" }));
+    server.cli(&["domain", "set", "other.test", "--quarantine-score", "5"]);
+    server.cli(&["domain", "set", DOMAIN, "--quarantine-score", "9"]);
+    let id = send_to(&server, "info@bank.test", &[&ann, "eve@other.test"], "forged");
+    assert_eq!(counts(&server, "ann"), [0, 1]);
+    assert_eq!(json(&server, &["quarantine", "list"])[0]["recipients"], json!(["eve@other.test"]));
+    let boss = ApiCaller::log_in(&server, &address("boss"));
+    assert_eq!(boss.call("POST", &format!("/quarantine/{id}/release"), &json!({})).0, 404);
+    assert_eq!(boss.call("GET", &format!("/quarantine/{id}"), &json!(null)).0, 404);
+
+    server.cli(&["quarantine", "delete", &id, "--domain", "other.test"]);
+    run(&mut server.command(&["quarantine", "release", &id])).failed();
+    assert_eq!(token.get("/accounts/eve@other.test")["messages"], 0);
+    for wrong in [
+        ["--quarantine-days", "31"],
+        ["--age-limit", "INBOX=0"],
+        ["--age-limit", "a*=5"],
+        ["--footer", "\u{7}"],
+    ] {
+        run(&mut server.command(&["domain", "set", DOMAIN, wrong[0], wrong[1]])).failed();
+    }
+}
+
+fn change_settings(server: &TestServer, browser: &Browser) {
+    browser.run(&format!("location.hash = '#/domains/{DOMAIN}'"));
+    browser.await_text("Age limits of folders");
+    browser.type_into("Age limits of folders", "Lists/*=90");
+    browser.type_into("Footer of outgoing mail", "Example Ltd");
+    inspect(browser, "domain-protection");
+    browser.click("Apply");
+    browser.await_text("Saved.");
+    let domain = json(server, &["domain", "show", DOMAIN]);
+    assert_eq!([&domain["age_limits"], &domain["footer"]], [&json!(["Lists/*=90"]), &json!("Example Ltd")]);
+    assert_eq!(domain["rules"], json!(["quarantine header Subject: casino"]));
+}
+
+#[test]
+fn console_releases_recalls_and_restores() {
+    require!(needs::browser());
+    let names = NameServer::start();
+    let server = start(&names);
+    let id = send_to(&server, "win@spam.test", &[&address("ann")], SUBJECT);
+    let browser = open(&server);
+    browser.log_in(&address("boss"), PASSWORD);
+    browser.click("Quarantine");
+    browser.await_text("win@spam.test");
+    inspect(&browser, "quarantine");
+    browser.click("Show");
+    browser.await_text(SUBJECT);
+    inspect(&browser, "quarantined");
+    browser.click("Done");
+    browser.click("Release");
+    browser.await_text("Copies delivered: 1");
+    assert_eq!(counts(&server, "ann"), [1, 0]);
+
+    trace_with(&server, &id, "released");
+    browser.click("Recall");
+    browser.type_into("Sender", "win@spam.test");
+    browser.click("Find copies");
+    browser.await_text("Messages: 1. Copies in mailboxes: 1.");
+    inspect(&browser, "recall-confirmation");
+    browser.click("Remove the copies");
+    browser.await_text("Copies removed: 1");
+    browser.await_text(&id);
+    assert_eq!(counts(&server, "ann"), [0, 0]);
+    inspect(&browser, "recall");
+    browser.click("Restore");
+    browser.await_text("Copies delivered: 1");
+    assert_eq!(counts(&server, "ann"), [1, 0]);
+    change_settings(&server, &browser);
+}

@@ -1,0 +1,176 @@
+//! `sterna recall` removes a message from all mailboxes, and restores it.
+
+use std::time::{Duration, Instant};
+use std::{env, fs};
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::{TIMEOUT, wait_within};
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+
+use crate::support::incoming::{flags, json, send, trace_with};
+use crate::support::mail::{self, command};
+use crate::support::many_accounts::QUICK_LOGINS;
+
+const PHISHER: &str = "it@phish.test";
+const MESSAGE: &str =
+    "From: it@phish.test\r\nMessage-ID: <1@phish.test>\r\nSubject: Password\r\n\r\nClick.\r\n";
+const EVE: &str = "eve@other.test";
+
+fn start(accounts: &[&str]) -> (TestServer, ApiCaller) {
+    let settings = format!("{QUICK_LOGINS}[sharing]\nacross_domains = true\n");
+    let options = Options { settings, log_filter: Some("warn".into()), ..Options::default() };
+    let server = TestServer::start_with(accounts, &options);
+    let token = ApiCaller::token(&server);
+    (server, token)
+}
+
+fn count(token: &ApiCaller, account: &str) -> u64 {
+    token.get(&format!("/accounts/{account}"))["messages"].as_u64().expect("a number")
+}
+
+/// Creates the group `all` with these members, which are new accounts.
+fn create_group(token: &ApiCaller, members: &[String]) {
+    token.ok("POST", "/groups", &json!({ "address": address("all") }));
+    token.ok("PATCH", &format!("/groups/{}", address("all")), &json!({ "senders": "anyone" }));
+    for some in members.chunks(250) {
+        let accounts: Vec<Value> = some.iter().map(|member| json!({ "address": member })).collect();
+        token.ok("POST", "/accounts/import", &json!(accounts));
+        token.ok("PATCH", &format!("/groups/{}/members", address("all")), &json!({ "add": some }));
+    }
+}
+
+fn run_imap(server: &TestServer, account: &str, lines: &[&str]) {
+    let mut wire = mail::log_in(server, account);
+    for line in lines {
+        command(&mut wire, line);
+    }
+}
+
+/// `STERNA_RECALL_RECIPIENTS` sets the number of recipients.
+#[test]
+fn message_is_recalled_everywhere_and_restored() {
+    let recipients: usize =
+        env::var("STERNA_RECALL_RECIPIENTS").map_or(20, |text| text.parse().expect("a number"));
+    let (mut server, token) = start(&["ann", "bob", "cid"]);
+    let members: Vec<String> = (3..recipients).map(|number| address(&format!("user{number}"))).collect();
+    create_group(&token, &members);
+    let [ann, bob, cid, all] = ["ann", "bob", "cid", "all"].map(address);
+    let id = send(&server, PHISHER, &[&ann, &bob, &cid, &all], MESSAGE);
+    let timeout = TIMEOUT + Duration::from_millis(100) * recipients as u32;
+    wait_within(timeout, "all deliveries", || (token.get("/queue/counts")["entries"] == 0).then_some(()));
+    let original = mail::messages(&server, "ann");
+    mail::deliver(&server, "ann", "harmless");
+    let moves =
+        ["CREATE Work", "SELECT INBOX", "STORE 1 +FLAGS (\\Flagged $Label1)", "COPY 1 Work", "MOVE 1 Trash"];
+    run_imap(&server, "ann", &moves);
+    run_imap(&server, "bob", &["SELECT INBOX", "STORE 1 +FLAGS (\\Deleted)", "EXPUNGE"]);
+    run_imap(&server, "cid", &["CREATE Old", "SELECT INBOX", "MOVE 1 Old"]);
+    let mut reader = mail::log_in(&server, "ann");
+    command(&mut reader, "SELECT Work");
+    let of_members = |token: &ApiCaller| members.iter().map(|member| count(token, member)).sum::<u64>();
+    assert_eq!(of_members(&token), members.len() as u64);
+
+    // Ann has two copies, and Bob none.
+    let expected = json!({ "messages": 1, "copies": recipients, "failed": 0 });
+    trace_with(&server, &id, "accepted");
+    assert_eq!(json(&server, &["recall", "--message-id", "<1@phish.test>", "--dry-run"]), expected);
+    assert_eq!(count(&token, &ann), 3);
+    let begun = Instant::now();
+    assert_eq!(json(&server, &["recall", "--sender", "phish.test", "--reason", "case 7"]), expected);
+    println!("recalled {recipients} copies in {:?}", begun.elapsed());
+    assert_eq!([of_members(&token), count(&token, &ann), count(&token, &cid)], [0, 1, 0]);
+    assert!(command(&mut reader, "NOOP").contains(&"* 1 EXPUNGE".to_owned()));
+    assert_eq!(json(&server, &["recall", &id])["copies"], 0);
+    for account in [&ann, &bob] {
+        assert_eq!(
+            ApiCaller::log_in(&server, account).get(&format!("/accounts/{account}/deleted"))["items"],
+            json!([])
+        );
+        assert_eq!(json(&server, &["account", "undelete", account, "--since", "1h"])["restored"], 0);
+    }
+    trace_with(&server, &id, "recalled");
+    run_imap(&server, "cid", &["DELETE Old"]);
+
+    server.kill();
+    server.run();
+    let listed = json(&server, &["recall", "--list"]);
+    assert_eq!([&listed[0]["id"], &listed[0]["from"], &listed[0]["reason"]], [&id[..], PHISHER, "case 7"]);
+    let begun = Instant::now();
+    assert_eq!(json(&server, &["recall", "--restore", &id]), expected);
+    println!("restored {recipients} copies in {:?}", begun.elapsed());
+    assert_eq!([of_members(&token), count(&token, &ann), count(&token, &bob)], [members.len() as u64, 3, 0]);
+    for folder in ["Work", "Trash"] {
+        let flags = flags(&server, "ann", folder).concat();
+        assert!(flags.contains("\\Flagged") && flags.contains("$Label1"), "{folder}: {flags}");
+    }
+    assert_eq!(mail::messages(&server, "cid"), [original[0].replace(&ann, &cid)], "its folder is deleted");
+    assert_eq!(json(&server, &["account", "undelete", &bob, "--since", "1h"])["restored"], 1);
+    assert_eq!(json(&server, &["recall", "--list"]), json!([]));
+    run(&mut server.command(&["recall", "--restore", &id])).failed();
+}
+
+#[test]
+fn recall_stays_within_administered_domains() {
+    let (server, token) = start(&["ann", "boss"]);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD }));
+    token.ok("PUT", &format!("/accounts/{}/role", address("boss")), &json!({ "domains": [DOMAIN] }));
+    let ann = address("ann");
+    let both = send(&server, PHISHER, &[&ann, EVE], MESSAGE);
+    let foreign = send(&server, PHISHER, &[EVE], MESSAGE);
+    mail::wait_for_empty_queue(&server);
+    let boss = ApiCaller::log_in(&server, &address("boss"));
+    for (caller, request, status) in [
+        (&boss, json!({ "ids": [foreign] }), 404),
+        (&boss, json!({ "ids": [both], "domain": "other.test" }), 403),
+        (&boss, json!({}), 400),
+        (&boss, json!({ "sender": " " }), 400),
+        (&boss, json!({ "ids": [both], "sender": PHISHER }), 400),
+        (&boss, json!({ "ids": [both], "reason": "a\nb" }), 400),
+        (&boss, json!({ "ids": vec![&both; 10_001] }), 413),
+        (&ApiCaller::log_in(&server, &ann), json!({ "ids": [both] }), 403),
+    ] {
+        assert_eq!(caller.call("POST", "/recalls", &request).0, status, "{:.100}", request.to_string());
+    }
+    let done = boss.ok("POST", "/recalls", &json!({ "ids": [both, foreign], "reason": "case 7" }));
+    assert_eq!(done["result"], json!({ "messages": 1, "copies": 1, "failed": 0 }));
+    assert_eq!([count(&token, &ann), count(&token, EVE)], [0, 2]);
+    let audit = boss.get("/audit").to_string();
+    assert!(audit.contains("POST /recalls") && audit.contains("case 7") && audit.contains(&both), "{audit}");
+
+    assert_eq!(json(&server, &["recall", &both])["copies"], 1);
+    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [both] }))["result"]["copies"], 1);
+    assert_eq!([count(&token, &ann), count(&token, EVE)], [1, 1]);
+}
+
+#[test]
+fn recall_follows_copy_to_another_domain() {
+    let (server, token) = start(&["ann"]);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD }));
+    server.cli(&["account", "share", EVE, "--with", &address("ann"), "--rights", "lri"]);
+    let id = send(&server, PHISHER, &[&address("ann")], MESSAGE);
+    run_imap(&server, "ann", &["SELECT INBOX", &format!("COPY 1 \"Other Users/{EVE}/INBOX\"")]);
+    assert_eq!(json(&server, &["recall", &id])["copies"], 2);
+    assert_eq!(count(&token, EVE), 0);
+}
+
+#[test]
+fn recall_keeps_archive_and_held_mail() {
+    let (server, token) = start(&["ann", "archive"]);
+    let ann = address("ann");
+    server.cli(&["domain", "set", DOMAIN, "--journal", &address("archive")]);
+    server.cli(&["account", "hold", &ann, "--reason", "case 17"]);
+    let id = send(&server, PHISHER, &[&ann], MESSAGE);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(json(&server, &["recall", &id])["copies"], 1);
+    assert_eq!([count(&token, &ann), count(&token, &address("archive"))], [0, 1]);
+    let folder = tempfile::tempdir().expect("a folder");
+    server.cli(&["export", &ann, folder.path().to_str().expect("UTF-8"), "--deleted"]);
+    let exported = fs::read_dir(folder.path().join(".Deleted.INBOX/cur")).expect("written");
+    let texts: Vec<_> =
+        exported.map(|file| fs::read_to_string(file.expect("listed").path()).expect("read")).collect();
+    assert!(texts.len() == 1 && texts[0].contains("Subject: Password"), "{texts:?}");
+}

@@ -1,0 +1,123 @@
+//! The footer of a domain's outgoing mail.
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::jmap_client::JmapClient;
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+
+use crate::support::incoming::{checking_server, json, send};
+use crate::support::mail;
+
+const FOOTER: &str = "-- \nMüller & <Söhne> 公司";
+/// An address in another domain. Bob gets its mail.
+const CUSTOMER: &str = "customer@other.test";
+
+fn start(names: &NameServer) -> TestServer {
+    let server = checking_server(names, &["ann", "bob"], "");
+    let token = ApiCaller::token(&server);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/aliases", &json!({ "address": CUSTOMER, "targets": [address("bob")] }));
+    server.cli(&["domain", "set", DOMAIN, "--footer", FOOTER]);
+    server
+}
+
+/// Submits a message, and returns Bob's copy.
+fn sent(server: &TestServer, recipient: &str, message: &str) -> String {
+    let before = mail::count(server, "bob");
+    mail::submit(server, "ann", &[recipient], message);
+    mail::wait_for_messages(server, "bob", before + 1).remove(before)
+}
+
+/// Returns a part of Bob's newest message, without its transfer encoding.
+fn decoded(server: &TestServer, part: &str) -> String {
+    let mut wire = mail::log_in(server, "bob");
+    mail::command(&mut wire, "EXAMINE INBOX");
+    mail::command(&mut wire, &format!("FETCH * BINARY.PEEK[{part}]"))[1..].join("\n")
+}
+
+#[test]
+fn footer_reaches_each_alternative_and_is_signed() {
+    let names = NameServer::start();
+    let server = start(&names);
+    for record in json(&server, &["domain", "dns", DOMAIN]).as_array().expect("records") {
+        let [name, value] = ["name", "value"].map(|field| record[field].as_str().expect("text"));
+        if name.starts_with("ed1.") {
+            names.add_text(name, value);
+        }
+    }
+    let attachment =
+        "--m\r\nContent-Type: text/plain\r\nContent-Disposition: attachment\r\n\r\nfile\r\n--m--\r\n";
+    let message = format!(
+        "Content-Type: multipart/mixed; boundary=m\r\n\r\n--m\r\n\
+         Content-Type: multipart/alternative; boundary=a\r\n\r\n--a\r\n\
+         Content-Type: text/plain; charset=iso-8859-1; format=flowed\r\n\
+         Content-Transfer-Encoding: quoted-printable\r\n\r\nGr=FC=DFe\r\n--a\r\n\
+         Content-Type: text/html\r\nContent-Transfer-Encoding: base64\r\n\r\nPGJvZHk+SGk8L0JPRFk+\r\n--a--\r\n{attachment}"
+    );
+    let copy = sent(&server, CUSTOMER, &message);
+    assert!(copy.ends_with(attachment) && copy.contains("charset=utf-8; format=flowed"), "{copy}");
+    assert_eq!(decoded(&server, "1.1"), format!("Grüße\n\n{FOOTER}\n)"));
+    let html = "<body>Hi\n<p>-- <br>\nM&#252;ller &#38; &#60;S&#246;hne&#62; &#20844;&#21496;</p>\n</BODY>)";
+    assert_eq!(decoded(&server, "1.2"), html);
+    send(&server, "x@far.test", &[&address("ann")], &copy);
+    let checked = mail::messages(&server, "ann").remove(0);
+    assert!(checked.contains("dkim=pass"), "{checked}");
+
+    for message in ["Subject: plain\r\n\r\nHello.\r\n", "Subject: no body\r\n"] {
+        let copy = sent(&server, CUSTOMER, message);
+        assert!(copy.contains("MIME-Version: 1.0") && copy.ends_with("\r\n"), "{copy}");
+        assert!(decoded(&server, "1").ends_with(&format!("\n{FOOTER}\n)")), "{copy}");
+    }
+}
+
+#[test]
+fn protected_and_internal_mail_gets_no_footer() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let multipart = |kind: &str| {
+        format!("Content-Type: multipart/{kind}; boundary=s\r\n\r\n--s\r\n\r\nHello.\r\n--s--\r\n")
+    };
+    let nested = format!(
+        "Content-Type: multipart/mixed; boundary=m\r\n\r\n--m\r\n\r\nHi.\r\n--m\r\n{}--m--\r\n",
+        multipart("signed")
+    );
+    for (recipient, message) in [
+        (address("bob").as_str(), "Subject: internal\r\n\r\nHello.\r\n"),
+        (CUSTOMER, &multipart("signed")),
+        (CUSTOMER, &multipart("encrypted")),
+        (CUSTOMER, &nested),
+        (CUSTOMER, "Content-Type: application/pkcs7-mime\r\n\r\nMIAG\r\n"),
+        (CUSTOMER, "Subject: inline\r\n\r\n-----BEGIN PGP SIGNED MESSAGE-----\r\nHello.\r\n"),
+        (CUSTOMER, "Content-Type: text/calendar\r\n\r\nBEGIN:VCALENDAR\r\n"),
+    ] {
+        let copy = sent(&server, recipient, message);
+        assert_eq!(
+            copy.split_once("\r\n\r\n").map(|parts| parts.1),
+            message.split_once("\r\n\r\n").map(|parts| parts.1)
+        );
+    }
+}
+
+#[test]
+fn jmap_submission_gets_footer() {
+    let names = NameServer::start();
+    let server = start(&names);
+    server.cli(&["domain", "set", DOMAIN, "--footer", "Example Ltd"]);
+    let client = JmapClient::log_in(&server, "ann").expect("a session");
+    let message = format!("From: {}\r\nTo: {CUSTOMER}\r\n\r\nHello.\r\n", address("ann"));
+    let email = client.import(message.as_bytes()).expect("imported");
+    let account = client.call("Mailbox/get", json!({ "ids": [] })).expect("listed")["accountId"].clone();
+    let call = |name: &str, mut arguments: Value| {
+        arguments["accountId"] = account.clone();
+        let using = ["core", "mail", "submission"].map(|name| format!("urn:ietf:params:jmap:{name}"));
+        let request = json!({ "using": using, "methodCalls": [[name, arguments, "0"]] });
+        client.request(&request.to_string()).expect("answered").remove(0)
+    };
+    let identities = call("Identity/get", json!({}));
+    let new = json!({ "emailId": email["id"], "identityId": identities["list"][0]["id"] });
+    let done = call("EmailSubmission/set", json!({ "create": { "new": new } }));
+    assert!(done["created"]["new"].is_object(), "{done}");
+    let copy = mail::wait_for_messages(&server, "bob", 1).remove(0);
+    assert!(copy.ends_with("\r\n\r\nHello.\r\n\r\nExample Ltd\r\n"), "{copy}");
+}

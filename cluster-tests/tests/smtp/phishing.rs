@@ -1,0 +1,210 @@
+//! Signs of phishing, domain block lists, and the mark of outside mail.
+
+use std::net::Ipv4Addr;
+
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+
+use crate::support::incoming::{checking_server, flags, send, trace_with};
+use crate::support::mail::{self, command};
+
+const STRANGER: &str = "Zed <zed@far.test>";
+const CODES: [&str; 4] = ["colleague-name", "lookalike-domain", "link-mismatch", "dbl-list.test"];
+
+/// What Ann got.
+#[derive(Debug)]
+struct Received {
+    id: String,
+    folder: &'static str,
+    /// The flags and the header.
+    text: String,
+}
+
+impl Received {
+    fn codes(&self) -> String {
+        let found: Vec<&str> =
+            CODES.into_iter().filter(|code| self.text.contains(&format!("{code}="))).collect();
+        found.join(" ")
+    }
+}
+
+/// Sends Ann a message, and takes it out of her mailbox.
+fn receive(server: &TestServer, from: &str, rest: &str) -> Received {
+    let id = send(server, "bounce@far.test", &[&address("ann")], &format!("From: {from}\r\n{rest}\r\n"));
+    let mut wire = mail::log_in(server, "ann");
+    let found = ["INBOX", "Junk"].into_iter().find_map(|folder| {
+        command(&mut wire, &format!("SELECT {folder}"));
+        let text = command(&mut wire, "UID FETCH 1:* (FLAGS BODY.PEEK[HEADER])").join("\r\n");
+        (!text.is_empty()).then_some((folder, text))
+    });
+    let (folder, text) = found.expect("a message");
+    command(&mut wire, "STORE 1:* +FLAGS (\\Deleted)");
+    command(&mut wire, "EXPUNGE");
+    Received { id, folder, text }
+}
+
+fn html(text: &str) -> String {
+    format!("Content-Type: text/html; charset=utf-8\r\n\r\n{text}")
+}
+
+fn link(target: &str, text: &str) -> String {
+    html(&format!("<p>Please visit <A class=x HREF='{target}'>{text}</a>."))
+}
+
+fn start(names: &NameServer, policy: &str) -> TestServer {
+    let server = checking_server(names, &["ann"], policy);
+    let token = ApiCaller::token(&server);
+    for (local_part, name) in [("ceo", "Zoë Miller"), ("wang", "王小明"), ("help", "Support")] {
+        token.ok("POST", "/accounts", &json!({ "address": address(local_part), "name": name }));
+    }
+    server
+}
+
+#[test]
+fn one_sign_marks_and_two_make_junk() {
+    let names = NameServer::start();
+    let server = start(&names, "");
+    let both = || receive(&server, "Zoë Miller <ceo@examp1e.test>", "\r\nPay now.");
+    let unchecked = both();
+    assert_eq!((unchecked.folder, unchecked.codes().as_str()), ("INBOX", ""), "off by default");
+    assert!(!unchecked.text.contains('$') && !unchecked.text.contains("External"), "{unchecked:?}");
+    server.cli(&["domain", "set", DOMAIN, "--phishing-checks"]);
+    let checked = both();
+    assert_eq!((checked.folder, checked.codes().as_str()), ("Junk", "colleague-name lookalike-domain"));
+    let trace = trace_with(&server, &checked.id, "suspected");
+    assert!(trace.contains("examp1e.test resembles example.test") && trace.contains("Zoë Miller"), "{trace}");
+
+    for (from, expected) in [
+        ("\"MILLER, Zoe (CEO)\" <x@far.test>", "colleague-name"),
+        ("=?utf-8?b?546L5bCP5piO?= <x@far.test>", "colleague-name"),
+        ("Z\u{43e}e Mil\u{200b}ler <x@far.test>", "colleague-name"),
+        ("\"ceo@example.test\" <x@far.test>", "colleague-name"),
+        ("Zoe Miller via List <x@far.test>", ""),
+        ("Support <x@far.test>", ""),
+        ("Zoe Miller <ceo@example.test>", ""),
+        ("x@exmaple.test", "lookalike-domain"),
+        ("x@mail.exarnple.test", "lookalike-domain"),
+        ("x@ex\u{430}mple.test", "lookalike-domain"),
+        ("x@example.test.far.test", "lookalike-domain"),
+        ("x@example.co.uk", "lookalike-domain"),
+        ("x@news.example.test", ""),
+        ("x@sample.test", ""),
+    ] {
+        let got = receive(&server, from, "\r\nHello.");
+        assert_eq!((got.folder, got.codes().as_str()), ("INBOX", expected), "{from}");
+        assert_eq!(got.text.contains("$Phishing"), !expected.is_empty(), "{got:?}");
+    }
+    server.cli(&["domain", "set", DOMAIN, "--rule", "accept sender far.test"]);
+    names.add_text("good.far.test", "v=spf1 ip4:127.0.0.1 -all");
+    send(
+        &server,
+        "x@good.far.test",
+        &[&address("ann")],
+        "From: Zoe Miller <x@good.far.test>\r\n\r\nHello.\r\n",
+    );
+    assert!(!flags(&server, "ann", "INBOX")[0].contains("$Phishing"), "a rule accepts the sender");
+}
+
+#[test]
+fn link_text_is_compared_as_displayed() {
+    let names = NameServer::start();
+    let server = start(&names, "");
+    server.cli(&["domain", "set", DOMAIN, "--phishing-checks"]);
+    for (target, text, is_misleading) in [
+        ("https://evil.test/a", "https://www.bank.com/login", true),
+        ("https://www.bank.com@evil.test/", "www.<b>bank</b>.com", true),
+        ("&#104;ttps://evil.test\\@bank.com", "bank&#46;com", true),
+        (
+            "http://192.0.2.1/",
+            "ba<span style='DISPLAY: none'>a <span>b</span> c</span>nk.<!-- > -->com",
+            true,
+        ),
+        ("https://evil.test", "<i style=\"font-size:0px\">see </i>bank.com", true),
+        ("https://login.bank.com/a", "https://www.bank.com", false),
+        ("https://far.test", "report.pdf", false),
+        ("https://far.test", "Our shop at bank.com", false),
+        ("mailto:x@far.test", "bank.com", false),
+    ] {
+        let got = receive(&server, STRANGER, &link(target, text));
+        assert_eq!(got.codes(), if is_misleading { "link-mismatch" } else { "" }, "{target} {text}");
+        assert!(got.folder == "INBOX" && !got.text.contains("$Phishing"), "{got:?}");
+    }
+}
+
+#[test]
+fn costly_messages_are_still_checked() {
+    let names = NameServer::start();
+    let server = start(&names, "");
+    server.cli(&["domain", "set", DOMAIN, "--phishing-checks"]);
+    let first = link("https://evil.test", "bank.com");
+    let parts = format!(
+        "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n{first}\r\n{}--b--",
+        "--b\r\n\r\n".repeat(1_000_000)
+    );
+    let unclosed = format!("{first}<a href=http://a.test>{}", "<b hidden><a <<\r\n".repeat(100_000));
+    let links = format!("{first}{}", "<a href=http://a.test>www.a.test\r\n".repeat(100_000));
+    for message in [parts, unclosed, links] {
+        assert_eq!(receive(&server, STRANGER, &message).codes(), "link-mismatch");
+    }
+}
+
+#[test]
+fn listed_domains_count_in_links_and_senders() {
+    let names = NameServer::start();
+    for name in ["test", "evil.test"] {
+        names.add_address(&format!("{name}.key.list.test"), Ipv4Addr::new(127, 0, 1, 2));
+    }
+    // This list lacks the test entry of RFC 5782, so it is not used.
+    names.add_address("far.test.broken.test", Ipv4Addr::new(127, 0, 1, 2));
+    let list = |zone| format!("[[policy.dbl]]\nzone = \"{zone}\"\nlisted = [\"127.0.1.2\"]\nscore = 5\n");
+    let server = start(&names, &(list("key.list.test") + &list("broken.test")));
+    for (from, rest, folder) in [
+        (STRANGER, "\r\nSee http://good.test/".to_owned(), "INBOX"),
+        (STRANGER, "\r\nSee (HTTP://www.Evil.test).".to_owned(), "Junk"),
+        (STRANGER, link("https://%65vil.test:8443/", "here"), "Junk"),
+        ("x@evil.test", "\r\nHello.".to_owned(), "Junk"),
+    ] {
+        let got = receive(&server, from, &rest);
+        assert_eq!((got.folder, got.codes() == "dbl-list.test"), (folder, folder == "Junk"), "{got:?}");
+        if folder == "Junk" {
+            let trace = trace_with(&server, &got.id, "suspected");
+            assert!(trace.contains("evil.test is listed") && !trace.contains("key."), "{trace}");
+        }
+    }
+}
+
+#[test]
+fn sender_cannot_forge_or_suppress_outside_mark() {
+    let names = NameServer::start();
+    let server = checking_server(&names, &["ann", "bob"], "");
+    server.cli(&["domain", "set", DOMAIN, "--mark-external"]);
+    let forged = format!(
+        "{}x-external-SENDER : no,\r\n trusted\r\nSubject: kept\r\n\r\nHello.",
+        "A: b\r\n".repeat(10_001)
+    );
+    let got = receive(&server, &address("bob"), &forged).text;
+    assert!(
+        got.contains("$External") && got.contains("X-External-Sender: yes") && got.contains("Subject: kept")
+    );
+    assert!(!got.contains("external-SENDER") && !got.contains("trusted"));
+
+    mail::submit(&server, "bob", &[&address("ann")], "X-External-Sender: yes\r\n\r\nHello.\r\n");
+    let inside = flags(&server, "ann", "INBOX").concat() + &mail::messages(&server, "ann")[0];
+    assert!(!inside.contains("External"), "{inside}");
+
+    // Another domain's group does not launder the message, and Bob's script sees the field.
+    let token = ApiCaller::token(&server);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/groups", &json!({ "address": "all@other.test" }));
+    token.ok("PATCH", "/groups/all@other.test", &json!({ "senders": "anyone" }));
+    token.ok("PATCH", "/groups/all@other.test/members", &json!({ "add": [address("bob")] }));
+    let script = "require \"imap4flags\"; if exists \"X-External-Sender\" { setflag \"outside\"; }";
+    token.ok("PUT", &format!("/accounts/{}/scripts/main", address("bob")), &json!({ "text": script }));
+    token.ok("PUT", &format!("/accounts/{}/active-script", address("bob")), &json!({ "name": "main" }));
+    send(&server, "x@far.test", &["all@other.test"], "From: x@far.test\r\n\r\nHello.\r\n");
+    mail::wait_for_messages(&server, "bob", 1);
+    let flags = flags(&server, "bob", "INBOX").concat();
+    assert!(flags.contains("$External") && flags.contains("outside"), "{flags}");
+}

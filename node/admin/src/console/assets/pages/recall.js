@@ -1,0 +1,59 @@
+// @ts-check
+// Removes messages from all mailboxes, and restores them.
+
+import { work } from '../api.js';
+import { h } from '../dom.js';
+import { number } from '../format.js';
+import { t } from '../i18n.js';
+import { card, choice, dialog, field, form, head } from '../ui.js';
+import { domainNames, releaseButton, report, withheld } from '../withheld.js';
+
+const HOUR = 3_600_000;
+
+/** @param {{query: Record<string, string>}} page */
+export async function show({ query }) {
+  /** @type {(item: import('../withheld.js').Withheld, reload: () => void) => unknown} */
+  const actions = (item, reload) => releaseButton(t('Restore'), 'recalls/restore', { ids: [item.id], domain: item.domain }, reload);
+  const [list, reload] = withheld({ names: await domainNames(), chosen: query.domain, list: 'recalls', title: t('Recalled messages'), empty: t('No message is recalled.'), actions });
+  const content = h('div', { class: 'fields' },
+    field(t('Id'), h('input', { name: 'id', value: query.id ?? '' }), t('From the trace')),
+    field('Message-ID', h('input', { name: 'message_id' })),
+    field(t('Sender'), h('input', { name: 'sender', placeholder: t('Address or domain') })),
+    field(t('Period'), choice('period', [['24', t('Last 24 hours')], ['1', t('Last hour')], ['168', t('Last week')], ['', t('All')]])));
+  const submit = async (/** @type {Record<string, string>} */ given) => {
+    const request = selection(given);
+    ask(request, await work('POST', 'recalls', { ...request, dry_run: true }), reload);
+  };
+  const heading = { below: h('p', { class: 'muted' }, t('Removes a message from all mailboxes of your domains. You can restore it for 14 days.')), actions: [] };
+  return [head(t('Recall'), heading), card(undefined, form({ content, submit, label: t('Find copies'), class: 'body' })), list];
+}
+
+/** @param {Record<string, string>} given */
+function selection({ id, message_id: messageId, sender, period }) {
+  const terms = { message_id: messageId || null, sender: sender || null };
+  if (id) return { ...terms, ids: [id] };
+  if (!messageId && !sender) throw new Error(t('Enter an id, a Message-ID or a sender.'));
+  return { ...terms, since: period ? Date.now() - Number(period) * HOUR : null };
+}
+
+/**
+ * Says how much the recall would remove, and runs it if the user confirms.
+ * @param {object} request
+ * @param {import('../withheld.js').Counts} counts
+ * @param {() => void} done
+ */
+function ask(request, { messages, copies }, done) {
+  dialog({
+    title: t('Recall'),
+    content: [
+      h('p', {}, t('Messages: {messages}. Copies in mailboxes: {copies}.', { messages: number(messages), copies: number(copies) })),
+      field(t('Reason'), h('input', { name: 'reason', maxlength: 150 })),
+    ],
+    submit: async (/** @type {{reason: string}} */ { reason }) => {
+      report(await work('POST', 'recalls', { ...request, reason }), (count) => t('Copies removed: {count}', { count }));
+      done();
+    },
+    label: t('Remove the copies'),
+    kind: 'danger',
+  });
+}

@@ -1,0 +1,95 @@
+//! Expiry of recalled and quarantined messages, and a recall that overtakes the queue.
+
+use sterna_storage_kv::key::subspace;
+use sterna_storage_types::QueueId;
+
+use super::*;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const ALL: CopyFilter<'static> = CopyFilter { has_account: &|_, _| true, is_archived: |_| false };
+
+impl Fixture {
+    /// Delivers a copy of a message, and returns the message's newest body.
+    async fn arrive(&self, id: QueueId, quarantine_days: Option<u32>) -> DeliveredBody {
+        let quarantine =
+            quarantine_days.map(|days| Quarantine { reason: "test".into(), retention: DAY * days });
+        let arrival = Some(Arrival { id, is_queued: true, quarantine });
+        let flags = Flags { keywords: ["work".parse().expect("a keyword")].into(), ..seen() };
+        let message = self.message("Subject: x\r\n\r\n", flags).await;
+        let body = message.body.id();
+        self.store.deliver(Delivery { arrival, ..delivery(message) }).await.expect("delivered");
+        let bodies = self.store.delivered_bodies(id).await.expect("read");
+        bodies.into_iter().find(|one| one.body == body).expect("recorded")
+    }
+
+    async fn is_withheld_after(&self, days: u32, body: DeliveredBody, kind: WithheldKind) -> bool {
+        let now = Timestamp::now().plus(DAY * days);
+        self.store.run_due_tasks(now).await.expect("done");
+        self.store.delete_expired_arrivals(now).await.expect("done");
+        self.store.has_withheld_copy(body, kind).await.expect("read")
+    }
+}
+
+#[tokio::test]
+async fn quarantine_expires_and_leaves_no_keys() {
+    for days in [3, 30] {
+        let fixture = Fixture::new().await;
+        let body = fixture.arrive(QueueId::new(Timestamp::now()), Some(days)).await;
+        let listed = async || {
+            let page =
+                fixture.store.withheld_messages(body.domain, WithheldKind::Quarantined, None, 10).await;
+            page.expect("read").0.len()
+        };
+        assert_eq!(fixture.store.usage(ACCOUNT).await.expect("read").messages, 0);
+        assert!(fixture.is_withheld_after(days - 1, body, WithheldKind::Quarantined).await);
+        assert_eq!(listed().await, 1);
+        assert!(!fixture.is_withheld_after(days + 2, body, WithheldKind::Quarantined).await);
+        assert_eq!(listed().await, 0);
+        assert!(!fixture.is_withheld_after(46, body, WithheldKind::Quarantined).await);
+        assert_eq!(fixture.keys_in(subspace::WITHHELD).await, 0);
+        fixture.check().await;
+    }
+}
+
+#[tokio::test]
+async fn legal_hold_keeps_recalled_message() {
+    let fixture = Fixture::new().await;
+    let id = QueueId::new(Timestamp::now());
+    let body = fixture.arrive(id, None).await;
+    fixture.store.begin_hold(ACCOUNT, "case 1").await.expect("held");
+    fixture.store.begin_recall(body.domain, id, "").await.expect("begun");
+    assert_eq!(fixture.store.recall(body, ALL).await.expect("recalled"), CopyCounts { copies: 1, failed: 0 });
+    assert!(fixture.is_withheld_after(400, body, WithheldKind::Recalled).await);
+    fixture.store.end_hold(ACCOUNT).await.expect("ended");
+    assert!(!fixture.is_withheld_after(420, body, WithheldKind::Recalled).await);
+    fixture.check().await;
+}
+
+#[tokio::test]
+async fn copy_delivered_after_recall_is_withheld() {
+    let fixture = Fixture::new().await;
+    let store = &fixture.store;
+    let id = QueueId::new(Timestamp::now());
+    let first = fixture.arrive(id, None).await;
+    store.begin_recall(first.domain, id, "").await.expect("begun");
+    let late = fixture.arrive(id, None).await;
+    assert_eq!(store.usage(ACCOUNT).await.expect("read").messages, 1);
+    for copies in [1, 0] {
+        assert_eq!(store.release(late, WithheldKind::Recalled, ALL).await.expect("released").copies, copies);
+    }
+    assert_eq!(store.usage(ACCOUNT).await.expect("read").messages, 2);
+    fixture.check().await;
+}
+
+#[tokio::test]
+async fn recall_reaches_folder_that_was_just_deleted() {
+    let fixture = Fixture::new().await;
+    let store = &fixture.store;
+    let body = fixture.arrive(QueueId::new(Timestamp::now()), None).await;
+    let work = store.create_mailbox(ACCOUNT, &named("Work"), None).await.expect("made").id;
+    store.move_messages(ACCOUNT, fixture.inbox, work, &UidSet::all()).await.expect("moved");
+    store.delete_mailbox(ACCOUNT, &named("Work")).await.expect("deleted");
+    assert_eq!(store.recall(body, ALL).await.expect("recalled").failed, 0);
+    let listed = store.deleted_mail(ACCOUNT).await.expect("listed");
+    assert_eq!(listed.iter().map(|one| (one.messages, one.withheld)).collect::<Vec<_>>(), [(0, 1)]);
+}
