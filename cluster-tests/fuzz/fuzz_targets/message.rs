@@ -228,7 +228,17 @@ fn reported(message: &[u8]) {
         let sender = "a@x.example";
         let envelope_id = Some(&words[..]);
         let host = "mx.example";
-        let report = Report { host, sender, envelope_id, arrived: now, now, recipients, returned, smtputf8 };
+        let report = Report {
+            host,
+            sender,
+            envelope_id,
+            arrived: now,
+            future_release: envelope_id,
+            now,
+            recipients,
+            returned,
+            smtputf8,
+        };
         let composed = dsn::compose(&report);
         let structure = Summary::from_message(&composed.octets).structure;
         assert!(structure.root().is_type("multipart", "report"));

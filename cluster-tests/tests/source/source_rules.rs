@@ -152,6 +152,8 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/admin/src/http/api/personal_alias.rs", "when an alias expires, for display"),
     ("storage/stores/src/directory/group.rs", "when a group was created, for display"),
     ("storage/stores/src/directory/group_members.rs", "when a member was added, for display"),
+    ("gateway/smtp/src/driver.rs", "the latest time of release that a client may name"),
+    ("gateway/delivery/src/queue/release.rs", "the time of release, for display; can only delay a release"),
     ("gateway/delivery/src/queue/groups.rs", "queue ids; signatures that expire"),
     ("storage/stores/src/directory/second_factor.rs", "when a second factor was created, for display"),
     ("node/admin/src/http/second_factor.rs", "codes of authenticator apps"),

@@ -143,6 +143,7 @@ impl TestQueue {
                 memory: None,
                 sent: None,
                 journal: Vec::new(),
+                submission: None,
             })
             .await
             .expect("accepted");

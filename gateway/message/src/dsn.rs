@@ -77,6 +77,8 @@ pub struct Report<'a> {
     pub envelope_id: Option<&'a str>,
     /// When the message arrived here.
     pub arrived: Timestamp,
+    /// The sender's request for a later release, such as `for;60` (RFC 4865 §5.1.2).
+    pub future_release: Option<&'a str>,
     /// When the report is written.
     pub now: Timestamp,
     /// The reported recipients; at least one.
@@ -213,6 +215,9 @@ fn push_status(out: &mut String, report: &Report<'_>, boundary: &str, global: bo
         let _ = write!(out, "Original-Envelope-Id: {}\r\n", sanitize(&unxtext(id), false));
     }
     let _ = write!(out, "Arrival-Date: {}\r\n", date::rfc5322(report.arrived));
+    if let Some(request) = report.future_release {
+        let _ = write!(out, "Future-Release-Request: {}\r\n", sanitize(request, false));
+    }
     for recipient in report.recipients {
         out.push_str("\r\n");
         push_recipient_status(out, recipient, global);
@@ -346,6 +351,7 @@ mod tests {
             retried_until: None,
         }];
         compose(&Report {
+            future_release: None,
             host: "mx.example.org",
             sender: "a@example.org",
             envelope_id: Some("QQ+3D314"),

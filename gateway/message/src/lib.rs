@@ -13,6 +13,7 @@ pub mod imap_envelope;
 pub mod mailbox_id;
 pub mod parameter;
 pub mod references;
+pub mod rfc3339;
 mod summary_codec;
 
 // The MIME tree and the stored summary.

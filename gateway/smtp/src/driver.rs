@@ -9,6 +9,7 @@ use bytes::BytesMut;
 use sterna_gateway_net::budget::{self, Budget, Payer, Reservation};
 use sterna_gateway_net::metrics::command_ended;
 use sterna_gateway_net::{CLOSE_TIMEOUT, Connection, Drain, ServerTls};
+use sterna_storage_types::Timestamp;
 use sterna_storage_types::spans::span;
 use tokio::io::AsyncWriteExt;
 use tracing::Instrument;
@@ -66,6 +67,7 @@ pub async fn serve<P: Policy>(context: ServerContext, connection: Connection, po
     if let Some(mechanisms) = policy.mechanisms(&connection.stream) {
         session.offer_mechanisms(mechanisms);
     }
+    session.offer_future_release(Timestamp::now());
     let input = BytesMut::new();
     let memory = context.budget.empty_reservation();
     let mut dialogue = ServerConnection { context, connection, policy, peer, session, input, memory };

@@ -14,7 +14,7 @@
 //! | `#` | comment |
 //!
 //! The test policy rejects recipients whose local part begins with `unknown`, `full` or `relay`, and the
-//! sender `forged@`. The login `tim` has the password `tanstaaftanstaaf`.
+//! sender `forged@`. The login `tim` has the password `tanstaaftanstaaf`. The date is 1 January 1970.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,6 +27,7 @@ use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply};
 use sterna_gateway_smtp::session::{
     COMMAND_TIMEOUT, ChannelSecurity, Config, RcptCommand, ReceivedMessage, Role, Step, Transaction,
 };
+use sterna_storage_types::Timestamp;
 
 struct Player {
     session: Session<()>,
@@ -50,8 +51,10 @@ impl Player {
             command_timeout: COMMAND_TIMEOUT,
             reply_timeout: COMMAND_TIMEOUT,
         };
+        let mut session = Session::open(Arc::new(config), channel, Instant::now());
+        session.offer_future_release(Timestamp::from_secs(0));
         Self {
-            session: Session::open(Arc::new(config), channel, Instant::now()),
+            session,
             input: BytesMut::new(),
             output: Vec::new(),
             message: None,

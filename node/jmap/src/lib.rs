@@ -36,6 +36,5 @@ pub mod web_push;
 
 pub use api::routes::routes;
 pub use context::{JmapConfig, JmapContext, JmapServices};
-pub use methods::identity::ADMIN_SEARCHED_RECORDS;
 pub use mime::header_forms;
 pub use push::worker::PushWorker;

@@ -1,6 +1,6 @@
 //! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, expired aliases,
 //! old results of idempotent operations, and old entries of the message trace and the audit log. Also
-//! encrypts what earlier releases stored in plaintext.
+//! encrypts what earlier releases stored in plaintext, and indexes their aliases.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -65,6 +65,7 @@ pub(crate) fn spawn(
             let encrypt = stores.directory.encrypt_dkim_keys();
             warn_of("plaintext DKIM keys", stop.run_until_cancelled(encrypt).await);
             let mut changes = stores.directory.subscribe();
+            warn_of("index of aliases", stop.run_until_cancelled(stores.directory.index_aliases()).await);
             let pause = async {
                 tokio::select! {
                     _ = changes.changed() => {}

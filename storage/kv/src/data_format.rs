@@ -55,6 +55,12 @@ impl DataFormat {
     pub const EMAIL_INDEX: Self = Self(9);
     /// An expunged message can be marked as recalled or in quarantine, which a legal hold must respect.
     pub const WITHHELD_MAIL: Self = Self(9);
+    /// Queued mail can wait for a time that its sender has chosen, and can have a stored submission.
+    pub const SUBMISSIONS: Self = Self(9);
+    /// Every change of an account's mail raises one revision.
+    pub const ACCOUNT_REVISION: Self = Self(9);
+    /// Aliases are indexed by their targets.
+    pub const ALIAS_INDEX: Self = Self(9);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::EMAIL_INDEX;
 

@@ -99,6 +99,8 @@ pub mod subspace {
     pub const WITHHELD: u8 = b'q';
     /// Leases of the nodes that share the background work.
     pub const WORKER: u8 = b'W';
+    /// Per account: the revision of its mail, its identities and its submissions.
+    pub const ACCOUNT_OBJECT: u8 = b'm';
     /// First octet of the keys reserved for an engine.
     pub const ENGINE: u8 = 0xff;
 }

@@ -6,4 +6,6 @@ pub mod bodies;
 pub mod directory;
 pub mod mailstore;
 pub mod metrics;
+mod object_keys;
 pub mod queue;
+pub mod submissions;

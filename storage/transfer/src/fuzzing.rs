@@ -34,6 +34,8 @@ pub fn all_checks() -> Vec<Check> {
         directory::fuzzing::ACCOUNT_CHECKS,
         mailstore::fuzzing::ORIGIN_CHECKS,
         mailstore::fuzzing::WITHHELD_CHECKS,
+        mailstore::fuzzing::IDENTITY_CHECKS,
+        sterna_storage_stores::submissions::fuzzing::CHECKS,
     ]
     .concat()
 }

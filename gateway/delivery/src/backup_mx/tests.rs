@@ -114,6 +114,7 @@ async fn accept(mx: &BackupMx, id: QueueId, text: &'static str) {
         memory: None,
         sent: None,
         journal: Vec::new(),
+        submission: None,
     };
     mx.accept(message).await.expect("accepted");
 }

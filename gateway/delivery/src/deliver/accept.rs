@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
 use sterna_storage_kv::Database;
@@ -14,7 +15,9 @@ use sterna_storage_stores::bodies::{BodyStore, Owner};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_stores::queue::{Entry, Queue, SentRecipients};
+use sterna_storage_stores::submissions::NewSubmission;
 use sterna_storage_types::{AccountId, Error, QueueId, Result, Timestamp};
+use tokio::sync::oneshot;
 
 use super::envelope::{DeliveryTarget, Envelope, Recipient};
 use super::first_attempt::{self, QueuedMessage};
@@ -24,8 +27,12 @@ use super::journal::JournalCopy;
 use super::local::{LocalDelivery, LocalMessage};
 use super::routes::Route;
 use super::sending_limits::{self, SendingLimits};
+use super::submission_status::{self, Submitted};
 use super::{expand, queue_id};
 use crate::trace::{Trace, steps};
+
+/// Longest time for which the reply to a sender waits for a delivery that is already queued.
+const FIRST_ATTEMPT_WAIT: Duration = Duration::from_secs(2);
 
 /// A message with its envelope, ready to be accepted.
 #[derive(Debug)]
@@ -44,6 +51,8 @@ pub struct PreparedMessage {
     pub sent: Option<SentRecipients>,
     /// Copies for archives, which are queued in the same transaction as the message.
     pub journal: Vec<JournalCopy>,
+    /// The submission to store with the queue entry, if the envelope links to one.
+    pub submission: Option<Box<NewSubmission>>,
 }
 
 /// The dependencies of a [`Deliverer`].
@@ -175,13 +184,14 @@ impl Deliverer {
 
     /// Accepts the message. After `Ok` this server is responsible for it, and the caller may reply `250`.
     /// Fails with `Exists` if another message has been queued under this id, and with `OverQuota` if the
-    /// sender has reached the recipient limit. If the error is `CommitUnknown`, the message may have been
+    /// sender has reached the recipient limit, and with `Denied` if it has too much scheduled mail. If the error is `CommitUnknown`, the message may have been
     /// stored. With any other error, it was not stored.
     pub async fn accept(&self, message: PreparedMessage) -> Result<()> {
         if message.envelope.recipients.is_empty() {
             return Err(Error::Invalid("a message without recipients".into()));
         }
-        match message.journal.is_empty() && expand::can_skip_queue(&message.envelope) {
+        let needs_entry = message.submission.is_some() || message.envelope.is_scheduled();
+        match message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope) {
             true => self.accept_to_inbox(message).await,
             false => self.accept_to_queue(message).await,
         }
@@ -198,13 +208,15 @@ impl Deliverer {
 
     /// Stores body and queue entry in one transaction.
     async fn accept_to_queue(&self, message: PreparedMessage) -> Result<()> {
-        let PreparedMessage { id, envelope, octets, memory, sent, journal } = message;
+        let PreparedMessage { id, envelope, octets, memory, sent, journal, submission } = message;
         let staged = self.inner.bodies.write(envelope.body_domain, &octets).await?;
-        let has_local =
-            envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
-        let handoff = if has_local { None } else { self.inner.handoff.reserve() };
+        let release = envelope.future_release.as_ref().filter(|_| envelope.is_scheduled()).map(|one| one.due);
+        let has_local = release.is_none()
+            && envelope.recipients.iter().any(|one| matches!(one.target, DeliveryTarget::Local { .. }));
+        let handoff = if has_local || release.is_some() { None } else { self.inner.handoff.reserve() };
         let is_claimed = has_local || handoff.is_some();
-        let entry = Entry::new(id, self.now(), staged.id, staged.size, envelope.new_payload()?);
+        let mut entry = Entry::new(id, self.now(), staged.id, staged.size, envelope.new_payload()?);
+        entry.due = release.unwrap_or(entry.due);
         let copies = journal.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<Entry>>>()?;
         // Timestamp the trace step before the commit. Otherwise the steps of the queue worker could get
         // earlier timestamps than this step.
@@ -219,6 +231,8 @@ impl Deliverer {
                 true => self.inner.queue.put_claimed(tx, &entry).await?,
                 false => self.inner.queue.put(tx, &entry)?,
             }
+            let submitted = Submitted { submission: submission.as_deref(), sent };
+            Box::pin(submission_status::begin(tx, &self.inner.queue, &entry, &envelope, submitted)).await?;
             for copy in &copies {
                 queue_id::reserve(tx, copy).await?;
                 self.inner.bodies.add_reference(tx, staged.id, Owner::Queue(copy.id));
@@ -243,19 +257,35 @@ impl Deliverer {
             handoff.send(self.inner.queue.initial_claim(entry));
         } else if has_local {
             let claim = self.inner.queue.initial_claim(entry);
-            let inner = self.inner.clone();
-            let payer = envelope.payer();
-            let message = QueuedMessage { claim, envelope, octets, memory };
-            let attempt = async move { first_attempt::attempt(&inner.local, &inner.queue, message).await };
-            self.spawn_for(payer, attempt);
+            self.start_first_attempt(QueuedMessage { claim, envelope, octets, memory }).await;
         }
         Ok(())
+    }
+
+    /// Starts the delivery to the local recipients. A message that is queued only because it has a submission is
+    /// awaited, so that its recipient has it when the sender gets the reply, as with other mail to one recipient.
+    async fn start_first_attempt(&self, message: QueuedMessage) {
+        let is_awaited = message.envelope.submission.is_some() && expand::can_skip_queue(&message.envelope);
+        let (done, ended) = oneshot::channel::<()>();
+        let inner = self.inner.clone();
+        self.spawn_for(message.envelope.payer(), async move {
+            first_attempt::attempt(&inner.local, &inner.queue, &inner.database, message).await;
+            drop(done);
+        });
+        if is_awaited {
+            // The message is accepted, however the wait ends.
+            let _ = tokio::time::timeout(FIRST_ATTEMPT_WAIT, ended).await;
+        }
     }
 }
 
 /// Returns the trace step `queued`, which lists the pending remote recipients. The queue worker must handle
-/// these recipients. Returns `None` if there are none.
+/// these recipients. Returns `None` if there are none. A scheduled message gets the step `held`.
 fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
+    if let Some(release) = envelope.future_release.as_ref().filter(|_| envelope.is_scheduled()) {
+        let reason = format!("its sender has scheduled it for {}", rfc3339::utc(release.at));
+        return Some(steps::step("held").with("reason", reason).of(id));
+    }
     let is_waiting = |one: &&Recipient| one.target == DeliveryTarget::Remote && !one.is_final();
     let waiting: Vec<_> = envelope.recipients.iter().filter(is_waiting).collect();
     if waiting.is_empty() {
@@ -348,6 +378,7 @@ mod tests {
                     memory: None,
                     sent: None,
                     journal: Vec::new(),
+                    submission: None,
                 })
                 .await
         }

@@ -68,6 +68,7 @@ impl AutomaticMail {
                 memory: None,
                 sent: None,
                 journal: Vec::new(),
+                submission: None,
             })
             .await?;
         Ok(Some(id))

@@ -26,6 +26,7 @@ use super::group_delivery::{GroupDelivery, ListCopy};
 use super::marks::{DomainMarks, EXTERNAL_FIELD};
 use super::paths::DeliveryPath;
 use super::routes::{Route, Routes};
+use super::submission::{FutureRelease, TrackedSubmission};
 
 /// A message's envelope and the state of each of its recipients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,7 +93,7 @@ pub struct Envelope {
     #[serde(default)]
     pub sender_tls: SenderTls,
     /// The archives that must still get a copy of the message. Set only while a backup region holds the
-    /// message. The copies are queued when the message is handed over to the primary region.
+    /// message, or while it is scheduled. The copies are queued when it is handed over or released.
     #[serde(default)]
     pub journal: Option<Box<Journal>>,
     /// The path by which the message reaches each recipient; `None` if an earlier release wrote the entry.
@@ -109,6 +110,12 @@ pub struct Envelope {
     /// The domains that mark their copies or put them into quarantine.
     #[serde(default)]
     pub marks: Vec<DomainMarks>,
+    /// The sender's request for a later release.
+    #[serde(default)]
+    pub future_release: Option<Box<FutureRelease>>,
+    /// The stored submission that shows the sender how the delivery goes.
+    #[serde(default)]
+    pub submission: Option<Box<TrackedSubmission>>,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -278,6 +285,8 @@ impl Envelope {
             unfiltered: Vec::new(),
             redirect_edits: Vec::new(),
             marks: Vec::new(),
+            future_release: None,
+            submission: None,
         }
     }
 
@@ -286,6 +295,11 @@ impl Envelope {
         if let Some(routes) = &mut self.routes {
             routes.assign(route, recipients);
         }
+    }
+
+    /// Returns whether the message waits for the time that its sender has chosen.
+    pub fn is_scheduled(&self) -> bool {
+        self.future_release.as_ref().is_some_and(|release| !release.is_released)
     }
 
     /// Returns the account that has sent the message, if there is one.
@@ -559,6 +573,9 @@ mod tests {
             routes: None,
             unfiltered: Vec::new(),
             redirect_edits: Vec::new(),
+            marks: Vec::new(),
+            future_release: None,
+            submission: None,
         }
     }
 
@@ -567,7 +584,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=14 {
+        for missing in 1..=17 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_gateway_net::budget::Reservation;
+use sterna_storage_kv::Database;
 use sterna_storage_stores::queue::{Claim, Queue};
 use sterna_storage_types::Timestamp;
 
 use super::claim_end::EndBackoff;
 use super::envelope::Envelope;
 use super::local::{LocalDelivery, LocalMessage};
-use super::metrics;
+use super::{metrics, submission_status};
 
 /// Delay before the queue retries a local delivery that failed when the message was accepted.
 const LOCAL_RETRY_FIRST: Duration = Duration::from_secs(60);
@@ -29,7 +30,12 @@ pub(super) struct QueuedMessage {
 }
 
 /// Delivers to the local recipients, then ends the claim.
-pub(super) async fn attempt(local: &LocalDelivery, queue: &Queue, message: QueuedMessage) {
+pub(super) async fn attempt(
+    local: &LocalDelivery,
+    queue: &Queue,
+    database: &Database,
+    message: QueuedMessage,
+) {
     let QueuedMessage { claim, mut envelope, octets, memory } = message;
     let id = claim.entry.id;
     let all = 0..envelope.recipients.len();
@@ -40,19 +46,24 @@ pub(super) async fn attempt(local: &LocalDelivery, queue: &Queue, message: Queue
         metrics::not_delivered(&envelope.recipients[recipient].target, failure.is_temporary);
         envelope.record_failure(recipient, failure, retry_at);
     }
-    end_claim(queue, &claim, &envelope).await;
+    end_claim(queue, database, &claim, &envelope).await;
 }
 
 /// Removes the entry if it is done, else reschedules it for the queue worker.
-async fn end_claim(queue: &Queue, claim: &Claim, envelope: &Envelope) {
+async fn end_claim(queue: &Queue, database: &Database, claim: &Claim, envelope: &Envelope) {
     let payload = envelope.payload();
     let mut tries = EndBackoff::new(claim.entry.id, QUEUE_WRITE_BACKOFF);
     loop {
-        let ended = match envelope.is_done() {
-            true => queue.remove(claim).await,
-            false => queue.reschedule(claim, next_due(envelope, claim.entry.created), &payload).await,
-        };
-        if tries.wait_unless_done(ended).await {
+        let ended = database.run(async |tx| {
+            match envelope.is_done() {
+                true => queue.remove_in(tx, claim).await?,
+                false => {
+                    queue.reschedule_in(tx, claim, next_due(envelope, claim.entry.created), &payload).await?
+                }
+            }
+            submission_status::update(tx, claim.entry.id, envelope).await
+        });
+        if tries.wait_unless_done(ended.await).await {
             return;
         }
     }

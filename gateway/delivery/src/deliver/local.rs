@@ -101,6 +101,11 @@ impl LocalDelivery {
         Self { bodies, mail, trace }
     }
 
+    /// Returns the mailboxes.
+    pub(crate) fn mail(&self) -> &MailStore {
+        &self.mail
+    }
+
     /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
     /// recipients as delivered, and returns the failed recipients with their failures. The caller decides
     /// when to retry. Awaits `message` only if there is a local recipient.

@@ -2,8 +2,10 @@
 //!
 //! Reading order: [`paths`] (the right and the limits of each path of delivery), [`routes`] (the path of each
 //! recipient), [`group_senders`] (who may write to a group), [`sending_limits`] (daily limits),
+//! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
+//! `submission_status` (what senders see of their deliveries),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), [`journal`] (copies for archives), `queue_id` (reserves queue ids), [`LocalDelivery`] (copies
 //! for local accounts), `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
@@ -36,6 +38,8 @@ pub mod routes;
 pub mod sending_limits;
 pub mod signatures;
 pub mod storage_reply;
+pub mod submission;
+pub(crate) mod submission_status;
 
 pub use accept::{Deliverer, DelivererParts, PreparedMessage};
 pub use automatic::AutomaticMail;

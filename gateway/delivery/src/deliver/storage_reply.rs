@@ -24,6 +24,14 @@ pub fn reply_for(error: &Error) -> Reply {
     }
 }
 
+/// Like [`reply_for`], for a message that is to be released later (RFC 4865 §6).
+pub fn reply_for_scheduled(error: &Error) -> Reply {
+    match error {
+        Error::Denied(limit) => Reply::with_text(552, E(5, 7, 16), limit.to_string()),
+        error => reply_for(error),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

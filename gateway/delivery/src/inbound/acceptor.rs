@@ -41,6 +41,12 @@ impl Acceptor {
         self.database().is_none_or(|database| database.begin().may_write(DataFormat::SENDER_TLS))
     }
 
+    /// Returns whether every node that may deliver a message respects its time of release, and keeps its stored
+    /// submission current.
+    pub(super) fn keeps_submissions(&self) -> bool {
+        self.database().is_some_and(|database| database.begin().may_write(DataFormat::SUBMISSIONS))
+    }
+
     /// Returns the message trace.
     pub(super) fn trace(&self) -> &Trace {
         match self {

@@ -14,9 +14,10 @@ pub mod recipients;
 mod report_address;
 mod resent;
 mod routing;
-mod sender_check;
+pub mod sender_check;
 mod sent_copy;
 mod shared_counts;
 pub mod submission;
+mod submission_options;
 
 pub use report_address::REPORT_MEMORY_OCTETS;

@@ -21,6 +21,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timesta
 
 use super::acceptor::Acceptor;
 use super::recipients::{Admission, RecipientResolver, recipient_domains};
+use super::submission_options::SubmissionOptions;
 use super::{routing, sent_copy};
 use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction, TRACE_RECIPIENTS};
@@ -80,6 +81,8 @@ pub struct PendingMessage {
     path: DeliveryPath,
     /// The confirmed authors, if a recipient is a group.
     pub(super) authors: Vec<Address>,
+    /// What the submitting account has asked for besides the delivery.
+    pub(super) options: Box<SubmissionOptions>,
 }
 
 impl PendingMessage {
@@ -110,6 +113,7 @@ impl PendingMessage {
             judged: None,
             path,
             authors: Vec::new(),
+            options: Box::default(),
         }
     }
 
@@ -284,7 +288,17 @@ impl PendingMessage {
             sent = counted.await.map_err(failed)?.map(of_sender);
         }
         let memory = Some(self.memory);
-        Ok(PreparedMessage { id: self.id, envelope, octets, memory, sent, journal: Vec::new() })
+        let mut message = PreparedMessage {
+            id: self.id,
+            envelope,
+            octets,
+            memory,
+            sent,
+            journal: Vec::new(),
+            submission: None,
+        };
+        self.options.apply(&mut message, &wanted, due);
+        Ok(message)
     }
 
     /// Returns an envelope with the sender's parameters, the origin and the result of the checks.
@@ -380,6 +394,11 @@ impl Stages<'_> {
         filter: Option<&MailFilter>,
     ) -> Result<Vec<FollowUp>, Reply> {
         let Some(filter) = filter else { return Ok(Vec::new()) };
+        if message.envelope.is_scheduled() {
+            // A script may answer or notify, so it must not run before the release.
+            message.envelope.postpone_scripts();
+            return Ok(Vec::new());
+        }
         let id = message.id;
         filter.apply(message).boxed().await.inspect_err(|refusal| {
             tracing::info!(%id, reply = %refusal, peer = %self.peer.address, "message refused by its recipients");
@@ -406,7 +425,10 @@ impl Stages<'_> {
         message.envelope.journal = journal;
         // A backup region does not make the journal copies for the archives. It leaves `journal` in the
         // envelope, and the copies are made later, when the message is handed over to the primary region.
-        if let Acceptor::Deliverer(deliverer) = self.acceptor {
+        // The copies of scheduled mail are made at its release.
+        if let Acceptor::Deliverer(deliverer) = self.acceptor
+            && !message.envelope.is_scheduled()
+        {
             let copies =
                 journal::take_copies(self.resolver.directory(), &mut message.envelope, deliverer.now());
             message.journal = copies.await.map_err(|error| storage_reply::reply_for(&error))?;
@@ -422,11 +444,13 @@ impl Stages<'_> {
         let recipients = message.envelope.recipients.len();
         let from = message.envelope.logged_sender();
         let to = message.envelope.logged_recipients();
+        let is_scheduled = message.envelope.is_scheduled();
         match acceptor.accept(message).await {
             Ok(()) => {
                 tracing::info!(%id, from, to, octets, recipients, peer = %peer.address, "accepted");
                 Ok(id)
             }
+            Err(error @ Error::Denied(_)) if is_scheduled => Err(storage_reply::reply_for_scheduled(&error)),
             Err(Error::OverQuota(_))
                 if let Some(Submitter { account, recipients_per_day, .. }) = submitter =>
             {

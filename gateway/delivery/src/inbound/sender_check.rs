@@ -2,6 +2,7 @@
 //! and aliases. It may send from the addresses of a shared mailbox if it has the `p` right on that mailbox's
 //! INBOX (RFC 4314 §2.1). It may also send from a group's address if the group permits this.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use sterna_gateway_message::address::HeaderAddress as Written;
@@ -9,14 +10,16 @@ use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply, ReversePath};
 use sterna_storage_stores::directory::{Account, Directory, Resolution};
 use sterna_storage_stores::mailstore::{MailStore, MailboxName, Rights};
-use sterna_storage_types::{Address, DomainName, Result as StorageResult};
+use sterna_storage_types::{Address, DomainName, Error, Result as StorageResult};
 
 use super::{group_rules, resent};
 use crate::deliver::storage_reply::TRY_AGAIN;
 
 const NOT_YOUR_SENDER: Reply = Reply::new(550, E(5, 7, 1), "The sender is none of your addresses");
-const NOT_YOUR_FROM: Reply = Reply::new(550, E(5, 7, 1), "From or Sender is none of your addresses");
-const BAD_FROM: Reply =
+pub(super) const NOT_YOUR_FROM: Reply =
+    Reply::new(550, E(5, 7, 1), "From or Sender is none of your addresses");
+/// Reply to a header without a valid From field, or with several.
+pub const BAD_FROM: Reply =
     Reply::new(554, E(5, 6, 0), "A message has one From and at most one Sender (RFC 5322 3.6)");
 
 /// Reply to a header that exceeds the parser's limits. Such a message is refused because the unparsed part
@@ -44,8 +47,8 @@ enum Identity {
 
 /// The author of a message.
 pub(super) struct Author {
-    /// Domain of the author's first address. It is used for the DKIM signature.
-    pub(super) domain: DomainName,
+    /// The author's first address. Its domain makes the DKIM signature.
+    pub(super) address: Address,
     /// The shared mailbox that the first address in From belongs to.
     pub(super) shared: Option<Arc<Account>>,
     /// Whether the message is resent, and From or Sender names another domain of this system.
@@ -98,6 +101,58 @@ impl Sender<'_> {
     }
 }
 
+/// Returns whether the account may send from this address.
+pub async fn may_send_as(
+    directory: &Directory,
+    mail: &MailStore,
+    account: &Account,
+    address: &Address,
+) -> StorageResult<bool> {
+    Ok(Sender { directory, mail: Some(mail), account }.identity(address).await?.is_some())
+}
+
+/// An address from which an account may send.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SendingAddress {
+    /// The address.
+    pub address: Address,
+    /// The display name of the account or group that it belongs to.
+    pub name: String,
+}
+
+/// Returns at most `limit` addresses from which the account may send: its own first, then those of the shared mailboxes
+/// and of its domain's groups. Spellings with a `+detail` are left out.
+pub async fn sending_addresses(
+    directory: &Directory,
+    mail: &MailStore,
+    account: &Account,
+    limit: usize,
+) -> StorageResult<Vec<SendingAddress>> {
+    let named = |addresses: Vec<Address>, name: &str| -> Vec<SendingAddress> {
+        addresses.into_iter().map(|address| SendingAddress { address, name: name.to_owned() }).collect()
+    };
+    let mut found = named(directory.addresses_of(account, limit).await?, &account.name);
+    for owner in mail.accounts_shared_with(account.id).await? {
+        let team = directory.account(owner).await?.filter(|team| team.shared && team.enabled);
+        let Some(team) = team.filter(|_| found.len() < limit) else { continue };
+        match mail.rights(account.id, team.id, &MailboxName::inbox()).await {
+            Ok(rights) if rights.contains(Rights::POST) => {
+                found.extend(named(directory.addresses_of(&team, limit - found.len()).await?, &team.name));
+            }
+            Ok(_) | Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    for group in directory.groups_with_senders(account.domain).await? {
+        if found.len() < limit && group_rules::may_send_as(directory, &group, &account.address).await? {
+            found.push(SendingAddress { address: group.address, name: group.name });
+        }
+    }
+    let mut seen = HashSet::new();
+    found.retain(|one| seen.insert(one.address.lookup_key()));
+    Ok(found)
+}
+
 /// Checks the reverse-path. The null reverse-path is allowed: clients use it for read receipts.
 pub(super) async fn check_envelope_sender(account: Sender<'_>, sender: &ReversePath) -> Result<(), Reply> {
     let Some(sender) = sender else { return Ok(()) };
@@ -143,7 +198,7 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
                 return Err(TRY_AGAIN);
             }
         };
-        author.get_or_insert_with(|| Author { domain: address.domain().clone(), shared, names_other_domain });
+        author.get_or_insert(Author { address, shared, names_other_domain });
     }
     author.ok_or(BAD_FROM)
 }

@@ -21,7 +21,8 @@ use sterna_gateway_smtp::session::{
 };
 use sterna_gateway_smtp::{Peer, Policy};
 use sterna_storage_stores::directory::Account;
-use sterna_storage_types::{DomainName, QueueId};
+use sterna_storage_stores::submissions::NewSubmission;
+use sterna_storage_types::{AccountId, DomainName, QueueId, Result as StorageResult};
 
 use super::acceptor::Acceptor;
 use super::footer;
@@ -32,12 +33,13 @@ use super::outgoing_filter::OutgoingFilter;
 use super::receive::{PendingMessage, Submitter, queued_reply};
 use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
 use super::resent;
-use super::sender_check::{Sender, check_envelope_sender, check_header};
+use super::sender_check::{NOT_YOUR_FROM, Sender, check_envelope_sender, check_header};
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::signatures;
-use crate::deliver::storage_reply::TRY_AGAIN;
+use crate::deliver::storage_reply::{TRY_AGAIN, reply_for_scheduled};
 use crate::dkim;
+use crate::trace::steps;
 
 const APP_PASSWORD: Reply =
     Reply::new(534, E(5, 7, 9), "Use an app password: the console creates one for each program");
@@ -46,6 +48,8 @@ const LOCKED: Reply = Reply::new(454, E(4, 7, 0), "Too many failed logins, try a
 const NO_LOGINS_NOW: Reply = Reply::new(454, E(4, 7, 0), "Logins are not possible now, try again later");
 const QUARANTINED: Reply = Reply::new(550, E(5, 7, 1), "A content filter holds this message back");
 const REVOKED: Reply = Reply::new(421, E(4, 7, 0), "The account has changed, log in again");
+const NO_RELEASE_YET: Reply =
+    Reply::new(451, E(4, 3, 3), "Mail cannot be sent later until all nodes are upgraded");
 const LOGIN_FIRST: Reply = Reply::new(530, E(5, 7, 0), "Authentication required");
 
 /// State shared by the connections of this role.
@@ -90,6 +94,9 @@ pub struct OutgoingMessage {
     pub message: Vec<u8>,
     /// Memory reserved for the message.
     pub memory: Reservation,
+    /// The submission to store, with a status for each of `recipients`. Its time and its undo status are replaced.
+    /// It is not stored during an upgrade from a release without submissions, or if a milter discards the message.
+    pub submission: NewSubmission,
 }
 
 /// Why a message was not sent.
@@ -97,6 +104,8 @@ pub struct OutgoingMessage {
 pub enum SendError {
     /// The account may not use this return path.
     Sender(Reply),
+    /// The account may not use an address in From or Sender.
+    Author(Reply),
     /// These recipients were refused. Each entry has the recipient's index in
     /// [`OutgoingMessage::recipients`], and the reply.
     Recipients(Vec<(usize, Reply)>),
@@ -144,8 +153,35 @@ impl Submission {
             return Err(SendError::Recipients(refused));
         }
         let message = ReceivedMessage { transaction, octets: outgoing.message, protocol: "HTTP" };
-        let message = PendingMessage::new(message, outgoing.memory, DeliveryPath::JmapSubmission);
-        policy.take(peer, message).boxed().await.map_err(SendError::Message)
+        let mut message = PendingMessage::new(message, outgoing.memory, DeliveryPath::JmapSubmission);
+        if self.acceptor.keeps_submissions() {
+            let recipients = message.transaction.recipients.iter();
+            let addresses = recipients.map(|one| one.admission.wanted.address.clone()).collect();
+            message.options.submission = Some((outgoing.submission, addresses));
+        }
+        policy.take(peer, message).boxed().await.map_err(|reply| match reply == NOT_YOUR_FROM {
+            true => SendError::Author(reply),
+            false => SendError::Message(reply),
+        })
+    }
+
+    /// Checks that the account can schedule a further message. The commit of the message checks that again.
+    async fn check_schedule(&self, account: AccountId, parameters: &MailParameters) -> Result<(), Reply> {
+        let mail =
+            self.recipients.mail().filter(|_| self.acceptor.keeps_submissions()).ok_or(NO_RELEASE_YET)?;
+        let checked = mail.submissions().check_schedule(account, parameters.size_octets.unwrap_or(0)).await;
+        checked.map_err(|error| reply_for_scheduled(&error))
+    }
+
+    /// Removes a message that the account has scheduled from the queue. Returns `false` if it is released already.
+    pub async fn cancel(&self, account: AccountId, id: QueueId) -> StorageResult<bool> {
+        let Acceptor::Deliverer(deliverer) = &self.acceptor else { return Ok(false) };
+        let is_cancelled = deliverer.queue().cancel_scheduled(account, id).await?;
+        if is_cancelled {
+            tracing::info!(%id, %account, "scheduled message cancelled by its sender");
+            deliverer.trace().record(steps::step("cancelled").with("reason", "sender").of(id));
+        }
+        Ok(is_cancelled)
     }
 }
 
@@ -209,6 +245,9 @@ impl Policy for SubmissionPolicy {
         };
         let sender = Sender { directory, mail: self.shared.recipients.mail(), account };
         let mut checked = check_envelope_sender(sender, &transaction.sender).await;
+        if checked.is_ok() && transaction.parameters.hold.is_some() {
+            checked = self.shared.check_schedule(account.id, &transaction.parameters).await;
+        }
         if checked.is_ok() {
             let client = MilterClient {
                 host: &self.host,
@@ -335,12 +374,16 @@ impl SubmissionPolicy {
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
         }
         apply_cleanup(&mut message, &self.host);
-        Box::pin(footer::add(directory, &author.domain, &mut message)).await?;
+        Box::pin(footer::add(directory, author.address.domain(), &mut message)).await?;
         encode(&mut message).await?;
         if let Some(filter) = &self.shared.outgoing_filter {
             filter.check(&self.shared.acceptor, peer, account, &mut message).await?;
         }
-        self.sign(&mut message, &author.domain).await;
+        match message.transaction.parameters.hold {
+            // The queue signs the message when it releases it.
+            Some(hold) => message.options.hold = Some((hold, author.address)),
+            None => self.sign(&mut message, author.address.domain()).await,
+        }
         message.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
     }
 
@@ -404,7 +447,8 @@ async fn encode(message: &mut PendingMessage) -> Result<(), Reply> {
 /// own buffer, so only the header needs a temporary copy.
 fn apply_cleanup(message: &mut PendingMessage, host: &str) {
     let octets = &message.octets;
-    let fix = cleanup::clean_up(octets, host, message.received);
+    let delay = message.transaction.parameters.hold.map(|hold| hold.delay(message.received));
+    let fix = cleanup::clean_up(octets, host, message.received.plus(delay.unwrap_or_default()));
     if fix.is_empty() {
         return;
     }

@@ -26,7 +26,7 @@ use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
 use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::deliver::{forwarding, marking, metrics};
+use crate::deliver::{forwarding, marking, metrics, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -76,10 +76,13 @@ impl Worker {
     }
 
     /// Makes one delivery attempt. Never fails: writes are retried until they succeed or the claim is lost.
-    async fn attempt(&self, claim: Claim, mut envelope: Envelope, slot: Slot) {
+    async fn attempt(&self, mut claim: Claim, mut envelope: Envelope, slot: Slot) {
         let id = claim.entry.id;
         spans::record_message(id);
         let lost = || tracing::warn!(%id, "claim on queue entry lost, attempt stopped");
+        if envelope.is_scheduled() && !Box::pin(self.release(&mut claim, &mut envelope)).await {
+            return;
+        }
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let mut due = recipients_to_try(&envelope, self.inner.parts.queue.now());
         if !envelope.unfiltered.is_empty() {
@@ -141,9 +144,14 @@ impl Worker {
         let id = claim.entry.id;
         let queue = &self.inner.parts.queue;
         tracing::warn!(%id, "queue entry was written by a newer release, leaving it to an upgraded node");
-        let mut tries = EndBackoff::new(id, QUEUE_BACKOFF);
+        self.retry_at(claim, queue.now().plus(QUEUE_NEWER_BACKOFF)).await;
+    }
+
+    /// Ends the claim, and makes the entry due again at `due`. The stored payload stays as it is.
+    pub(super) async fn retry_at(&self, claim: &Claim, due: Timestamp) {
+        let queue = &self.inner.parts.queue;
+        let mut tries = EndBackoff::new(claim.entry.id, QUEUE_BACKOFF);
         loop {
-            let due = queue.now().plus(QUEUE_NEWER_BACKOFF);
             if tries.wait_unless_done(queue.reschedule(claim, due, &claim.entry.payload).await).await {
                 return;
             }
@@ -285,7 +293,12 @@ impl Worker {
     /// Saves the recipients' state and keeps the claim. Returns `false` if the claim is lost.
     pub(super) async fn save_progress(&self, claim: &Claim, envelope: &Envelope) -> bool {
         let payload = envelope.payload();
-        match self.inner.parts.queue.update(claim, &payload).await {
+        let parts = &self.inner.parts;
+        let saved = parts.database.run(async |tx| {
+            parts.queue.update_in(tx, claim, &payload).await?;
+            submission_status::update(tx, claim.entry.id, envelope).await
+        });
+        match saved.await {
             Ok(()) => true,
             Err(Error::NotFound(_)) => false,
             Err(error) => {
@@ -376,9 +389,10 @@ impl Worker {
                     parts.queue.put(tx, entry)?;
                 }
                 match next {
-                    None => parts.queue.remove_in(tx, claim).await,
-                    Some(next) => parts.queue.reschedule_in(tx, claim, next, &payload).await,
+                    None => parts.queue.remove_in(tx, claim).await?,
+                    Some(next) => parts.queue.reschedule_in(tx, claim, next, &payload).await?,
                 }
+                submission_status::update(tx, claim.entry.id, envelope).await
             })
             .await
     }

@@ -239,11 +239,13 @@ fn compose(
     let header = &message[..sterna_gateway_message::header::length(message)];
     let returned =
         if returns_all(envelope, due) { Returned::Full(message) } else { Returned::Header(header) };
+    let release = envelope.future_release.as_deref();
     Some(dsn::compose(&Report {
         host: facts.host,
         sender: &sender,
         envelope_id: envelope.envelope_id.as_deref(),
-        arrived: envelope.origin.received,
+        arrived: release.map_or(envelope.origin.received, |release| release.arrived),
+        future_release: release.map(|release| release.request.as_str()),
         now: facts.now,
         recipients: &recipients,
         returned,

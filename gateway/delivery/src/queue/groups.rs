@@ -286,8 +286,15 @@ impl Worker {
         let parts = &self.inner.parts;
         let id = QueueId::new(Timestamp::now());
         let octets = mailing.message.clone();
-        let mut message =
-            PreparedMessage { id, envelope, octets, memory: None, sent: None, journal: Vec::new() };
+        let mut message = PreparedMessage {
+            id,
+            envelope,
+            octets,
+            memory: None,
+            sent: None,
+            journal: Vec::new(),
+            submission: None,
+        };
         let filtered = match runs_scripts {
             true => Box::pin(parts.filter.apply(&mut message)).await,
             false => Ok(Box::pin(parts.filter.postpone(&mut message.envelope)).await.map(|()| Vec::new())?),
@@ -389,6 +396,7 @@ fn member_envelope(
         smtp_utf8,
         return_content: None,
         envelope_id: None,
+        submission: None,
         filings: Vec::new(),
         return_path: None,
         forwards: Vec::new(),

@@ -74,6 +74,7 @@ impl Worker {
             memory,
             sent: None,
             journal: Vec::new(),
+            submission: None,
         };
         let follow_ups = Box::pin(self.inner.parts.filter.apply_later(&mut message, waiting)).await?;
         let left: HashSet<usize> = message.envelope.unfiltered.iter().map(|at| *at as usize).collect();

@@ -3,7 +3,8 @@
 //! deliveries.
 //!
 //! Reading order: [`schedule`] (retry times, pure), `slots` (how many entries run at once), `attempt` (one
-//! delivery attempt for one entry), `later_scripts` (scripts that have not run yet), `groups` (recipients
+//! delivery attempt for one entry), `release` (mail that its sender has scheduled),
+//! `later_scripts` (scripts that have not run yet), `groups` (recipients
 //! that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one copy for each
 //! member), `daily_limits`, `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
 //! their mail), `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
@@ -17,6 +18,7 @@ mod groups;
 mod later_scripts;
 mod mailbox_servers;
 mod members;
+mod release;
 mod remote;
 mod reresolve;
 pub mod schedule;

@@ -5,7 +5,7 @@
 //! helo = "HELO" SP Domain CRLF
 //! ```
 
-use super::super::codec::Reply;
+use super::super::codec::{Reply, hold};
 use super::super::session::{ChannelSecurity, Helo, Role, Session, Step, replies};
 
 impl<A> Session<A> {
@@ -54,6 +54,10 @@ impl<A> Session<A> {
         // REQUIRETLS promises TLS on all further hops, so it is offered only over TLS (RFC 8689 §2).
         if self.channel == ChannelSecurity::Tls {
             offers.push_str("\nREQUIRETLS");
+        }
+        if let Some(now) = self.future_release {
+            offers.push_str("\nFUTURERELEASE ");
+            offers.push_str(&hold::limits(now).join(" "));
         }
         // AUTH is announced for submission only, never in plaintext (RFC 4954 §4), and not after a login.
         if self.config.role == Role::Submission && self.channel != ChannelSecurity::Plain && !self.logged_in {

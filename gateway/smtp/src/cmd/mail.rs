@@ -46,7 +46,10 @@ impl<A> Session<A> {
             () if self.transaction.is_some() => Some(replies::NESTED_MAIL),
             () if !hello.is_ehlo && *parameters != MailParameters::default() => Some(replies::NO_EXTENSIONS),
             () if !ascii && !parameters.smtp_utf8 => Some(replies::NEEDS_SMTPUTF8),
-            () => None,
+            () => parameters.hold.and_then(|hold| match self.future_release {
+                Some(now) => hold.is_too_long(now).then_some(replies::HOLD_TOO_LONG),
+                None => Some(replies::UNKNOWN_PARAMETER),
+            }),
         };
         refusal.map_or(Ok(hello), Err)
     }

@@ -3,6 +3,7 @@
 
 pub mod command;
 mod data;
+pub mod hold;
 pub mod parameter;
 pub mod path;
 mod reply;

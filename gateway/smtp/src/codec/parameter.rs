@@ -1,8 +1,10 @@
 //! Parameters of MAIL and RCPT (RFC 5321 §4.1.2 `esmtp-param`): SIZE (RFC 1870), BODY (RFC 6152),
-//! SMTPUTF8 (RFC 6531), AUTH (RFC 4954 §5), REQUIRETLS (RFC 8689), RET, ENVID, NOTIFY, ORCPT (RFC 3461 §4).
+//! SMTPUTF8 (RFC 6531), AUTH (RFC 4954 §5), REQUIRETLS (RFC 8689), RET, ENVID, NOTIFY, ORCPT (RFC 3461 §4),
+//! HOLDFOR and HOLDUNTIL (RFC 4865).
 
 use serde::{Deserialize, Serialize};
 
+use super::hold::Hold;
 use super::syntax_error::SyntaxError;
 
 /// Maximum length of ENVID as xtext. ENVID has at most 100 octets before encoding (RFC 3461 §4.4), and each
@@ -58,6 +60,8 @@ pub struct MailParameters {
     pub return_content: Option<DsnReturn>,
     /// ENVID, as xtext.
     pub envelope_id: Option<String>,
+    /// HOLDFOR or HOLDUNTIL.
+    pub hold: Option<Hold>,
 }
 
 /// When to send a DSN for a recipient: the NOTIFY parameter (RFC 3461 §4.1).
@@ -118,6 +122,8 @@ pub fn mail_parameters(text: &str) -> Result<MailParameters, SyntaxError> {
             ("REQUIRETLS", None) => set_once(&mut requires_tls, true)?,
             ("RET", Some(value)) => set_once(&mut parameters.return_content, returned(value)?)?,
             ("ENVID", Some(value)) => set_once(&mut parameters.envelope_id, envelope_id(value)?)?,
+            ("HOLDFOR", value) => set_once(&mut parameters.hold, Hold::interval(value.unwrap_or_default())?)?,
+            ("HOLDUNTIL", value) => set_once(&mut parameters.hold, Hold::date(value.unwrap_or_default())?)?,
             // The AUTH parameter names the original submitter. It is accepted but not trusted (RFC 4954 §5).
             ("AUTH", Some(value)) if value == "<>" || is_xtext(value) => set_once(&mut auth, ())?,
             ("SIZE" | "BODY" | "SMTPUTF8" | "REQUIRETLS" | "RET" | "ENVID" | "AUTH", _) => {
@@ -241,6 +247,7 @@ mod tests {
             requires_tls: true,
             return_content: Some(DsnReturn::Headers),
             envelope_id: Some("QQ314159".into()),
+            hold: None,
         };
         assert_eq!(given, Ok(expected));
         assert_eq!(mail_parameters(" SIZE=99999999999999999999").map(|p| p.size_octets), Ok(Some(u64::MAX)));

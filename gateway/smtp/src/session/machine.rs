@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use bytes::{Buf, BytesMut};
 use sterna_gateway_login::sasl::{Credentials, Exchange, Mechanisms};
+use sterna_storage_types::Timestamp;
 
 use super::super::codec::{Command, Reply};
 use super::line::{self, Line, LineReader};
@@ -101,6 +102,8 @@ pub struct Session<A> {
     pub(crate) logged_in: bool,
     /// SASL mechanisms to offer on this connection.
     pub(crate) mechanisms: Mechanisms,
+    /// The time from which the limits of FUTURERELEASE count; `None` if the extension is not offered.
+    pub(crate) future_release: Option<Timestamp>,
     /// Whether the client's last credentials were a bearer token.
     pub(crate) has_sent_token: bool,
     pub(crate) client_helo: Option<Helo>,
@@ -127,6 +130,7 @@ impl<A> Session<A> {
             state: State::Commands,
             channel,
             logged_in: false,
+            future_release: None,
             has_sent_token: false,
             client_helo: None,
             transaction: None,
@@ -140,6 +144,11 @@ impl<A> Session<A> {
         };
         session.reply(&greeting);
         session
+    }
+
+    /// Offers FUTURERELEASE if this is a submission session (RFC 4865 §4.2). `now` is the time of the wall clock.
+    pub fn offer_future_release(&mut self, now: Timestamp) {
+        self.future_release = (self.config.role == Role::Submission).then_some(now);
     }
 
     /// Processes `input` until the driver has something to do.

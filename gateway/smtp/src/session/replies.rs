@@ -48,6 +48,7 @@ replies! {
     NEEDS_SMTPUTF8 = 553 (5, 6, 7) "Address needs SMTPUTF8";
     NO_RECIPIENTS = 554 (5, 5, 1) "No valid recipients";
     NO_EXTENSIONS = 555 (5, 5, 4) "Parameters need EHLO";
+    HOLD_TOO_LONG = 501 (5, 5, 4) "The time of release is too far in the future";
     UNKNOWN_PARAMETER = 555 (5, 5, 4) "Parameter not recognized";
 }
 

@@ -2,7 +2,10 @@
 //! §1.3).
 
 use serde_json::{Value, json};
+use sterna_gateway_smtp::codec::hold::{self, FUTURE_RELEASE_MAX};
 use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
+use sterna_storage_types::Timestamp;
+use sterna_storage_types::calendar::Day;
 
 use crate::context::{JMAP_CONCURRENT_REQUESTS, JMAP_CONCURRENT_UPLOADS};
 use crate::email::sort::SORT_OPTIONS;
@@ -66,7 +69,15 @@ pub(crate) fn account(message_octets: u64) -> Value {
             "emailQuerySortOptions": SORT_OPTIONS,
             "mayCreateTopLevelMailbox": true,
         },
-        SUBMISSION: {"maxDelayedSend": 0, "submissionExtensions": {"DSN": [], "REQUIRETLS": []}},
+        SUBMISSION: {
+            "maxDelayedSend": FUTURE_RELEASE_MAX.as_secs(),
+            "submissionExtensions": {
+                "DSN": [],
+                "REQUIRETLS": [],
+                // Counted from the start of the day, so that the session object changes only once a day.
+                "FUTURERELEASE": hold::limits(Day::from_timestamp(Timestamp::now()).start()),
+            },
+        },
         VACATION: {},
         QUOTA: {},
         BLOB: {

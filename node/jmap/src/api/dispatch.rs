@@ -53,10 +53,10 @@ const METHODS: &[Method] = methods! {
     "Identity/get"                  SUBMISSION  Read       methods::identity::get;
     "Identity/changes"              SUBMISSION  Read       methods::identity::changes;
     "Identity/set"                  SUBMISSION  Change     methods::identity::set;
-    "EmailSubmission/get"           SUBMISSION  Read       methods::submission::get;
-    "EmailSubmission/changes"       SUBMISSION  Read       methods::submission::changes;
-    "EmailSubmission/query"         SUBMISSION  Read       methods::submission::query;
-    "EmailSubmission/queryChanges"  SUBMISSION  Read       methods::submission::query_changes;
+    "EmailSubmission/get"           SUBMISSION  Read       methods::submission_get::get;
+    "EmailSubmission/changes"       SUBMISSION  Read       methods::submission_get::changes;
+    "EmailSubmission/query"         SUBMISSION  Read       methods::submission_get::query;
+    "EmailSubmission/queryChanges"  SUBMISSION  Read       methods::submission_get::query_changes;
     "EmailSubmission/set"           SUBMISSION  Send       methods::submission::set;
     "VacationResponse/get"          VACATION    Read       methods::vacation::get;
     "VacationResponse/set"          VACATION    Change     methods::vacation::set;

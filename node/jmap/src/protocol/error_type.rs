@@ -11,6 +11,7 @@ pub(crate) enum ErrorType {
     AnchorNotFound,
     BlobNotFound,
     CannotCalculateChanges,
+    CannotUnsend,
     Forbidden,
     ForbiddenFrom,
     ForbiddenMailFrom,

@@ -100,7 +100,11 @@ impl Notifier {
             return Ok(None);
         }
         let _permit = context.reads.acquire().await;
-        context.store.watch_for_push(self.account).await.map(Some)
+        let watches = [
+            context.store.watch_push_subscriptions(self.account).await?,
+            context.store.watch_account(self.account).await?,
+        ];
+        Ok(Some(Box::pin(async move { futures::future::select_all(watches).await.0 })))
     }
 
     async fn forget_deleted(&self) -> Result<()> {

@@ -5,6 +5,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Address, DomainId, DomainName, Error, Result};
 
 use super::account::{check_targets, claim_address};
+use super::alias_index::retarget;
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::keys;
@@ -20,9 +21,11 @@ impl Directory {
         check(alias)?;
         self.change(async |tx| {
             let domain = domain_in(tx, alias.address.domain()).await?;
-            let touched = claim_address(tx, domain, &alias.address, &AddressRecord::from(alias)).await?;
+            let mut touched =
+                vec![claim_address(tx, domain, &alias.address, &AddressRecord::from(alias)).await?];
             disown(tx, domain, &alias.address).await?;
-            change_log::append(tx, vec![touched]).await
+            touched.extend(retarget(tx, domain, &alias.address, &[], &alias.targets).await?);
+            change_log::append(tx, touched).await
         })
         .await
     }
@@ -31,12 +34,13 @@ impl Directory {
     pub async fn update_alias(&self, alias: &Alias) -> Result<()> {
         check(alias)?;
         self.change(async |tx| {
-            let domain = existing(tx, &alias.address, &self.precondition).await?;
+            let (domain, targets) = existing(tx, &alias.address, &self.precondition).await?;
             disown(tx, domain, &alias.address).await?;
             let value = encode_bounded(&AddressRecord::from(alias))?;
             tx.set(keys::address_of(domain, &alias.address), value);
-            change_log::append(tx, vec![CacheKey::Address(domain, keys::folded(alias.address.local_part()))])
-                .await
+            let mut touched = vec![CacheKey::Address(domain, keys::folded(alias.address.local_part()))];
+            touched.extend(retarget(tx, domain, &alias.address, &targets, &alias.targets).await?);
+            change_log::append(tx, touched).await
         })
         .await
     }
@@ -44,10 +48,12 @@ impl Directory {
     /// Deletes an alias.
     pub async fn delete_alias(&self, address: &Address) -> Result<()> {
         self.change(async |tx| {
-            let domain = existing(tx, address, &self.precondition).await?;
+            let (domain, targets) = existing(tx, address, &self.precondition).await?;
             disown(tx, domain, address).await?;
             tx.clear(keys::address_of(domain, address));
-            change_log::append(tx, vec![CacheKey::Address(domain, keys::folded(address.local_part()))]).await
+            let mut touched = vec![CacheKey::Address(domain, keys::folded(address.local_part()))];
+            touched.extend(retarget(tx, domain, address, &targets, &[]).await?);
+            change_log::append(tx, touched).await
         })
         .await
     }
@@ -88,14 +94,19 @@ impl Directory {
     }
 }
 
-/// Returns the domain of an existing alias that meets the precondition.
-async fn existing(tx: &mut Transaction, address: &Address, precondition: &Precondition) -> Result<DomainId> {
+/// Returns the domain and the targets of an existing alias that meets the precondition.
+async fn existing(
+    tx: &mut Transaction,
+    address: &Address,
+    precondition: &Precondition,
+) -> Result<(DomainId, Vec<Address>)> {
     let domain = domain_in(tx, address.domain()).await?;
     match tx.get(&keys::address_of(domain, address)).await? {
         None => Err(Error::NotFound(format!("alias {address}").into())),
         Some(value) => match AddressRecord::decode(&value)? {
             AddressRecord::Alias(address, targets) => {
-                precondition.check("the alias", &Alias { address, targets }).map(|()| domain)
+                let alias = Alias { address, targets };
+                precondition.check("the alias", &alias).map(|()| (domain, alias.targets))
             }
             AddressRecord::Account(_) => Err(Error::Invalid(format!("{address} is an account").into())),
             AddressRecord::Group(_) => Err(Error::Invalid(format!("{address} is a group").into())),

@@ -47,6 +47,8 @@ const FORMER_PLACE: u8 = b'Q';
 const UNSETTLED: u8 = b'W';
 const KEY_USER: u8 = b'Y';
 const PASSWORD_LINK: u8 = b'P';
+const ALIAS_BY_TARGET: u8 = b'L';
+const ALIASES_INDEXED: u8 = b'M';
 
 fn writer(kind: u8) -> KeyWriter {
     KeyWriter::new(SUBSPACE).u8(kind)
@@ -163,6 +165,44 @@ pub(super) fn read_local_part(key: &[u8]) -> Result<String> {
     let mut reader = reader(key, ADDRESS)?;
     reader.u64()?;
     reader.text()
+}
+
+/// Starts the keys of the aliases that have a target, in any case and with any `+detail`.
+fn target_writer(local_part: &str, domain: &DomainName) -> KeyWriter {
+    let base = local_part.split_once('+').map_or(local_part, |(base, _)| base);
+    writer(ALIAS_BY_TARGET).text(domain.as_str()).text(&folded(base))
+}
+
+/// Marks `target` as a target of an alias in `domain`. The value is the key of the alias.
+pub(super) fn alias_by_target(target: &Address, domain: DomainId, alias: &Address) -> Bytes {
+    target_writer(target.local_part(), target.domain())
+        .u64(domain.0)
+        .text(&folded(alias.local_part()))
+        .finish()
+}
+
+/// The keys of [`alias_by_target`] for the target `local_part@name`: of the aliases in `domain`, or in all domains.
+pub(super) fn aliases_by_target(local_part: &str, name: &DomainName, domain: Option<DomainId>) -> KeyRange {
+    let target = target_writer(local_part, name);
+    match domain {
+        Some(domain) => rest_of(target.u64(domain.0).finish(), None),
+        None => rest_of(target.finish(), None),
+    }
+}
+
+/// Exists once the aliases of earlier releases have their keys of [`alias_by_target`].
+pub(super) fn aliases_indexed() -> Bytes {
+    writer(ALIASES_INDEXED).finish()
+}
+
+/// Reads the domain from a key of [`addresses`].
+pub(super) fn read_address_domain(key: &[u8]) -> Result<DomainId> {
+    reader(key, ADDRESS)?.u64().map(DomainId)
+}
+
+/// The records of a domain's groups.
+pub(super) fn groups(domain: DomainId) -> KeyRange {
+    rest_of(writer(GROUP).u64(domain.0).finish(), None)
 }
 
 /// Marks an account as a member of the domain. Ids ascend, so the oldest account comes first.

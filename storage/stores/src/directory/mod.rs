@@ -10,13 +10,14 @@
 //! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
 //! - the new encryption of all secrets after a rotation of the cluster key
-//! - resolution of addresses, and the search for what refers to an address
+//! - resolution of addresses, the search for what refers to an address, and the addresses of an account
 
 mod account;
 mod account_notifier;
 mod admin_role;
 mod age_limit;
 mod alias;
+mod alias_index;
 mod api_token;
 mod app_password;
 mod cache;
@@ -49,9 +50,11 @@ mod resolve;
 mod revision;
 mod revocation;
 mod scram;
+mod script_set;
 mod scripts;
 mod second_factor;
 mod secret;
+mod sending_addresses;
 mod source;
 mod store;
 mod subdomains;
@@ -87,7 +90,8 @@ pub use references::{Reference, ReferenceKind};
 pub use relay_recipients::RELAY_RECIPIENTS_BATCH;
 pub use resolve::{ExternalForwards, Resolution, is_role};
 pub use revision::{Precondition, Revised};
-pub use scripts::ACCOUNT_SCRIPTS;
+pub use script_set::{ScriptId, ScriptSet, StoredScript};
+pub use scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
 pub use second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use store::DIRECTORY_PAGE_ITEMS;
 pub use store::{Directory, DirectoryConfig, PAGE_ADDRESSES};

@@ -9,6 +9,7 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
 
 use super::account::claim_address;
+use super::alias_index::retarget;
 use super::change_log::{self, CacheKey};
 use super::domain::PERSONAL_ALIASES;
 use super::keys;
@@ -98,14 +99,15 @@ impl Directory {
                 return Err(Error::TooLarge(format!("more than {most} personal aliases").into()));
             }
             let plain = AddressRecord::Alias(alias.address.clone(), vec![target.clone()]);
-            let touched = claim_address(tx, domain, &alias.address, &plain).await?;
+            let mut touched = vec![claim_address(tx, domain, &alias.address, &plain).await?];
+            touched.extend(retarget(tx, domain, &alias.address, &[], std::slice::from_ref(&target)).await?);
             disown(tx, domain, &alias.address).await?;
             let (now, PersonalAlias { address, expires }) = (tx.now().await?, alias.clone());
             let due = expires.map(|expires| now.plus(expires.since(Timestamp::now())));
             let record = PersonalAliasRecord { domain, owner, address, target, expires, due };
             tx.set(record.key(), record.encode());
             record.index_keys().for_each(|key| tx.set(key, record.key()));
-            change_log::append(tx, vec![touched]).await
+            change_log::append(tx, touched).await
         })
         .await
     }
@@ -145,7 +147,7 @@ impl Directory {
             };
             let touched =
                 touched.ok_or_else(|| Error::NotFound(format!("personal alias {address}").into()))?;
-            change_log::append(tx, vec![touched]).await
+            change_log::append(tx, vec![touched, CacheKey::Account(owner.id)]).await
         })
         .await
     }
@@ -212,6 +214,7 @@ async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<Cac
         return Ok(None);
     }
     tx.clear(keys::address_of(record.domain, &record.address));
+    tx.clear(keys::alias_by_target(&record.target, record.domain, &record.address));
     Ok(Some(CacheKey::Address(record.domain, keys::folded(record.address.local_part()))))
 }
 

@@ -8,6 +8,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
 
 use super::account::{check, check_exists, claim_address};
+use super::alias_index::retarget;
 use super::app_password::AppPasswordRecord;
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
@@ -112,10 +113,12 @@ async fn move_address(
     {
         tx.clear(keys::address_of(domain, new));
         disown(tx, domain, new).await?;
+        retarget(tx, domain, new, &targets, &[]).await?;
     }
     let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
     let alias = Alias { address: old.clone(), targets: vec![new.clone()] };
     tx.set(keys::address_of(old_domain, old), encode_bounded(&AddressRecord::from(&alias))?);
+    retarget(tx, old_domain, old, &[], &alias.targets).await?;
     tx.set(keys::former_address(account.id, old, new), UNFINISHED);
     tx.clear(keys::former_address(account.id, new, old));
     Ok([claimed, CacheKey::Address(old_domain, keys::folded(old.local_part()))])

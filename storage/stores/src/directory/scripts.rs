@@ -19,16 +19,27 @@ use super::store::{Directory, encode_bounded};
 /// Maximum mail filter scripts of one account or domain.
 pub const ACCOUNT_SCRIPTS: usize = 32;
 /// Maximum length of a mail filter script's name, in characters (RFC 5804 §1.6).
-const SCRIPT_NAME_CHARACTERS: usize = 128;
+pub const SCRIPT_NAME_CHARACTERS: usize = 128;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ScriptRecord {
-    text: String,
+    pub(super) text: String,
+    /// Identifies the script across renames; `None` if an earlier release has stored it.
+    #[serde(default)]
+    pub(super) id: Option<[u8; 8]>,
+}
+
+impl ScriptRecord {
+    /// Returns the id of the script, which is stored under this name.
+    pub(super) fn id(&self, name: &str) -> [u8; 8] {
+        let of_name = || *blake3::hash(name.as_bytes()).as_bytes().first_chunk().expect("32 octets");
+        self.id.unwrap_or_else(of_name)
+    }
 }
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ActiveScriptRecord {
-    name: String,
+    pub(super) name: String,
 }
 
 impl Record for ScriptRecord {
@@ -96,19 +107,19 @@ impl Directory {
     /// Stores a script, replacing any script with the same name. Fails with `Invalid` if the name is not
     /// allowed, and with `TooLarge` if the text is too long or there are too many scripts.
     pub async fn put_script(&self, owner: impl Into<ScriptOwner>, script: &FilterScript) -> Result<()> {
-        check_name(&script.name)?;
+        check_script_name(&script.name)?;
         let owner = owner.into();
-        let record = encode_bounded(&ScriptRecord { text: script.text.clone() })?;
         self.change(async |tx| {
             match owner {
                 ScriptOwner::Account(account) => check_exists(tx, account).await?,
                 ScriptOwner::Domain(domain) => check_domain(tx, domain).await?,
             }
             let key = keys::script(owner, &script.name);
-            if tx.get(&key).await?.is_none() {
-                check_count(tx, owner).await?;
-            }
-            tx.set(key, record.clone());
+            let id = match tx.get(&key).await? {
+                Some(value) => ScriptRecord::decode(&value)?.id,
+                None => check_count(tx, owner).await.map(|()| Some(rand::random()))?,
+            };
+            tx.set(key, encode_bounded(&ScriptRecord { text: script.text.clone(), id })?);
             change_log::append(tx, vec![touched(owner)]).await
         })
         .await
@@ -169,15 +180,16 @@ impl Directory {
     /// named `from`, with `Exists` if a script is already named `to`, and with `Invalid` if the new name is
     /// not allowed.
     pub async fn rename_script(&self, account: AccountId, from: &str, to: &str) -> Result<()> {
-        check_name(to)?;
+        check_script_name(to)?;
         let owner = ScriptOwner::Account(account);
         self.change(async |tx| {
-            let text = tx.get(&keys::script(owner, from)).await?.ok_or_else(|| missing(from))?;
+            let value = tx.get(&keys::script(owner, from)).await?.ok_or_else(|| missing(from))?;
+            let record = ScriptRecord::decode(&value)?;
             if tx.get(&keys::script(owner, to)).await?.is_some() {
                 return Err(Error::Exists(format!("script {to:?}").into()));
             }
             tx.clear(keys::script(owner, from));
-            tx.set(keys::script(owner, to), text);
+            tx.set(keys::script(owner, to), ScriptRecord { id: Some(record.id(from)), ..record }.encode());
             if active_in(tx, owner).await?[0].as_deref() == Some(from) {
                 tx.set(keys::active_script(account), ActiveScriptRecord { name: to.to_owned() }.encode());
             }
@@ -249,7 +261,7 @@ async fn check_count(tx: &mut Transaction, owner: ScriptOwner) -> Result<()> {
 }
 
 /// Checks a name against RFC 5804 §1.6: no control characters, no line separators, at most 128 characters.
-fn check_name(name: &str) -> Result<()> {
+pub fn check_script_name(name: &str) -> Result<()> {
     let is_allowed = |one: char| !one.is_control() && !matches!(one, '\u{2028}' | '\u{2029}');
     let is_valid = !name.is_empty() && name.chars().count() <= SCRIPT_NAME_CHARACTERS;
     match is_valid && name.chars().all(is_allowed) {

@@ -55,6 +55,10 @@ pub const INDEX_CHECKS: &[Check] = &[record::<PartRecord>, record::<ScheduledRec
 /// Check of the origins of copies.
 pub const ORIGIN_CHECKS: &[Check] = &[record::<OriginRecord>];
 
+/// Fuzz checks for the stored forms of identities, and of the known states of lists.
+pub const IDENTITY_CHECKS: &[Check] =
+    &[record::<super::StoredIdentity>, record::<super::commands::known_states::KnownStates>];
+
 /// Check of the legal hold.
 pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];
 

@@ -19,6 +19,7 @@ use super::word_tables::word_table_cache::WordTableCache;
 use super::{Counters, Quota, Usage, keys};
 use crate::bodies::BodyStore;
 use crate::directory::Directory;
+use crate::submissions::SubmissionStore;
 
 /// The mail store's settings.
 #[derive(Debug, Clone)]
@@ -135,6 +136,11 @@ impl MailStore {
     /// Returns the number of messages that this process has tried to store, as a measure of its load.
     pub fn messages_stored(&self) -> u64 {
         self.inner.messages_stored.load(Ordering::Relaxed)
+    }
+
+    /// Returns the submissions of the accounts.
+    pub fn submissions(&self) -> SubmissionStore {
+        SubmissionStore::new(self.inner.db.clone())
     }
 
     /// Returns the node's shared view of the mailbox, current as of this call. Keep it while the mailbox is

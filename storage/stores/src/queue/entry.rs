@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{AccountId, BodyId, Error, QueueId, Result, Timestamp};
 
 /// Longest payload of a queue entry, in octets: about 10,000 recipients with their state.
 pub const QUEUE_PAYLOAD_OCTETS: usize = 2 << 20;
@@ -31,7 +31,7 @@ const JUNK: u8 = 0xfd;
 pub struct Entry {
     /// Id of the entry, as reported in the SMTP `250` reply.
     pub id: QueueId,
-    /// When the message was accepted, by the store clock ([`super::Queue::now`]).
+    /// When the message was accepted, or released if it was scheduled, by the store clock ([`super::Queue::now`]).
     pub created: Timestamp,
     /// Time of the next attempt, by the store clock.
     pub due: Timestamp,
@@ -93,6 +93,12 @@ pub(super) struct EntryHeader {
     /// Since when the entry is held as junk, by the store clock. Only such a hold expires.
     #[serde(default)]
     pub(super) junk_since: Option<Timestamp>,
+    /// The account that has sent the message, if it has a stored submission or was scheduled.
+    #[serde(default)]
+    pub(super) submitter: Option<AccountId>,
+    /// Whether the entry waits for its release. Until then no delivery begins, and `submitter` can cancel it.
+    #[serde(default)]
+    pub(super) is_scheduled: bool,
 }
 
 impl Record for EntryHeader {
@@ -115,6 +121,8 @@ impl EntryHeader {
             blamed_by: None,
             is_held_for_crashes: false,
             junk_since: None,
+            submitter: None,
+            is_scheduled: false,
         }
     }
 

@@ -3,7 +3,8 @@
 //! contains.
 //!
 //! Reading order: `Entry` (stored forms), `Queue` (the handle), `Claim` (taking due entries and finishing
-//! them), heartbeats and the takeover of claims (when a node has stopped), entries that cause crashes,
+//! them), heartbeats and the takeover of claims (when a node has stopped), entries that their senders
+//! can follow or cancel, entries that cause crashes,
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
 //! the next due entry. The module also stores the counts of external recipients, and the ids of the entries
 //! that were in the queue after a data loss.
@@ -20,6 +21,7 @@ mod known_ids;
 mod late_entries;
 mod sent;
 mod store;
+mod submitted;
 mod takeover;
 mod unreadable;
 mod wait;

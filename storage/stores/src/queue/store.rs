@@ -17,6 +17,7 @@ use super::late_entries::LateEntries;
 use super::unreadable::UnreadableEntries;
 use crate::auxiliary::counters::SharedCounters;
 use crate::bodies::{BodyStore, Owner};
+use crate::submissions::{scheduled, write};
 
 /// Maximum queue entries on one page of a listing.
 pub(super) const QUEUE_LISTED_BATCH: usize = 1000;
@@ -82,7 +83,8 @@ pub struct Counts {
     pub claimed: u64,
     /// Entries on hold.
     pub held: u64,
-    /// When the oldest entry was accepted. Held junk does not count, because it needs no attention.
+    /// When the oldest entry was accepted. Held junk and scheduled mail do not count, because they need no
+    /// attention.
     pub oldest: Option<Timestamp>,
 }
 
@@ -176,7 +178,7 @@ impl Queue {
                 counts.entries += 1;
                 counts.claimed += u64::from(head.claim.is_some());
                 counts.held += u64::from(head.held);
-                if head.junk_since.is_none() {
+                if head.junk_since.is_none() && !head.is_scheduled {
                     counts.oldest =
                         Some(counts.oldest.map_or(head.created, |oldest| oldest.min(head.created)));
                 }
@@ -254,15 +256,32 @@ impl Queue {
         let cancelled = self.inner.db.run_once(OperationId::random(), async |tx| {
             match entry::head(tx, id).await {
                 Err(Error::Corrupt(_)) => entry::clear_unreadable(tx, id).await?,
-                head => self.clear(tx, id, &head?),
+                head => self.cancel_in(tx, id, &head?).await?,
             }
             Ok(())
         });
         cancelled.await
     }
 
+    /// Deletes the entry, and marks the waiting recipients of its submission as cancelled.
+    pub(super) async fn cancel_in(
+        &self,
+        tx: &mut Transaction,
+        id: QueueId,
+        head: &EntryHeader,
+    ) -> Result<()> {
+        self.clear(tx, id, head);
+        match head.submitter {
+            Some(account) => write::cancel(tx, account, id).await,
+            None => Ok(()),
+        }
+    }
+
     /// Deletes the entry and the reference to its body.
     pub(super) fn clear(&self, tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
+        if let Some(account) = head.submitter.filter(|_| head.is_scheduled) {
+            scheduled::remove(tx, account, id);
+        }
         entry::clear(tx, id, head);
         self.inner.bodies.drop_reference(tx, head.body, Owner::Queue(id));
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use axum::Json;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_node_api::{AccountDetails, AccountQuery, AccountView, Page};
-use sterna_node_jmap::ADMIN_SEARCHED_RECORDS;
 use sterna_storage_stores::directory::{Account, DIRECTORY_PAGE_ITEMS, PAGE_ADDRESSES};
 use sterna_storage_types::{AccountId, DomainId, Result};
 
 use super::account::ADMIN_PAGE_ITEMS;
 use super::domain::load_or_404;
+use super::list_search::ADMIN_SEARCHED_RECORDS;
 use super::list_search::SearchText;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};

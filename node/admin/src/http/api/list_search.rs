@@ -2,11 +2,14 @@
 //! limited number of records.
 
 use sterna_node_api::unicode_name;
-use sterna_node_jmap::ADMIN_SEARCHED_RECORDS;
 use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, Page};
 use sterna_storage_types::Result;
 
 use super::account::ADMIN_PAGE_ITEMS;
+
+/// Maximum records of the directory that are read for one page of a search. If none of these records matches,
+/// the page is empty although more pages may follow.
+pub(super) const ADMIN_SEARCHED_RECORDS: usize = 20_000;
 
 /// A text to search for, ignoring case. An empty text matches everything.
 pub(super) struct SearchText(String);

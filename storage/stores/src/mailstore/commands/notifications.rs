@@ -1,11 +1,28 @@
 //! Watches for changes of mailboxes that are not open.
 
-use sterna_storage_kv::{Transaction, Watch};
+use futures::future::select_all;
+use sterna_storage_kv::{DataFormat, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result};
 
 use crate::mailstore::{MailStore, keys};
+use crate::object_keys::{self, Kind, account_changed};
 
 impl MailStore {
+    /// Returns a future that completes when anything of the account changes: messages or flags in any mailbox,
+    /// names, access control lists, identities, submissions, or the lists that name the account. It may complete
+    /// spuriously. It needs one watch once all nodes raise the account's revision. Until then it misses the
+    /// changes of flags that nodes of earlier releases make.
+    pub async fn watch_account(&self, account: AccountId) -> Result<Watch> {
+        let mut tx = self.inner.db.begin();
+        let revision = tx.watch(&object_keys::key(account, Kind::Revision).finish()).await?;
+        if tx.may_write(DataFormat::ACCOUNT_REVISION) {
+            return Ok(revision);
+        }
+        let messages = tx.watch(&keys::usage_messages(account)).await?;
+        let names = tx.watch(&keys::names_revision(account)).await?;
+        Ok(Box::pin(async move { select_all([revision, messages, names]).await.0 }))
+    }
+
     /// Returns a future that completes when messages or flags of the mailbox change. It may complete
     /// spuriously.
     pub async fn watch_mailbox(&self, mailbox: MailboxKey) -> Result<Watch> {
@@ -29,4 +46,5 @@ impl MailStore {
 /// annotations of the account's mailboxes must call this.
 pub(in crate::mailstore) fn names_changed(tx: &mut Transaction, account: AccountId) {
     tx.add(keys::names_revision(account), 1);
+    account_changed(tx, account);
 }

@@ -2,16 +2,15 @@
 //! watches the indexed accounts of its shards.
 
 use bytes::Bytes;
-use futures::future::select_all;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, Watch};
-use sterna_storage_types::{AccountId, Credential, MailboxKey, Result, Timestamp};
+use sterna_storage_types::{AccountId, Credential, Result, Timestamp};
 
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::{MailStore, MailboxName, keys};
+use crate::mailstore::{MailStore, keys};
 
 const LEASE: u8 = 0;
 const REVISION: u8 = 1;
@@ -124,21 +123,9 @@ impl MailStore {
         Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
     }
 
-    /// Returns a future that completes on a change to any of these: the account's subscriptions, its message
-    /// count, its mailbox names, or its INBOX. The future may complete spuriously. It uses four watches.
-    pub async fn watch_for_push(&self, account: AccountId) -> Result<Watch> {
-        let inbox = MailboxKey { account, mailbox: self.mailbox(account, &MailboxName::inbox()).await?.id };
-        let mut tx = self.inner.db.begin();
-        let mut watches = Vec::new();
-        for key in [
-            keys::push_subscriptions(account),
-            keys::usage_messages(account),
-            keys::names_revision(account),
-            keys::counters(inbox),
-        ] {
-            watches.push(tx.watch(&key).await?);
-        }
-        Ok(Box::pin(async move { select_all(watches).await.0 }))
+    /// Returns a future that completes when the account's subscriptions change. It may complete spuriously.
+    pub async fn watch_push_subscriptions(&self, account: AccountId) -> Result<Watch> {
+        self.inner.db.begin().watch(&keys::push_subscriptions(account)).await
     }
 
     /// Returns the lease under which earlier releases send notifications.

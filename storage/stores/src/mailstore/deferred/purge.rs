@@ -175,6 +175,7 @@ impl MailStore {
         for space in of_messages.into_iter().chain(of_mailboxes) {
             self.inner.db.clear_range_in_batches(keys::all_of_account(space, account)).await?;
         }
+        self.inner.db.clear_range_in_batches(keys::all_of_account(subspace::ACCOUNT_OBJECT, account)).await?;
         let end = async |tx: &mut Transaction| {
             tx.clear_range(keys::all_of_account(subspace::ACCOUNT, account));
             tx.clear(work.key());

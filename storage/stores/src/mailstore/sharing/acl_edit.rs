@@ -9,6 +9,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Re
 use super::acl::{Acl, AclRecord, Grantee};
 use crate::mailstore::records::mailbox::{MailAccountRecord, check_key_count, find_id};
 use crate::mailstore::{MailboxName, keys};
+use crate::object_keys::account_changed;
 
 /// Maximum number of access control lists in which one user or domain can have an entry. LIST reads all of
 /// them.
@@ -71,6 +72,7 @@ pub(in crate::mailstore) async fn write_acl(
                 check_grants(tx, *user, domain).await?;
                 // The user's sessions do not watch this owner yet if the share is its first.
                 tx.add(keys::names_revision(*user), 1);
+                account_changed(tx, *user);
             }
             Grantee::Domain => {
                 check_key_count(tx, keys::domain_grants(domain), GRANTS_PER_USER, GRANTS).await?;
@@ -88,6 +90,7 @@ pub(in crate::mailstore) async fn write_acl(
         None => tx.clear(keys::acl(mailbox)),
     }
     tx.add(keys::acl_revision(mailbox.account), 1);
+    account_changed(tx, mailbox.account);
     Ok(())
 }
 

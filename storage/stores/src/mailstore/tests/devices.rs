@@ -61,7 +61,7 @@ async fn push_index_follows_subscriptions_and_account() {
     let accounts = async || store.push_accounts(None, 10).await.expect("lists");
     for (count, expected) in [(1, vec![ACCOUNT]), (0, vec![]), (2, vec![ACCOUNT])] {
         let (before, watch) = store.watch_push_accounts().await.expect("reads");
-        let of_account = store.watch_for_push(ACCOUNT).await.expect("reads");
+        let of_account = store.watch_push_subscriptions(ACCOUNT).await.expect("reads");
         set(count).await.expect("stored");
         watch.await.and(of_account.await).expect("notified");
         assert_ne!(store.watch_push_accounts().await.expect("reads").0, before);

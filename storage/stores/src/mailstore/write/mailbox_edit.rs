@@ -19,6 +19,7 @@ use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
 use crate::mailstore::{Counters, keys};
+use crate::object_keys::account_changed;
 
 /// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
@@ -247,6 +248,7 @@ impl MailboxEdit {
             return None;
         }
         self.schedule_tasks(tx);
+        account_changed(tx, self.mailbox.account);
         let keywords = self.keywords.save(tx, self.mailbox);
         self.counters.highest_modseq = self.modseq;
         let record = CountersRecord { counters: self.counters, reservation: self.reservation };

@@ -1,0 +1,79 @@
+//! What the sender of a submitted message has asked for besides its delivery: a later release, and a stored
+//! submission.
+
+use std::collections::HashMap;
+
+use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_gateway_smtp::codec::hold::Hold;
+use sterna_storage_stores::submissions::{NewSubmission, UndoStatus};
+use sterna_storage_types::{AccountId, Address, Timestamp};
+
+use crate::deliver::PreparedMessage;
+use crate::deliver::envelope::{DeliveryTarget, Recipient};
+use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::submission::{FutureRelease, TrackedSubmission};
+
+/// The options of one message. Mail from other servers has none.
+#[derive(Debug, Default)]
+pub(super) struct SubmissionOptions {
+    /// The request for a later release, with the address of the author.
+    pub(super) hold: Option<(Hold, Address)>,
+    /// The submission to store, with the addresses that its envelope names.
+    pub(super) submission: Option<(NewSubmission, Vec<SmtpAddress>)>,
+}
+
+impl SubmissionOptions {
+    /// Writes the options into a prepared message. `wanted` are its recipients before their expansion, and `now` is
+    /// from the store clock.
+    pub(super) fn apply(self, message: &mut PreparedMessage, wanted: &[ResolvedRecipient], now: Timestamp) {
+        let envelope = &mut message.envelope;
+        let Some(account) = envelope.origin.account else { return };
+        let arrived = envelope.origin.received;
+        if let Some((hold, author)) = self.hold {
+            let delay = hold.delay(arrived);
+            envelope.future_release = Some(Box::new(FutureRelease {
+                request: hold.to_string(),
+                arrived,
+                at: arrived.plus(delay),
+                due: now.plus(delay),
+                author,
+                is_released: false,
+            }));
+        }
+        if let Some((new, addresses)) = self.submission {
+            let recipients = positions(&addresses, wanted, &envelope.recipients);
+            envelope.submission = Some(Box::new(TrackedSubmission { account, recipients }));
+            message.submission = Some(Box::new(match &envelope.future_release {
+                Some(release) => NewSubmission { send_at: release.at, undo: UndoStatus::Pending, ..new },
+                None => NewSubmission { send_at: arrived, undo: UndoStatus::Final, ..new },
+            }));
+        }
+    }
+}
+
+/// Returns, for each address, the positions of the recipients to which it has resolved.
+fn positions(
+    addresses: &[SmtpAddress],
+    wanted: &[ResolvedRecipient],
+    recipients: &[Recipient],
+) -> Vec<Vec<u32>> {
+    let mut local: HashMap<AccountId, u32> = HashMap::new();
+    let mut remote: HashMap<&SmtpAddress, u32> = HashMap::new();
+    for (recipient, at) in recipients.iter().zip(0..) {
+        match recipient.target {
+            DeliveryTarget::Local { account, .. } => local.insert(account, at),
+            DeliveryTarget::Remote => remote.insert(&recipient.address, at),
+        };
+    }
+    let wanted: HashMap<&SmtpAddress, &ResolvedRecipient> =
+        wanted.iter().map(|one| (&one.address, one)).collect();
+    let of_address = |address: &SmtpAddress| {
+        let Some(one) = wanted.get(address) else { return Vec::new() };
+        let accounts = one.accounts.iter().filter_map(|account| local.get(&account.id));
+        accounts
+            .chain(one.remote_addresses.iter().filter_map(|address| remote.get(address)))
+            .copied()
+            .collect()
+    };
+    addresses.iter().map(of_address).collect()
+}
