@@ -365,7 +365,7 @@ pub(super) fn quoted_string(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
 
 /// Returns the text of the comment (RFC 5322 §3.2.2) at the start of `octets`, and the octets after the
 /// comment. Returns `None` if the comment is not closed.
-pub(super) fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
+pub fn comment(octets: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut text = Vec::new();
     let mut depth = 1usize;
     let mut position = 1;

@@ -150,9 +150,14 @@ pub fn declared(charset: &[u8]) -> Option<&'static Encoding> {
     Encoding::for_label_no_replacement(charset).or_else(|| by_alias(charset))
 }
 
+/// Returns whether [`decode`] knows the charset. A missing charset counts as US-ASCII.
+pub fn is_known(charset: &[u8]) -> bool {
+    is_unspecified(charset) || declared(charset).is_some() || TextDecoder::special(charset, b"").is_some()
+}
+
 /// Returns whether the charset is missing or US-ASCII. Some programs declare US-ASCII regardless of the
 /// charset that they use.
-fn is_unspecified(charset: &[u8]) -> bool {
+pub fn is_unspecified(charset: &[u8]) -> bool {
     charset.is_empty() || charset.eq_ignore_ascii_case(b"us-ascii") || charset.eq_ignore_ascii_case(b"ascii")
 }
 

@@ -1,6 +1,9 @@
 //! Decodes encoded words in header fields (RFC 2047); tolerates common errors (RFC 7103 §7.7).
 
 use std::borrow::Cow;
+use std::ops::Range;
+
+use icu_normalizer::ComposingNormalizerBorrowed;
 
 use super::charset;
 use super::structure::Encoding;
@@ -44,6 +47,34 @@ pub fn decode(value: &[u8]) -> Cow<'_, str> {
     }
     flush(&mut pending, &mut text);
     Cow::Owned(text)
+}
+
+/// Returns the text of an unfolded header value in NFC, by the rules of RFC 8621 §4.1.2.2: an encoded word is
+/// decoded only if it stands between white space and its charset is known, and it yields no control
+/// characters.
+pub fn decode_strictly(value: &[u8]) -> String {
+    let mut runs: Vec<Range<usize>> = Vec::new();
+    let mut start = 0;
+    for token in value.split(|octet| matches!(octet, b' ' | b'\t')) {
+        let end = start + token.len();
+        let is_known = |word: &Word<'_>| !word.charset.is_empty() && charset::is_known(word.charset);
+        if encoded_word(token).is_some_and(|(word, rest)| rest.is_empty() && is_known(&word)) {
+            match runs.last_mut() {
+                Some(run) if value[run.end..start].trim_ascii().is_empty() => run.end = end,
+                _ => runs.push(start..end),
+            }
+        }
+        start = end + 1;
+    }
+    let mut text = String::with_capacity(value.len());
+    let mut done = 0;
+    for run in runs {
+        text.push_str(&charset::decode(b"", &value[done..run.start]));
+        done = run.end;
+        text.extend(decode(&value[run]).chars().filter(|character| !character.is_control()));
+    }
+    text.push_str(&charset::decode(b"", &value[done..]));
+    if text.is_ascii() { text } else { ComposingNormalizerBorrowed::new_nfc().normalize(&text).into_owned() }
 }
 
 /// Returns whether the octets end with the escape sequence by which ISO-2022 text returns to ASCII. The next

@@ -7,10 +7,10 @@ use super::{ImapEnvelope, header};
 
 /// Maximum number of references to other messages that a summary keeps. If a message has more, the summary
 /// keeps the first reference and fills the remaining places with the last ones.
-const REFERENCES: usize = 40;
+pub const REFERENCES: usize = 40;
 /// Maximum length of a message identifier that a summary keeps, in octets: RFC 5322 §2.1.1 limits a line to
 /// 998.
-const REFERENCE_OCTETS: usize = 998;
+pub(super) const REFERENCE_OCTETS: usize = 998;
 
 /// Returns the message identifiers of an unfolded field without their angle brackets, in order. Quoting is
 /// removed, so that equal identifiers compare equal.

@@ -18,6 +18,10 @@ const SUMMARY_OCTETS: usize = 64 * 1024;
 /// First octet of the stored form.
 const VERSION: u8 = 1;
 
+/// The bit for [`Summary::has_irregular_fields`] in the octet that marks the envelope's texts. Older releases
+/// ignore it.
+const IRREGULAR_FIELDS: u8 = 0x80;
+
 impl<'a> Summary<'a> {
     /// Returns the stored form, or `None` if it exceeds `SUMMARY_OCTETS`.
     pub fn encode(&self) -> Option<Bytes> {
@@ -35,7 +39,11 @@ impl<'a> Summary<'a> {
         out.push(VERSION);
         let beside = PreviewField { preview: self.preview.clone(), references: self.references.clone() };
         put_octets(&mut out, beside.write().as_bytes());
+        let marks = out.len();
         put_envelope(&mut out, &self.envelope);
+        if self.has_irregular_fields {
+            out[marks] |= IRREGULAR_FIELDS;
+        }
         put_number(&mut out, self.structure.parts.len() as u64);
         for part in &self.structure.parts {
             put_part(&mut out, part);
@@ -60,6 +68,7 @@ impl<'a> Summary<'a> {
 fn read_summary<'a>(reader: &mut Reader<'a>) -> Option<Summary<'a>> {
     let PreviewField { preview, references } =
         PreviewField::read(std::str::from_utf8(reader.octets()?).ok()?);
+    let has_irregular_fields = reader.0.first()? & IRREGULAR_FIELDS != 0;
     let envelope = read_envelope(reader)?;
     let parts = reader.list(read_part)?;
     let last = parts.len().checked_sub(1)?;
@@ -72,6 +81,7 @@ fn read_summary<'a>(reader: &mut Reader<'a>) -> Option<Summary<'a>> {
         structure: Structure { parts },
         preview,
         references,
+        has_irregular_fields,
     })
 }
 

@@ -1,16 +1,16 @@
-//! `Email/get`, `Email/parse` and `Thread/get` (RFC 8621 §4.2, §4.9, §3.1).
+//! `Email/get` and `Thread/get` (RFC 8621 §4.2, §3.1).
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use sterna_gateway_message::Summary;
 use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords, read_references};
 use sterna_storage_stores::mailstore::MessageReader;
 
-use super::properties::{EmailProperties, MessageOctets, MessageView, PropertyArguments};
+use super::properties::{EmailProperties, MessageView, PropertyArguments};
 use super::rows::EmailRows;
+use crate::mime::message_octets::MessageOctets;
 use crate::objects::{GetArguments, JMAP_OBJECTS_IN_GET, object_of};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
@@ -19,7 +19,7 @@ use crate::protocol::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
 use crate::protocol::request_budget::Output;
 use crate::protocol::{dates, keywords};
 use crate::request::{Request, arguments};
-use crate::store::blobs::{BlobId, hold_summary};
+use crate::store::blobs::BlobId;
 use crate::store::emails::{Email, JMAP_PARALLEL_READS};
 use crate::store::folders::Folders;
 use crate::store::state::EmailState;
@@ -92,7 +92,7 @@ pub(crate) async fn object(
         let summary = loaded.get()?;
         let references = read_references(context.store, None, &email.record, &summary).await?;
         thread = Some(ThreadId::new(email.id, &summary, references.as_deref()));
-        let reader: Option<MessageReader> = match properties.needs_octets() {
+        let reader: Option<MessageReader> = match properties.needs_octets(&summary) {
             true => Some(context.store.read(&email.record).await?),
             false => None,
         };
@@ -144,68 +144,6 @@ fn mailbox_ids(folders: &Folders, email: &Email) -> Value {
     let ids = email.copies.iter().filter_map(|copy| folders.of(copy.mailbox)).map(|folder| folder.id.clone());
     let ids: Map<String, Value> = ids.map(|id| (id, true.into())).collect();
     ids.into()
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ParseArguments {
-    blob_ids: Vec<String>,
-    #[serde(flatten)]
-    properties: PropertyArguments,
-}
-
-pub(crate) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ParseArguments { blob_ids, properties } = arguments(given)?;
-    let properties = EmailProperties::new(properties, false)?;
-    if blob_ids.len() > JMAP_OBJECTS_IN_GET {
-        return Err(MethodError::new(ErrorType::RequestTooLarge));
-    }
-    let blobs = request.blobs();
-    let output = request.budget.output();
-    let mut parsed = Map::new();
-    let mut not_found = Vec::new();
-    for text in blob_ids {
-        if parsed.contains_key(&text) {
-            continue;
-        }
-        let found = match blobs.id(&text) {
-            Some(id) => blobs.open(&id).await?.map(|blob| (id.to_string(), blob)),
-            None => None,
-        };
-        let Some((id, blob)) = found else {
-            not_found.push(text);
-            continue;
-        };
-        let octets = blobs.load(blob).await?;
-        let _parsed = hold_summary(&request.budget, &octets).await?;
-        let summary = Summary::from_message(&octets);
-        output.add(properties.names_octets()).await?;
-        let mut out: Map<String, Value> =
-            properties.metadata.iter().map(|name| (name.clone(), Value::Null)).collect();
-        if let Some(blob) = out.get_mut("blobId") {
-            *blob = id.clone().into();
-        }
-        if let Some(size) = out.get_mut("size") {
-            *size = octets.len().into();
-        }
-        let view = MessageView {
-            summary: &summary,
-            octets: MessageOctets::Loaded(&octets),
-            blob: &id,
-            output: &output,
-        };
-        view.write(&properties, &mut out).await?;
-        parsed.insert(text, Value::Object(out));
-    }
-    // `notParsable` is always null, because any blob can be parsed: at worst, as a message that has no
-    // header.
-    let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
-    Ok(object_of([
-        ("accountId", ids::account(request.id()).into()),
-        ("parsed", if parsed.is_empty() { Value::Null } else { parsed.into() }),
-        ("notParsable", Value::Null),
-        ("notFound", unless_empty(not_found)),
-    ]))
 }
 
 pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {

@@ -1,19 +1,17 @@
 //! `Email/import` (RFC 8621 §4.8).
 
-use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_gateway_message::{date, header, raw_files};
-use sterna_node_mailbox::line_ends;
+use sterna_gateway_message::{date, header};
 use sterna_storage_stores::mailstore::{BodyRef, MessageMetadata};
 use sterna_storage_types::{Flags, Timestamp};
 
 use super::new_email::{NewEmail, mailboxes, store};
+use crate::mime::raw_message::{is_message, repaired};
 use crate::objects::{JMAP_OBJECTS_IN_SET, check_state};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{self, EmailId};
-use crate::protocol::request_budget::RequestBudget;
 use crate::protocol::{dates, keywords};
 use crate::request::{Request, arguments};
 use crate::store::blobs::BlobSource;
@@ -25,15 +23,6 @@ use crate::store::state::EmailState;
 struct Arguments {
     if_in_state: Option<String>,
     emails: Map<String, Value>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct EmailImport {
-    blob_id: String,
-    mailbox_ids: Value,
-    keywords: Option<Value>,
-    received_at: Option<String>,
 }
 
 pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodResult {
@@ -70,28 +59,43 @@ pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodRes
 }
 
 async fn import_one(request: &Request<'_>, folders: &Folders, email: Value) -> Result<Value, SetError> {
-    let email: EmailImport =
-        serde_json::from_value(email).map_err(|error| SetError::invalid::<&str>([], error.to_string()))?;
-    let mailboxes = mailboxes(request, folders, Some(&email.mailbox_ids))?;
-    let flags = match email.keywords.filter(|value| !value.is_null()) {
-        Some(value) => {
-            keywords::from_value(&value).ok_or_else(|| SetError::invalid(["keywords"], "invalid keyword"))?
-        }
-        None => Flags::default(),
-    };
-    let missing = || SetError::invalid(["blobId"], "there is no such file");
     let blobs = request.blobs();
-    let id = blobs.id(&email.blob_id).ok_or_else(missing)?;
-    let record = blobs.record(&id).await?.ok_or_else(missing)?;
-    let octets = blobs.load(blobs.open(&id).await?.ok_or_else(missing)?).await?;
-    if octets.is_empty() {
-        return Err(SetError::new(ErrorType::InvalidEmail, "the file is empty"));
-    }
-    let received = match email.received_at {
-        Some(text) => dates::parse(&text).ok_or_else(|| SetError::invalid(["receivedAt"], "not a date"))?,
-        None => last_received(&octets).unwrap_or_else(Timestamp::now),
+    let id = email["blobId"].as_str().and_then(|id| blobs.id(id));
+    let record = match &id {
+        Some(id) => blobs.record(id).await?,
+        None => None,
     };
-    let (message, is_changed) = repaired(&request.budget, octets).await?;
+    let mailboxes = mailboxes(request, folders, email.get("mailboxIds"));
+    let flags = match &email["keywords"] {
+        Value::Null => Some(Flags::default()),
+        value => keywords::from_value(value),
+    };
+    let received = email["receivedAt"].as_str().and_then(dates::parse);
+    let invalid: Vec<&str> = [
+        record.is_none().then_some("blobId"),
+        mailboxes.as_ref().is_err_and(SetError::is_invalid).then_some("mailboxIds"),
+        flags.is_none().then_some("keywords"),
+        (received.is_none() && !email["receivedAt"].is_null()).then_some("receivedAt"),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+    let (Some(id), Some(record), Some(flags), true) = (id, record, flags, invalid.is_empty()) else {
+        return Err(SetError::invalid(
+            invalid,
+            "a value is missing or not valid, or its object does not exist",
+        ));
+    };
+    let mailboxes = mailboxes?;
+    let missing = || SetError::invalid(["blobId"], "there is no such file");
+    let octets = blobs.load(blobs.open(&id).await?.ok_or_else(missing)?).await?;
+    if !is_message(&octets) {
+        return Err(SetError::new(ErrorType::InvalidEmail, "the file is not a message"));
+    }
+    let received = received.or_else(|| last_received(&octets)).unwrap_or_else(Timestamp::now);
+    let repaired = repaired(&request.budget, &octets).await?;
+    let is_changed = repaired.is_some();
+    let message = repaired.map_or(octets, |(message, held)| held.attach(message));
     // If the message is an unchanged upload, its body is stored already and only needs another reference.
     let is_upload = matches!(id.source, BlobSource::Upload(..)) && id.is_whole() && !is_changed;
     let stored = is_upload.then_some(BodyRef { id: record.body, size: record.size_octets });
@@ -112,15 +116,4 @@ fn last_received(message: &[u8]) -> Option<Timestamp> {
     let field = header::fields(section).find(|field| field.is("Received"))?;
     let text = field.text();
     date::timestamp(&text[text.iter().rposition(|octet| *octet == b';')? + 1..])
-}
-
-/// Removes NUL octets and replaces bare LF by CR LF, as APPEND does. Returns whether anything has changed.
-async fn repaired(budget: &RequestBudget, message: Bytes) -> MethodResult<(Bytes, bool)> {
-    if !line_ends::needs_repair(&message) {
-        return Ok((message, false));
-    }
-    // Base64 makes a file a third longer, and the encoded message is copied once more.
-    let copies = if raw_files::has_any(&message) { 3 } else { 1 };
-    let held = budget.hold(copies * message.len() + line_ends::bare_line_feeds(&message)).await?;
-    Ok((held.attach(line_ends::repaired(&message)), true))
 }

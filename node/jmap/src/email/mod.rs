@@ -1,6 +1,6 @@
 //! The methods for Emails, Threads and search snippets (RFC 8621 §3 to §5).
 //!
-//! In reading order: `properties`, `get`, `changes`; `rows`, `filter`, `sort`, `query`, `snippet`; `builder`,
+//! In reading order: `properties`, `get`, `parse`, `changes`; `rows`, `filter`, `sort`, `query`, `snippet`; `builder`,
 //! `new_email`, `set`, `import`.
 
 pub(crate) mod builder;
@@ -9,6 +9,7 @@ pub(crate) mod filter;
 pub(crate) mod get;
 pub(crate) mod import;
 pub(crate) mod new_email;
+pub(crate) mod parse;
 pub(crate) mod properties;
 pub(crate) mod query;
 pub(crate) mod rows;

@@ -2,20 +2,19 @@
 //! (RFC 8621 §4.1.2 to §4.1.4). The message is read only if the stored summary lacks a requested property.
 
 use std::collections::HashMap;
-use std::ops::Range;
 
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use sterna_gateway_message::address::HeaderAddress;
+use sterna_gateway_message::references::{REFERENCES, message_ids};
 use sterna_gateway_message::transfer_encoding::Decoder;
-use sterna_gateway_message::{Kind, Part, Summary, charset};
+use sterna_gateway_message::{Kind, Part, Structure, Summary, charset};
 use sterna_node_mailbox::message_loader::READ_HEADER_OCTETS;
-use sterna_storage_stores::mailstore::MessageReader;
-use sterna_storage_types::Result;
 
-use crate::mime::body_parts::{PartProperties, PartWriter, body_lists, has_attachment};
+use crate::mime::body_parts::{BodyLists, PartProperties, PartWriter, body_lists, has_attachment};
 use crate::mime::header_forms::{self, HeaderProperty};
+use crate::mime::message_octets::{MessageOctets, is_encoded};
 use crate::objects::{distinct_properties, object_of};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::json_size::{SMALL_OBJECT_OCTETS, names_octets};
@@ -140,50 +139,61 @@ impl EmailProperties {
         self.parts.needs_headers() && lists.iter().any(|name| self.has(name))
     }
 
-    /// Returns whether the octets of the message must be read.
-    pub(crate) fn needs_octets(&self) -> bool {
+    fn needs_header(&self, summary: &Summary<'_>) -> bool {
+        !self.headers.is_empty()
+            || self.has("headers")
+            || self.content.iter().any(|name| field_beyond_summary(summary, name).is_some())
+    }
+
+    /// Returns the sorted indexes of the parts whose size is requested and known only after decoding.
+    fn measured_parts(&self, structure: &Structure<'_>) -> Vec<usize> {
+        if !self.parts.has("size") || !structure.parts().iter().any(is_encoded) {
+            return Vec::new();
+        }
+        let BodyLists { text, html, attachments } = body_lists(structure);
+        let lists = [("textBody", text), ("htmlBody", html), ("attachments", attachments)];
+        let requested = lists.into_iter().filter(|(name, _)| self.has(name)).flat_map(|(_, list)| list);
+        let mut indexes: Vec<usize> = match self.has("bodyStructure") {
+            true => leaves(structure).collect(),
+            false => requested.collect(),
+        };
+        indexes.retain(|index| is_encoded(&structure.parts()[*index]));
+        indexes.sort_unstable();
+        indexes.dedup();
+        indexes
+    }
+
+    /// Returns whether the octets of the message with this summary must be read.
+    pub(crate) fn needs_octets(&self, summary: &Summary<'_>) -> bool {
         let ValueOptions { text, html, all, .. } = self.values;
-        let needs_values = self.has("bodyValues") && (text || html || all);
-        !self.headers.is_empty() || self.has("headers") || self.needs_part_headers() || needs_values
+        self.has("bodyValues") && (text || html || all)
+            || self.needs_header(summary)
+            || self.needs_part_headers()
+            || !self.measured_parts(&summary.structure).is_empty()
     }
 }
 
-/// Octets of a message.
-pub(crate) enum MessageOctets<'m> {
-    /// A stored message, and the length of its local header in octets. The local header consists of the
-    /// fields that were prepended for this recipient on delivery.
-    Stored(&'m MessageReader, u64),
-    /// A message in memory.
-    Loaded(&'m [u8]),
-    /// The octets are not needed for the requested properties.
-    None,
+/// Returns the field for which a convenience property stands, unless the summary has its exact value.
+fn field_beyond_summary(summary: &Summary<'_>, property: &str) -> Option<HeaderProperty> {
+    let lacks_references = || {
+        let Some(known) = summary.references.as_deref() else { return true };
+        let parent = summary.envelope.in_reply_to.as_deref().and_then(|ids| message_ids(ids).next());
+        // The summary shortens a long list, and takes In-Reply-To in place of a missing one.
+        known.split(' ').count() >= REFERENCES || parent.as_deref() == Some(known)
+    };
+    let is_beyond = summary.has_irregular_fields || property == "references" && lacks_references();
+    is_beyond.then(|| HeaderProperty::of_convenience(property)).flatten()
 }
 
-impl MessageOctets<'_> {
-    /// Reads a range of the message. The offsets in `range` come from the MIME parser, so they are relative
-    /// to the end of the local header.
-    async fn read(&self, range: &Range<u64>, max_octets: u64) -> Result<Bytes> {
-        let end = range.end.min(range.start + max_octets);
-        match self {
-            Self::Stored(reader, added) => reader.read_all(range.start + added..end + added).await,
-            Self::Loaded(octets) => {
-                let part = octets.get(range.start as usize..end as usize).unwrap_or_default();
-                Ok(Bytes::copy_from_slice(part))
-            }
-            Self::None => Ok(Bytes::new()),
-        }
-    }
-
-    /// Reads the header of the message, with its local header.
-    async fn header(&self, summary: &Summary<'_>) -> Result<Bytes> {
-        let range = &summary.structure.root().header;
-        match self {
-            Self::Stored(reader, added) => {
-                reader.read_all(0..(range.end + added).min(READ_HEADER_OCTETS)).await
-            }
-            _ => self.read(range, READ_HEADER_OCTETS).await,
-        }
-    }
+/// Returns the indexes of the parts that have no subparts. An attached message counts as one such part.
+fn leaves<'s>(structure: &'s Structure<'_>) -> impl Iterator<Item = usize> + 's {
+    let mut next = 0;
+    std::iter::from_fn(move || {
+        let is_leaf = |part: &Part<'_>| part.kind != Kind::Multipart;
+        let index = next + structure.parts()[next..].iter().position(is_leaf)?;
+        next = structure.subtree(index).end;
+        Some(index)
+    })
 }
 
 /// A message whose properties are requested.
@@ -208,22 +218,26 @@ impl MessageView<'_> {
             |part: &Part<'_>| READ_HEADER_OCTETS.min(part.header.end - part.header.start) as usize;
         let mut held = output.budget().hold(0).await?;
         let mut header = Bytes::new();
-        if !properties.headers.is_empty() || properties.has("headers") {
+        if properties.needs_header(self.summary) || properties.needs_part_headers() {
             held.add(header_octets(structure.root())).await?;
-            header = self.octets.header(self.summary).await?;
+            header = self.octets.header(structure).await?;
         }
         let mut headers = HashMap::new();
         if properties.needs_part_headers() {
-            for (index, part) in structure.parts().iter().enumerate() {
+            headers.insert(0, header.clone());
+            for (index, part) in structure.parts().iter().enumerate().skip(1) {
                 held.add(header_octets(part)).await?;
                 headers.insert(index, self.octets.read(&part.header, READ_HEADER_OCTETS).await?);
             }
         }
+        let measured = properties.measured_parts(structure);
+        let sizes = self.octets.decoded_sizes(structure, &measured, output.budget()).await?;
         let writer = PartWriter {
             structure,
             properties: &properties.parts,
             blob: self.blob,
             headers: &headers,
+            sizes: &sizes,
             output,
         };
         let lists = body_lists(structure);
@@ -235,18 +249,11 @@ impl MessageView<'_> {
                 "attachments" => writer.list(&lists.attachments).await?,
                 "bodyStructure" => writer.part(0, true).await?,
                 "headers" => header_forms::all(&header, output).await?,
-                "bodyValues" => {
-                    let ValueOptions { text, html, all, .. } = properties.values;
-                    let mut parts: Vec<usize> = Vec::new();
-                    parts.extend(lists.text.iter().filter(|_| text || all));
-                    parts.extend(lists.html.iter().filter(|_| html || all));
-                    if all {
-                        parts.extend(0..structure.parts().len());
-                    }
-                    parts.sort_unstable();
-                    self.values(&parts, properties.values.max_octets).await?
-                }
-                name => self.of_summary(name).await?,
+                "bodyValues" => self.values(&lists, properties.values).await?,
+                name => match field_beyond_summary(self.summary, name) {
+                    Some(field) => field.value(&header, output).await?,
+                    None => self.of_summary(name).await?,
+                },
             };
             out.insert(name.clone(), value);
         }
@@ -301,32 +308,26 @@ impl MessageView<'_> {
         self.output.build(max_octets, || header_forms::addresses(list)).await
     }
 
-    /// Returns the identifiers in the References field, as stored in the summary. If the message has no
-    /// References field, the summary stores the first identifier of In-Reply-To in its place. This fallback
-    /// suits a client that composes a reply, because RFC 5322 §3.6.4 specifies the same fallback for the
-    /// reply's References field.
+    /// Returns the identifiers in the References field, as stored in the summary.
     fn references(&self) -> Value {
         let known = self.summary.references.as_deref().unwrap_or_default();
         let ids: Vec<&str> = known.split(' ').filter(|id| !id.is_empty()).collect();
         if ids.is_empty() { Value::Null } else { ids.into() }
     }
 
-    /// Returns `bodyValues`: the decoded text of each text part whose index is in the sorted list `parts`.
-    async fn values(&self, parts: &[usize], max_octets: u64) -> MethodResult {
+    /// Returns `bodyValues`: the decoded text of each requested text part.
+    async fn values(&self, lists: &BodyLists, options: ValueOptions) -> MethodResult {
+        let ValueOptions { text, html, all, max_octets } = options;
+        let structure = &self.summary.structure;
+        let mut indexes: Vec<usize> = leaves(structure).filter(|_| all).collect();
+        indexes.extend(lists.text.iter().filter(|_| text));
+        indexes.extend(lists.html.iter().filter(|_| html));
+        indexes.retain(|index| structure.parts()[*index].kind == Kind::Text);
+        indexes.sort_unstable();
+        indexes.dedup();
         let mut values = Map::new();
-        let all = self.summary.structure.parts();
-        // The parts of an attached message do not count as parts of this message.
-        let mut attached_until = 0;
-        for (index, part) in all.iter().enumerate() {
-            if index < attached_until {
-                continue;
-            }
-            if matches!(part.kind, Kind::Message(_)) {
-                attached_until = self.summary.structure.subtree(index).end;
-            }
-            if part.kind != Kind::Text || parts.binary_search(&index).is_err() {
-                continue;
-            }
+        for index in indexes {
+            let part = &structure.parts()[index];
             let length = part.octets().min(JMAP_BODY_VALUE_OCTETS) as usize;
             let _held = self.output.budget().hold(length).await?;
             let encoded = self.octets.read(&part.body, JMAP_BODY_VALUE_OCTETS).await?;
@@ -350,8 +351,12 @@ fn body_value(part: &Part<'_>, encoded: &[u8], max_octets: u64) -> Value {
     decoder.push(encoded, &mut decoded);
     decoder.finish(&mut decoded);
     let name = part.parameter("charset").unwrap_or_default();
-    let text = charset::decode(name, &decoded).replace("\r\n", "\n");
-    let is_problem = is_unknown || text.contains('\u{fffd}') && !is_cut;
+    let text = charset::decode(name, &decoded);
+    // Valid UTF-8 may contain the replacement character itself. Without a charset, other octets are guessed.
+    let is_malformed =
+        text.as_bytes() != decoded && (text.contains('\u{fffd}') || charset::is_unspecified(name));
+    let is_problem = is_unknown || !charset::is_known(name) || is_malformed && !is_cut;
+    let text = text.replace("\r\n", "\n");
     let length = text.len();
     let mut text = truncated(text, max_octets, part.is_type("text", "html"));
     text.shrink_to_fit();

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::{Map, Value};
 use sterna_gateway_message::header::HEADER_OCTETS;
 use sterna_gateway_message::parameter::{self, Parameter};
-use sterna_gateway_message::{Encoding, Kind, Part, Structure, encoded_word, references};
+use sterna_gateway_message::{Kind, Part, Structure, encoded_word, references};
 
 use super::header_forms::{self, HeaderProperty};
 use crate::protocol::error::{MethodError, MethodResult};
@@ -131,15 +131,6 @@ fn named(parameters: &[Parameter<'_>], name: &str) -> Option<String> {
     extended.or_else(plain).filter(|name| !name.is_empty())
 }
 
-/// Returns the size of a part's content. For base64, the size is computed from the encoded length, and may be
-/// up to two octets too large. For quoted-printable, the encoded size is returned.
-fn content_octets(part: &Part<'_>) -> u64 {
-    match part.encoding {
-        Encoding::Base64 => part.octets().saturating_sub(2 * part.lines) / 4 * 3,
-        _ => part.octets(),
-    }
-}
-
 /// Properties of body parts that a client requests.
 #[derive(Debug, Clone)]
 pub(crate) struct PartProperties {
@@ -169,9 +160,14 @@ impl PartProperties {
         Ok(Self { names, headers })
     }
 
+    /// Returns whether the client requests this property.
+    pub(crate) fn has(&self, property: &str) -> bool {
+        self.names.iter().any(|name| name == property)
+    }
+
     /// Returns whether the parts' headers must be read.
     pub(crate) fn needs_headers(&self) -> bool {
-        !self.headers.is_empty() || self.names.iter().any(|name| name == "headers")
+        !self.headers.is_empty() || self.has("headers")
     }
 }
 
@@ -183,6 +179,8 @@ pub(crate) struct PartWriter<'m> {
     pub(crate) blob: &'m str,
     /// Header sections of the parts, if they are needed.
     pub(crate) headers: &'m HashMap<usize, Bytes>,
+    /// Decoded sizes of the parts that have a transfer encoding, if they are needed.
+    pub(crate) sizes: &'m HashMap<usize, u64>,
     pub(crate) output: &'m Output,
 }
 
@@ -203,7 +201,7 @@ impl PartWriter<'_> {
         let header_octets = HEADER_OCTETS.min((part.header.end - part.header.start) as usize);
         let max_octets = 2 * SMALL_OBJECT_OCTETS + header_forms::max_parsed_octets(header_octets);
         let mut out = output.build(max_octets, || self.of_structure(index)).await?;
-        if self.properties.names.iter().any(|name| name == "headers") {
+        if self.properties.has("headers") {
             out["headers"] = header_forms::all(self.header(index), output).await?;
         }
         output.add(names_octets(self.properties.headers.iter().map(|header| &header.property))).await?;
@@ -229,20 +227,16 @@ impl PartWriter<'_> {
             let value = match &**name {
                 "partId" if !is_multipart => index.to_string().into(),
                 "blobId" if !is_multipart => format!("{}_{index}", self.blob).into(),
-                "partId" | "blobId" => Value::Null,
-                "size" => content_octets(part).into(),
+                "partId" | "blobId" | "subParts" => Value::Null,
+                "size" => self.sizes.get(&index).copied().unwrap_or(part.octets()).into(),
                 "name" => crate::mime::body_parts::name(part).into(),
                 "type" => format!("{}/{}", lower(&part.media_type), lower(&part.media_subtype)).into(),
                 "charset" => charset(part).into(),
                 "disposition" => part.disposition.as_ref().map(|(kind, _)| lower(kind)).into(),
-                "cid" => {
-                    let id = part.id.as_deref();
-                    id.map(|id| references::message_ids(id).next().unwrap_or_else(|| header_forms::text(id)))
-                        .into()
-                }
+                "cid" => part.id.as_deref().map(content_id).into(),
                 "language" if part.language.is_empty() => Value::Null,
-                "language" => part.language.iter().map(|tag| header_forms::text(tag)).collect(),
-                "location" => part.location.as_deref().map(header_forms::text).into(),
+                "language" => part.language.iter().map(|tag| token(tag)).collect(),
+                "location" => part.location.as_deref().map(location).into(),
                 _ => continue,
             };
             out.insert(name.clone(), value);
@@ -253,6 +247,24 @@ impl PartWriter<'_> {
     fn header(&self, index: usize) -> &[u8] {
         self.headers.get(&index).map(|header| &header[..]).unwrap_or_default()
     }
+}
+
+/// Returns a value without its comments and the white space around it.
+fn token(value: &[u8]) -> String {
+    header_forms::raw(header_forms::without_comments(value).trim_ascii())
+}
+
+fn content_id(value: &[u8]) -> String {
+    let value = token(value);
+    let id = references::message_ids(value.as_bytes()).next();
+    id.unwrap_or(value)
+}
+
+/// Returns the URI of Content-Location. White space in it comes from folding (RFC 2557 §4.4.2).
+fn location(value: &[u8]) -> String {
+    let is_plain = !value.starts_with(b"=?");
+    let text = header_forms::text(value);
+    if is_plain { text.split_ascii_whitespace().collect() } else { text }
 }
 
 /// Returns the charset of a text part. The default is US-ASCII (RFC 8621 §4.1.4).

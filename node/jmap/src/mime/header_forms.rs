@@ -33,6 +33,22 @@ pub(crate) enum Form {
     Urls,
 }
 
+/// The properties of an Email that stand for header fields (RFC 8621 §4.1.3), in the order in which a new
+/// message has these fields.
+pub(crate) const CONVENIENCE_PROPERTIES: [(&str, &str, Form); 11] = [
+    ("sentAt", "Date", Form::Date),
+    ("from", "From", Form::Addresses),
+    ("sender", "Sender", Form::Addresses),
+    ("replyTo", "Reply-To", Form::Addresses),
+    ("to", "To", Form::Addresses),
+    ("cc", "Cc", Form::Addresses),
+    ("bcc", "Bcc", Form::Addresses),
+    ("messageId", "Message-ID", Form::MessageIds),
+    ("inReplyTo", "In-Reply-To", Form::MessageIds),
+    ("references", "References", Form::MessageIds),
+    ("subject", "Subject", Form::Text),
+];
+
 /// A header field that a client requests or sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HeaderProperty {
@@ -45,6 +61,12 @@ pub(crate) struct HeaderProperty {
 }
 
 impl HeaderProperty {
+    /// Returns the header property that a convenience property such as `subject` stands for.
+    pub(crate) fn of_convenience(property: &str) -> Option<Self> {
+        let (_, field, form) = CONVENIENCE_PROPERTIES.into_iter().find(|(name, ..)| *name == property)?;
+        Some(Self { property: property.to_owned(), field: field.to_owned(), form, all: false })
+    }
+
     /// Parses a property. Returns `None` if it does not name a header field. Fails if the form is not allowed
     /// for that field.
     pub(crate) fn parse(property: &str) -> MethodResult<Option<Self>> {
@@ -97,11 +119,14 @@ impl HeaderProperty {
 /// Returns whether `form` is allowed for the header field (RFC 8621 §4.1.2).
 fn allows(field: &str, form: Form) -> bool {
     let field = field.to_ascii_lowercase();
-    let usual = match field.strip_prefix("resent-").unwrap_or(&field) {
-        "subject" | "comments" | "keywords" | "list-id" => &[Form::Text][..],
-        "from" | "sender" | "reply-to" | "to" | "cc" | "bcc" => &[Form::Addresses, Form::GroupedAddresses],
-        "message-id" | "in-reply-to" | "references" => &[Form::MessageIds],
-        "date" => &[Form::Date],
+    let usual = match field.as_str() {
+        "subject" | "comments" | "keywords" => &[Form::Text][..],
+        "from" | "sender" | "reply-to" | "to" | "cc" | "bcc" | "resent-from" | "resent-sender"
+        | "resent-reply-to" | "resent-to" | "resent-cc" | "resent-bcc" => {
+            &[Form::Addresses, Form::GroupedAddresses]
+        }
+        "message-id" | "in-reply-to" | "references" | "resent-message-id" => &[Form::MessageIds],
+        "date" | "resent-date" => &[Form::Date],
         "list-help" | "list-unsubscribe" | "list-subscribe" | "list-post" | "list-owner" | "list-archive" => {
             &[Form::Urls]
         }
@@ -129,9 +154,9 @@ pub(crate) fn raw(value: &[u8]) -> String {
     String::from_utf8_lossy(value).replace('\0', "")
 }
 
-/// Returns an unfolded text with its encoded words decoded.
+/// Returns an unfolded text with its encoded words decoded. Control characters outside of these words stay.
 pub fn text(unfolded: &[u8]) -> String {
-    encoded_word::decode(unfolded).chars().filter(|character| !character.is_control()).collect()
+    encoded_word::decode_strictly(unfolded)
 }
 
 /// Returns a list of `EmailAddress`, without the markers for the start and end of groups.
@@ -177,7 +202,7 @@ fn groups(list: &[HeaderAddress<'_>]) -> Value {
                 groups.last_mut().expect("pushed above").1.push(email_address(entry));
             }
             (None, Some(name)) => {
-                groups.push((Some(text(name)), Vec::new()));
+                groups.push((Some(text(name).trim().to_owned()), Vec::new()));
                 is_open = true;
             }
             (None, None) => is_open = false,
@@ -188,7 +213,7 @@ fn groups(list: &[HeaderAddress<'_>]) -> Value {
 
 /// Returns message identifiers without their brackets; null if there is none.
 pub(crate) fn message_ids(value: Option<&[u8]>) -> Value {
-    let ids: Vec<String> = value.map(|value| references::message_ids(value).collect()).unwrap_or_default();
+    let ids: Vec<String> = references::message_ids(&without_comments(value.unwrap_or_default())).collect();
     if ids.is_empty() { Value::Null } else { ids.into() }
 }
 
@@ -198,13 +223,35 @@ pub(crate) fn sent_date(value: Option<&[u8]>) -> Value {
     date.map_or(Value::Null, |(time, zone)| dates::with_zone(time, zone).into())
 }
 
+/// Removes the comments that stand outside of angle brackets. A comment that is not closed stays, and so does
+/// all text after it.
+pub(crate) fn without_comments(mut rest: &[u8]) -> Vec<u8> {
+    let mut kept = Vec::with_capacity(rest.len());
+    let mut is_in_brackets = false;
+    while let Some((first, after)) = rest.split_first() {
+        if *first == b'(' && !is_in_brackets {
+            let Some((_, after)) = address::comment(rest) else { break };
+            rest = after;
+            continue;
+        }
+        is_in_brackets = *first == b'<' || is_in_brackets && *first != b'>';
+        kept.push(*first);
+        rest = after;
+    }
+    kept.extend_from_slice(rest);
+    kept
+}
+
+/// Returns the URLs of a list field (RFC 2369 §2); null if there is none.
 fn urls(value: &[u8]) -> Value {
-    let text = String::from_utf8_lossy(value);
+    let value = without_comments(value);
+    let text = String::from_utf8_lossy(&value);
     let urls: Vec<String> = text
         .split('<')
         .skip(1)
         .filter_map(|rest| rest.split_once('>'))
-        .map(|(url, _)| url.split_whitespace().collect())
+        .map(|(url, _)| url.split_whitespace().collect::<String>())
+        .filter(|url| !url.is_empty())
         .collect();
     if urls.is_empty() { Value::Null } else { urls.into() }
 }

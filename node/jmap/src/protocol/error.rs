@@ -95,6 +95,11 @@ impl SetError {
         Self::new(ErrorType::InvalidProperties, description).with("properties", properties)
     }
 
+    /// Returns whether the type is `invalidProperties`.
+    pub(crate) fn is_invalid(&self) -> bool {
+        self.0["type"] == json!(ErrorType::InvalidProperties)
+    }
+
     pub(crate) fn not_found() -> Self {
         Self::new(ErrorType::NotFound, "there is no such object")
     }

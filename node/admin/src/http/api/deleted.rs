@@ -69,7 +69,9 @@ async fn view(state: &ApiState, message: DeletedMessage) -> sterna_storage_types
     let mut subject = String::new();
     if let Some(stored) = stored {
         let envelope = Summary::decode(&stored)?.envelope;
-        subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default());
+        subject = header_forms::text(envelope.subject.as_deref().unwrap_or_default())
+            .replace('\t', " ")
+            .replace(char::is_control, "");
         if let Some(author) = envelope.from.iter().find(|author| author.host.is_some()) {
             from = header_forms::email(author).replace(char::is_control, "");
         }
