@@ -14,10 +14,12 @@ import sys
 import threading
 import time
 import urllib.request
-from base64 import b64encode, urlsafe_b64encode
+from base64 import b64encode, urlsafe_b64decode, urlsafe_b64encode
 
 import http_ece
 from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
+from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 step, login, password, port, certificate, key, *nodes = sys.argv[1:]
@@ -27,12 +29,14 @@ PUBLIC_KEY = PRIVATE_KEY.public_key().public_bytes(Encoding.X962, PublicFormat.U
 KEYS = {"p256dh": urlsafe_b64encode(PUBLIC_KEY).decode(), "auth": urlsafe_b64encode(SECRET).decode()}
 received = {path: queue.Queue() for path in ("/mail", "/flags", "/unverified", "/moved", "/revoked")}
 statuses = {"/moved": 307}
+signers: set[str] = set()
 
 
 class PushService(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         assert int(self.headers["TTL"]) > 0 and self.headers["Content-Type"] == "application/json"
+        signers.add(verified_key(self.headers["Authorization"]))
         if self.path == "/mail":
             assert self.headers["Content-Encoding"] == "aes128gcm"
             body = http_ece.decrypt(body, private_key=PRIVATE_KEY, auth_secret=SECRET)
@@ -42,11 +46,32 @@ class PushService(http.server.BaseHTTPRequestHandler):
         received[self.path].put(json.loads(body))
 
 
+def fetch(path: str, body: bytes | None, node: int, secret: str) -> dict:
+    headers = {"Authorization": "Basic " + b64encode(f"{login}:{secret}".encode()).decode(), "Content-Type": "application/json"}
+    request = urllib.request.Request(f"http://127.0.0.1:{nodes[node][0]}/jmap/{path}", body, headers)
+    return json.load(urllib.request.urlopen(request, timeout=60))
+
+
+def verified_key(authorization: str) -> str:
+    """Verifies the token of a request (RFC 8292), and returns the key that has signed it."""
+
+    def decoded(text: str) -> bytes:
+        return urlsafe_b64decode(text + "==")
+
+    token, signer = authorization.removeprefix("vapid t=").split(", k=")
+    header, claims, signature = (decoded(part) for part in token.split("."))
+    halves = encode_dss_signature(int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:], "big"))
+    public_key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), decoded(signer))
+    public_key.verify(halves, token.rpartition(".")[0].encode(), ec.ECDSA(SHA256()))
+    claimed = json.loads(claims)
+    assert json.loads(header)["alg"] == "ES256" and claimed["aud"] == f"https://push.test:{port}", claimed
+    assert 0 < claimed["exp"] - time.time() <= 24 * 3600 and claimed["sub"].startswith("https://"), claimed
+    return signer
+
+
 def call(method, arguments, node=0, secret=password):
-    body = json.dumps({"using": ["urn:ietf:params:jmap:core"], "methodCalls": [[method, arguments, "c"]]})
-    headers = {"Authorization": "Basic " + b64encode(f"{login}:{secret}".encode()).decode()}
-    request = urllib.request.Request(f"http://127.0.0.1:{nodes[node][0]}/jmap/api", body.encode(), headers)
-    return json.load(urllib.request.urlopen(request, timeout=60))["methodResponses"][0][1]
+    body = json.dumps({"using": ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:mail"], "methodCalls": [[method, arguments, "c"]]})
+    return fetch("api", body.encode(), node, secret)["methodResponses"][0][1]
 
 
 def create(url, secret=password, **more):
@@ -139,6 +164,11 @@ def first():
         assert time.monotonic() < deadline
         time.sleep(0.1)
     assert call("PushSubscription/set", {"destroy": [unverified]})["destroyed"] == [unverified]
+
+    # All nodes announce the key that has signed the messages.
+    for node in range(len(nodes)):
+        capabilities = fetch("session", None, node, password)["capabilities"]
+        assert signers == {capabilities["urn:ietf:params:jmap:webpush-vapid"]["applicationServerKey"]}
 
 
 def later():

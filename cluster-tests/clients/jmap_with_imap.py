@@ -126,7 +126,7 @@ message = (
 ).replace(b"\n", b"\r\n")
 status, body, _ = http(session["uploadUrl"].replace("{accountId}", account), message, {"Content-Type": "message/rfc822"})
 upload = json.loads(body)
-assert status == 201 and upload["size"] == len(message), upload
+assert status == 200 and upload["size"] == len(message), upload
 new = {"blobId": upload["blobId"], "mailboxIds": {archive: True}, "receivedAt": "2026-01-02T03:04:05Z"}
 imported = call("Email/import", emails={"a": new})["created"]["a"]
 again = call("Email/import", emails={"a": new})["notCreated"]["a"]
@@ -212,7 +212,7 @@ assert list(change) == ["Email"] and call("Email/changes", sinceState=change["Em
 echo = json.dumps({"using": using, "methodCalls": [["Core/echo", {}, "a"]]}).encode()
 other = {"Origin": "https://other.example", "Content-Type": "text/plain"}
 upload_url = session["uploadUrl"].replace("{accountId}", account)
-for url, success, plain in [(session["apiUrl"], 200, 403), (upload_url, 201, 403)]:
+for url, success, plain, not_json in [(session["apiUrl"], 200, 403, 400), (upload_url, 200, 403, 200)]:
     for headers, expected in [
         ({**other, "Sec-Fetch-Mode": "navigate"}, 403),
         ({**other, "Sec-Fetch-Mode": "navigate", "Origin": "null"}, 403),
@@ -224,15 +224,15 @@ for url, success, plain in [(session["apiUrl"], 200, 403), (upload_url, 201, 403
         ({"Origin": "null"}, plain),
         ({**other, "Sec-Fetch-Mode": "cors", "Content-Type": "application/json"}, success),
         ({**other, "Sec-Fetch-Mode": "cors", "Content-Type": "Application/JSON ; charset=utf-8"}, success),
-        ({**other, "Sec-Fetch-Mode": "navigate", "Origin": base}, success),
-        ({}, success),
+        ({**other, "Sec-Fetch-Mode": "navigate", "Origin": base}, not_json),
+        ({}, not_json),
     ]:
         assert http(url, echo, headers)[0] == expected, (url, headers)
 
 # A repeated header field is found among many others.
 fields = {f"header:X-{number:06}": "" for number in range(1000)}
-refused = call("Email/set", create={"a": {"mailboxIds": {inbox: True}, **fields, "header:Z:all": ["a", "b"]}})
-assert refused["notCreated"]["a"]["properties"] == ["Z"], refused
+refused = call("Email/set", create={"a": {"mailboxIds": {inbox: True}, **fields, "header:Z": "a", "header:z": "b"}})
+assert refused["notCreated"]["a"]["properties"] == ["header:Z", "header:z"], refused
 
 # A new mailbox reports the sort order of its role.
 trash = mailboxes["trash"]

@@ -13,6 +13,9 @@ use crate::server::{PASSWORD, Service, TestServer, address};
 /// Longer than the server's time limit for a request.
 const TIMEOUT: Duration = Duration::from_secs(400);
 
+/// The capabilities that each request names.
+const USING: &[&str] = &["core", "mail", "submission", "vacationresponse", "quota", "blob"];
+
 /// The client of one account.
 #[derive(Debug, Clone)]
 pub struct JmapClient {
@@ -35,7 +38,8 @@ pub fn request_text(calls: &[(&str, Value)]) -> String {
     let calls =
         calls.iter().enumerate().map(|(at, (name, arguments))| format!(r#"["{name}",{arguments},"{at}"]"#));
     let calls = calls.collect::<Vec<_>>().join(",");
-    format!(r#"{{"@type":"Request","using":["urn:ietf:params:jmap:core"],"methodCalls":[{calls}]}}"#)
+    let using = json!(USING.iter().map(|name| format!("urn:ietf:params:jmap:{name}")).collect::<Vec<_>>());
+    format!(r#"{{"@type":"Request","using":{using},"methodCalls":[{calls}]}}"#)
 }
 
 /// Returns a reference to the response of the call at `position`.

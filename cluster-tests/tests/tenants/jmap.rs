@@ -127,8 +127,8 @@ fn other_site_cannot_upload_with_stored_login() {
         ("https://other.example", "Content-Type: Text/Plain ;charset=utf-8\r\n", 403),
         ("https://other.example", "Content-Type: multipart/form-data; boundary=b\r\n", 403),
         ("null", "Content-Type: application/x-www-form-urlencoded\r\n", 403),
-        ("https://other.example", "Content-Type: image/png\r\n", 201),
-        ("http://localhost", "Content-Type: text/plain\r\n", 201),
+        ("https://other.example", "Content-Type: image/png\r\n", 200),
+        ("http://localhost", "Content-Type: text/plain\r\n", 200),
     ] {
         for end in ["", "/"] {
             let fields = format!("Origin: {origin}\r\nSec-Fetch-Mode: cors\r\n{media_type}");
@@ -154,6 +154,6 @@ fn listed_origin_uploads_text_files() {
     let upload = format!("upload/{}/", ann.account);
     assert_eq!(
         [status("webmail", &upload), status("other", &upload), status("webmail", "api")],
-        [201, 403, 403]
+        [200, 403, 403]
     );
 }

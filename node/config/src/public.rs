@@ -4,7 +4,9 @@ use std::net::SocketAddr;
 
 use serde::Deserialize;
 use sterna_storage_types::DomainName;
+use url::Url;
 
+use crate::error::InvalidSetting;
 use crate::mail_servers::MailServers;
 
 /// `[public]`
@@ -26,6 +28,10 @@ pub struct PublicSection {
     /// Whether the HTTPS port also serves the console and the admin API. On that port, only accounts can log
     /// in; the admin token is refused.
     pub console: bool,
+    /// Whether the HTTPS port serves JMAP even without `console`.
+    pub jmap: bool,
+    /// URL of the JMAP session that IMAP announces. If `None`, it follows from `host_name`.
+    pub jmap_url: Option<String>,
     /// Maximum connections per listener.
     pub connections: usize,
     /// Maximum connections per listener from one source.
@@ -42,6 +48,8 @@ impl Default for PublicSection {
             submissions_port: 465,
             calendar_host: None,
             console: false,
+            jmap: false,
+            jmap_url: None,
             connections: 1_000,
             connections_per_source: 50,
         }
@@ -49,6 +57,29 @@ impl Default for PublicSection {
 }
 
 impl PublicSection {
+    /// Returns whether the HTTPS port serves JMAP.
+    pub fn serves_jmap(&self) -> bool {
+        !self.https.is_empty() && (self.jmap || self.console)
+    }
+
+    /// Returns the URL of the JMAP session, if mail programs can reach JMAP. `public_names` must not be empty.
+    pub fn jmap_session_url(&self, public_names: &[DomainName]) -> Option<String> {
+        let host = self.mail_servers(public_names).host_name;
+        let usual = || self.serves_jmap().then(|| format!("https://{host}/.well-known/jmap"));
+        self.jmap_url.as_ref().and_then(|url| Url::parse(url).ok()).map(String::from).or_else(usual)
+    }
+
+    pub(super) fn check(&self) -> Option<InvalidSetting> {
+        let url = self.jmap_url.as_ref()?;
+        let is_valid = Url::parse(url).is_ok_and(|url| url.scheme() == "https");
+        (!is_valid).then(|| ("public.jmap_url", format!("{url:?} is not a URL that begins with https://")))
+    }
+
+    pub(super) fn ignored_settings(&self) -> Option<String> {
+        (self.jmap && self.https.is_empty())
+            .then(|| "public.jmap is ignored: public.https is empty".to_owned())
+    }
+
     /// Returns the settings that are announced to mail programs. `public_names` are the names of the
     /// installation, and must not be empty.
     pub fn mail_servers(&self, public_names: &[DomainName]) -> MailServers {

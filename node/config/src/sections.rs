@@ -216,6 +216,9 @@ pub struct HttpSection {
     pub token_file: Option<PathBuf>,
     /// Origins of web pages that may upload files of any type by JMAP with a password, on any HTTP port.
     pub upload_origins: Vec<String>,
+    /// Origins of web pages that JMAP treats like its own, on any HTTP port. Unless the list is empty, it
+    /// refuses pages of other origins.
+    pub cors_origins: Vec<String>,
 }
 
 impl Default for HttpSection {
@@ -224,6 +227,7 @@ impl Default for HttpSection {
             listen: vec![SocketAddr::from(([127, 0, 0, 1], 8425))],
             token_file: None,
             upload_origins: Vec::new(),
+            cors_origins: Vec::new(),
         }
     }
 }

@@ -135,7 +135,9 @@ impl Config {
             ("pop3s", 995, &pop3.pop3s),
         ];
         let open = services.into_iter().filter(|(_, _, listen)| !listen.is_empty());
-        open.map(|(service, port, _)| (service, port)).collect()
+        // RFC 8620 §2.2.
+        let jmap = public.jmap && public.serves_jmap() && public.jmap_url.is_none();
+        open.map(|(service, port, _)| (service, port)).chain(jmap.then_some(("jmap", 443))).collect()
     }
 
     /// Returns whether message bodies are stored apart from the metadata. That is the case if the bodies are

@@ -54,6 +54,26 @@ fn commented_example_settings_are_valid() {
 }
 
 #[test]
+fn jmap_origins_and_url_are_checked() {
+    for (text, key, message) in [
+        (
+            "[http]\ncors_origins = [\"https://a.example/\"]",
+            "http.cors_origins",
+            "write \"https://a.example\"",
+        ),
+        ("[http]\ncors_origins = [\"https://a.example:443\"]", "http.cors_origins", "write"),
+        ("[http]\ncors_origins = [\"*\"]", "http.cors_origins", "such as"),
+        ("[http]\ncors_origins = [\"https://*.example\"]", "http.cors_origins", "such as"),
+        ("[public]\njmap_url = \"mail.example.org\"", "public.jmap_url", "https://"),
+    ] {
+        let (line, name, said) = wrong(text).remove(0);
+        assert!(line == Some(2) && name == key && said.contains(message), "{text}: {said}");
+    }
+    assert!(warnings_for("[http]\ncors_origins = [\"http://localhost:3000\"]").is_empty());
+    assert_eq!(warnings_for("[public]\njmap = true"), ["public.jmap is ignored: public.https is empty"]);
+}
+
+#[test]
 fn certificate_orders_have_sensible_defaults() {
     let config = Config::parse("[server]\npublic_names = [\"mx.example.org\"]\n[acme]\nenabled = true\n");
     let config = config.expect("valid");

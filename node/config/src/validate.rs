@@ -167,7 +167,8 @@ pub(super) fn warnings(config: &Config) -> Vec<String> {
         format!("limits.command_timeout_seconds is {given}: {protocol} requires an idle timeout of at least {least} ({source})")
     });
     let ignored = config.bodies.ignored_settings().into_iter().chain(config.metadata.ignored_settings());
-    let ignored = ignored.chain(config.proxy_protocol.ignored_settings());
+    let ignored =
+        ignored.chain(config.proxy_protocol.ignored_settings()).chain(config.public.ignored_settings());
     let negative = config.policy.dnsbl.iter().filter(|list| list.score < 0.0);
     let ignored = ignored.chain(negative.map(|list| {
         format!(
@@ -269,6 +270,8 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     let routes = outbound_route::conflicts(&config.outbound.route, config.outbound.ipv6);
     wrong.extend(routes.into_iter().map(|problem| ("outbound.route", problem)));
     wrong.extend(config.acme.check());
+    wrong.extend(config.public.check());
+    wrong.extend(config.http.cors_origins.iter().filter_map(|origin| cors_origin(origin)));
     wrong.extend(config.bodies.wrong_bucket());
     wrong.extend(config.standby.wrong(&config.bodies));
     wrong.extend(config.failover.wrong(config.has_raft_region()));
@@ -283,6 +286,20 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     wrong.extend(on_foundationdb(config));
     wrong.extend(shared_bodies(config));
     wrong
+}
+
+/// Checks that an origin is written as browsers send it (RFC 6454 §6.2).
+fn cors_origin(origin: &str) -> Option<InvalidSetting> {
+    let written = url::Url::parse(origin).ok().and_then(|url| {
+        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+        Some(format!("{}://{}{port}", url.scheme(), url.host_str().filter(|host| !host.contains('*'))?))
+    });
+    let problem = match written {
+        Some(written) if written.eq_ignore_ascii_case(origin) => return None,
+        Some(written) => format!("{origin:?} is not an origin: write {written:?}"),
+        None => format!("{origin:?} is not an origin, such as \"https://webmail.example.org\""),
+    };
+    Some(("http.cors_origins", problem))
 }
 
 fn cluster(config: &Config) -> Option<InvalidSetting> {

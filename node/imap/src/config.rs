@@ -28,6 +28,8 @@ pub struct ImapConfig {
     pub search_index: bool,
     /// Write timeout, in seconds: closes the connection of a client that stops reading.
     pub write_timeout_s: u64,
+    /// URL of the JMAP session, if mail programs can reach JMAP (RFC 9698).
+    pub jmap_url: Option<String>,
 }
 
 impl Default for ImapConfig {
@@ -40,6 +42,7 @@ impl Default for ImapConfig {
             idle_notice_s: IMAP_IDLE_KEEPALIVE.as_secs(),
             search_index: true,
             write_timeout_s: 300,
+            jmap_url: None,
         }
     }
 }

@@ -45,6 +45,8 @@ pub struct JmapConfig {
     pub trusted_networks: Vec<Network>,
     /// Origins of web pages that count as this site when they upload a file.
     pub upload_origins: Vec<String>,
+    /// Origins of web pages that count as this site. Unless the list is empty, other pages are refused.
+    pub cors_origins: Vec<String>,
 }
 
 /// The parts of a node that JMAP uses.

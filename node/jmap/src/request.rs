@@ -20,6 +20,9 @@ use crate::store::blobs::BlobReader;
 use crate::store::emails::EmailFinder;
 use crate::store::folders::{Folders, Viewer};
 
+/// The capability of RFC 8621, to which the types Email, Mailbox and Thread belong.
+pub(crate) const MAIL: &str = "urn:ietf:params:jmap:mail";
+
 /// A request whose calls are being processed.
 pub(crate) struct Request<'c> {
     pub(crate) context: &'c JmapContext,
@@ -32,6 +35,8 @@ pub(crate) struct Request<'c> {
     pub(crate) peer: &'c Peer,
     /// Ids of the created objects, by creation id (RFC 8620 §5.3).
     pub(crate) created: HashMap<String, String>,
+    /// The capabilities that the client has opted into.
+    pub(crate) using: Vec<String>,
     pub(crate) budget: RequestBudget,
     /// Octets that `Blob/get` and `Blob/upload` have read from stored files.
     pub(crate) read_octets: AtomicU64,
@@ -44,6 +49,11 @@ impl<'c> Request<'c> {
 
     pub(crate) fn viewer(&self) -> Viewer {
         Viewer::new(self.user.id, &self.account)
+    }
+
+    /// Returns whether the client has opted into a capability (RFC 8620 §1.8).
+    pub(crate) fn uses(&self, capability: &str) -> bool {
+        self.using.iter().any(|name| name == capability)
     }
 
     pub(crate) fn store(&self) -> &'c MailStore {

@@ -23,7 +23,7 @@ use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
 use sterna_node_config::{Config, data_folder};
 use sterna_node_jmap::PushWorker;
-use sterna_node_jmap::web_push::PushClient;
+use sterna_node_jmap::web_push::{PushClient, VapidKey};
 use sterna_node_mailbox::search::Indexer;
 use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_stores::auxiliary::counters::SharedCounters;
@@ -274,6 +274,7 @@ impl NodeStart<'_> {
         let Stores { mail_db: database, bodies, mail, queue, .. } = stores.clone();
         let parts =
             DelivererParts { database, bodies, mail, queue, drain: drain.clone(), trace: trace.clone() };
+        let push = config.push.enabled.then(|| push_client(config, &stores)).transpose()?;
         Ok(NodeContext {
             deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits()),
             stores,
@@ -288,7 +289,7 @@ impl NodeStart<'_> {
             backups,
             probing,
             rates: RateLimits::new(&config.policy.messages_per_hour),
-            push: config.push.enabled.then(|| push_client(config)).transpose()?,
+            push,
             observer: if config.reports.send && !is_backup { Observer::new() } else { Observer::default() },
         })
     }
@@ -328,10 +329,11 @@ impl NodeStart<'_> {
 }
 
 /// Returns the client for push services.
-fn push_client(config: &Config) -> anyhow::Result<PushClient> {
+fn push_client(config: &Config, stores: &Stores) -> anyhow::Result<PushClient> {
     let tls = verified_tls(config.push.authority.as_deref()).context("reading push.authority")?;
     let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
-    Ok(PushClient::new(dns, &tls, config.push.private_networks.clone())?)
+    let key = VapidKey::new(&stores.cluster_key, &config.public_names()[0])?;
+    Ok(PushClient::new(dns, &tls, config.push.private_networks.clone(), key)?)
 }
 
 /// Returns the service that makes backups of these stores.

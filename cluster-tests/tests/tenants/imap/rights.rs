@@ -21,6 +21,7 @@ type Row = (&'static str, [&'static str; 3]);
 const ROWS: &[Row] = &[
     ("ENABLE CONDSTORE", ["", "", ""]),
     ("NAMESPACE", ["", "", ""]),
+    ("GETJMAPACCESS", ["", "", ""]),
     ("IDLE", ["", "", ""]),
     ("COMPRESS DEFLATE", ["", "", ""]),
     ("UNAUTHENTICATE", ["", "", ""]),

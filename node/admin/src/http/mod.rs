@@ -48,7 +48,7 @@ mod write_timeout;
 
 pub use api::mail_import::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
 pub use metering::ADMIN_REQUEST_OCTETS;
-pub use router::{password_routes, public_routes};
+pub use router::{jmap_routes, password_routes, public_routes};
 pub use server::serve_routes;
 pub use server::{EarlyApi, handler, monitoring_handler};
 pub use state::{ApiServices, ApiState, RegionState};

@@ -51,6 +51,11 @@ pub fn public_routes(state: &Arc<ApiState>) -> Router {
         .merge(jmap(state, Entrance::Public))
 }
 
+/// Returns only JMAP, for a public HTTPS port without the console and the admin API.
+pub fn jmap_routes(state: &ApiState) -> Router {
+    jmap(state, Entrance::Public)
+}
+
 /// Returns the page behind password links, for the public HTTPS port.
 pub fn password_routes(state: &Arc<ApiState>) -> Router {
     password_page::routes(state, Entrance::Public).layer(middleware::from_fn(request_timeout))

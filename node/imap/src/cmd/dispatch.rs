@@ -5,9 +5,9 @@ use futures::future::BoxFuture;
 use super::access::Granted;
 use super::context::CommandContext;
 use super::{
-    acl, close, copy, create, delete, enable, expunge, fetch, id, list, lsub, metadata, multi_search,
-    namespace, noop, notify, quota, rename, search, select, sort, status, store, subscribe, thread,
-    uid_batches,
+    acl, close, copy, create, delete, enable, expunge, fetch, id, jmap_access, list, lsub, metadata,
+    multi_search, namespace, noop, notify, quota, rename, search, select, sort, status, store, subscribe,
+    thread, uid_batches,
 };
 use crate::codec::command::Command;
 use crate::response::{CommandError, CommandResult, StatusResponse};
@@ -90,6 +90,7 @@ async fn route(context: &mut CommandContext<'_>, command: Command, mut granted: 
         Command::Lsub { reference, pattern } => {
             Box::pin(lsub::run(context, granted.listed()?, &reference, &pattern)).await
         }
+        Command::GetJmapAccess => jmap_access::run(context),
         Command::Namespace => namespace::run(context),
         Command::Status { items, .. } => status::run(context, granted.named()?, &items).await,
         Command::SetAcl { identifier, rights, .. } => {

@@ -16,6 +16,7 @@ mod enable;
 mod expunge;
 mod fetch;
 mod id;
+mod jmap_access;
 mod list;
 mod list_pattern;
 mod lsub;

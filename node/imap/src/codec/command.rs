@@ -86,6 +86,8 @@ pub enum Command {
     },
     /// `NAMESPACE`.
     Namespace,
+    /// `GETJMAPACCESS`.
+    GetJmapAccess,
     /// `STATUS`.
     Status {
         /// Mailbox to report.

@@ -83,6 +83,7 @@ fn command_body(cursor: &mut Cursor<'_>, known: &mut bool) -> Parse<Command> {
         "LOGOUT" => Some(Command::Logout),
         "STARTTLS" => Some(Command::StartTls),
         "NAMESPACE" => Some(Command::Namespace),
+        "GETJMAPACCESS" => Some(Command::GetJmapAccess),
         "IDLE" => Some(Command::Idle),
         "UNAUTHENTICATE" => Some(Command::Unauthenticate),
         "CHECK" => Some(Command::Check),

@@ -398,6 +398,7 @@ impl ImapConnection {
     pub(super) fn capabilities(&self) -> String {
         capability::capability_list(CapabilityInput {
             logged_in: self.session.state() > State::NotAuthenticated,
+            has_jmap_access: self.session.has_jmap_access,
             may_log_in: self.may_log_in(),
             mechanisms: self.mechanisms(),
             is_compressed: self.connection.is_compressed(),

@@ -2,9 +2,10 @@
 
 use sterna_gateway_login::sasl::{self, Accepted, Exchange, Step};
 use sterna_gateway_login::{LoginError, Protocol};
-use sterna_storage_types::Secret;
+use sterna_storage_types::{AccountId, Credential, Secret};
 
 use super::connection::{CloseReason, ImapConnection, bye};
+use crate::context::ImapContext;
 use crate::response::StatusResponse;
 
 /// Number of failed logins after which a session is closed.
@@ -28,6 +29,7 @@ impl ImapConnection {
             login,
             verified.map(|(account, credential)| Accepted::Account(account, credential)),
         )
+        .await
     }
 
     pub(super) async fn authenticate(
@@ -73,7 +75,7 @@ impl ImapConnection {
                 verified => break (credentials.login, verified),
             }
         };
-        self.verified(tag, &login, verified)
+        self.verified(tag, &login, verified).await
     }
 
     /// Sends a challenge, reads the client's response, and returns the next step of the exchange.
@@ -83,7 +85,19 @@ impl ImapConnection {
         Ok(sasl::decode_line(&line).map_or_else(Step::Failed, |response| exchange.respond(&response)))
     }
 
-    fn verified(
+    /// Returns whether JMAP is public and accepts the credential. An app password can be limited to other
+    /// protocols.
+    async fn has_jmap_access(imap: &ImapContext, account: AccountId, credential: Credential) -> bool {
+        if imap.config.jmap_url.is_none() {
+            return false;
+        }
+        let Credential::AppPassword(id) = credential else { return true };
+        let Ok(Some(password)) = imap.directory.app_password(account, id).await else { return false };
+        let protocols = password.restrictions.protocols;
+        protocols.is_empty() || protocols.iter().any(|name| name == Protocol::Jmap.name())
+    }
+
+    async fn verified(
         &mut self,
         tag: &str,
         login: &str,
@@ -92,7 +106,7 @@ impl ImapConnection {
         self.imap.authenticator.login_ended(Protocol::Imap, self.connection.peer.ip(), &verified);
         let error = match verified {
             Ok(Accepted::Continue(_)) => return Ok(()),
-            Ok(Accepted::Account(account, _)) => {
+            Ok(Accepted::Account(account, credential)) => {
                 if !self.connection.count_for_account(account.id) {
                     let peer = self.connection.peer;
                     tracing::info!(%peer, account = %account.address, "IMAP login refused, too many connections");
@@ -105,6 +119,8 @@ impl ImapConnection {
                     return Err(bye("Too many connections"));
                 }
                 tracing::info!(peer = %self.connection.peer, account = %account.address, "IMAP login");
+                self.session.has_jmap_access =
+                    Self::has_jmap_access(&self.imap, account.id, credential).await;
                 self.session.account = Some(account);
                 self.connection.set_protected(true);
                 let code = format!("CAPABILITY {}", self.capabilities());

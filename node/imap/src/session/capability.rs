@@ -9,6 +9,8 @@ use sterna_gateway_login::sasl::Mechanisms;
 pub struct CapabilityInput {
     /// Whether the client is logged in.
     pub logged_in: bool,
+    /// Whether the login works in JMAP too.
+    pub has_jmap_access: bool,
     /// Whether passwords may be sent: with TLS, or from a trusted network.
     pub may_log_in: bool,
     /// SASL mechanisms to offer.
@@ -38,6 +40,9 @@ pub fn capability_list(announced: CapabilityInput) -> String {
     if announced.logged_in {
         write!(list, " {LOGGED_IN} APPENDLIMIT={}", announced.append_limit_octets)
             .expect("writing to memory cannot fail");
+        if announced.has_jmap_access {
+            list.push_str(" JMAPACCESS");
+        }
         if !announced.is_compressed {
             list.push_str(" COMPRESS=DEFLATE");
         }

@@ -113,6 +113,7 @@ impl<'c> Requirements<'c> {
             }
             Command::Enable(_)
             | Command::Namespace
+            | Command::GetJmapAccess
             | Command::Compress
             | Command::Unauthenticate
             | Command::Idle => LOGIN,

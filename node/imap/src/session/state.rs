@@ -17,6 +17,8 @@ use crate::response::StatusResponse;
 pub struct Session {
     /// The account, once logged in.
     pub account: Option<Arc<Account>>,
+    /// Whether the client can log in to JMAP with the credential of this session (RFC 9698 §3).
+    pub has_jmap_access: bool,
     /// The open mailbox. It is boxed to save memory, because most connections are idle and many of them have
     /// no open mailbox.
     pub selected: Option<Box<Selected>>,

@@ -122,7 +122,10 @@ pub(crate) struct RequestObject {
 
 impl RequestObject {
     pub(crate) fn from_value(value: Value) -> Result<Self, RequestError> {
-        let request: Self = serde_json::from_value(value)
+        if !value.is_object() {
+            return Err(RequestError::new(RequestErrorType::NotRequest, "the request is not an object"));
+        }
+        let mut request: Self = serde_json::from_value(value)
             .map_err(|error| RequestError::new(RequestErrorType::NotRequest, error.to_string()))?;
         if let Some(unknown) = request.using.iter().find(|name| !capabilities::ALL.contains(&name.as_str())) {
             return Err(RequestError::new(
@@ -130,6 +133,8 @@ impl RequestObject {
                 format!("{unknown} is not supported"),
             ));
         }
+        request.using.sort_unstable();
+        request.using.dedup();
         if request.created_ids.iter().flat_map(HashMap::values).any(|id| id.len() > ID_OCTETS) {
             return Err(RequestError::new(RequestErrorType::NotRequest, "an id in createdIds is too long"));
         }
@@ -150,7 +155,37 @@ pub(crate) async fn parse_json(budget: &RequestBudget, text: &[u8]) -> Result<(V
     let octets = octets.ok_or(RequestError { detail, ..RequestError::limit("maxSizeRequest") })?;
     // The methods convert their arguments to types of their own, and keep sets of the ids in them.
     let held = budget.hold(2 * octets).await?;
-    Ok((serde_json::from_slice(text).map_err(not_json)?, held))
+    let value = serde_json::from_slice(text).map_err(not_json)?;
+    // I-JSON forbids this (RFC 7493 §2.3). The parser keeps only the last member of each name.
+    if members(&value) != written_members(text) {
+        return Err(RequestError::new(RequestErrorType::NotJson, "an object has a name twice").into());
+    }
+    Ok((value, held))
+}
+
+/// Counts the members of all objects in a value.
+fn members(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => items.iter().map(members).sum(),
+        Value::Object(object) => object.len() + object.values().map(members).sum::<usize>(),
+        _ => 0,
+    }
+}
+
+/// Counts the members of all objects in valid JSON, by the colons outside of strings.
+fn written_members(text: &[u8]) -> usize {
+    let mut count = 0;
+    let mut is_in_string = false;
+    let mut octets = text.iter();
+    while let Some(octet) = octets.next() {
+        match octet {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => _ = octets.next(),
+            b':' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 /// Runs the calls one after the other. Adds their responses to the object `response`, and returns its text,
@@ -171,6 +206,7 @@ pub(crate) async fn answer(
         credential,
         peer,
         created,
+        using: given.using,
         budget: budget.clone(),
         read_octets: 0.into(),
     };
@@ -221,6 +257,9 @@ impl ResponseList {
         let budget = request.budget.clone();
         budget.check_output(0)?;
         let method = Method::named(name)?;
+        if !method.is_in(&request.using) {
+            return Err(MethodError::described(ErrorType::UnknownMethod, "its capability is not in using"));
+        }
         let copies = budget.output();
         let arguments = Value::Object(resolve(arguments, &self.list, &copies).await?);
         let converted = budget.hold(copies.octets()).await?;

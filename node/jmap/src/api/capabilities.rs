@@ -12,6 +12,7 @@ use crate::email::sort::SORT_OPTIONS;
 use crate::methods::blob::{DIGESTS, JMAP_DATA_SOURCES, TYPE_NAMES};
 use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
 use crate::protocol::collation::Collation;
+pub(crate) use crate::request::MAIL;
 
 /// Maximum size of a JMAP request, in octets (`maxSizeRequest`). The bodies of drafts count towards this
 /// size, but attachments do not.
@@ -20,15 +21,15 @@ pub(crate) const JMAP_REQUEST_OCTETS: usize = 10 << 20;
 pub(crate) const JMAP_CALLS: usize = 64;
 
 pub(crate) const CORE: &str = "urn:ietf:params:jmap:core";
-pub(crate) const MAIL: &str = "urn:ietf:params:jmap:mail";
 pub(crate) const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
 pub(crate) const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
 pub(crate) const QUOTA: &str = "urn:ietf:params:jmap:quota";
 pub(crate) const BLOB: &str = "urn:ietf:params:jmap:blob";
 const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
+pub(crate) const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
 /// Capabilities that clients can name in `using`.
-pub(crate) const ALL: [&str; 7] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET];
+pub(crate) const ALL: [&str; 8] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET, VAPID];
 
 /// Longest name of a mailbox, in octets. The store also limits the length of the full path, so a deeply
 /// nested mailbox may need a shorter name.
@@ -91,9 +92,9 @@ pub(crate) fn account(message_octets: u64) -> Value {
 
 /// Returns the primary account for each capability (`primaryAccounts`).
 pub(crate) fn primary_accounts(account: &str) -> Value {
-    // `CORE` and `WEBSOCKET` do not apply to accounts.
+    // `CORE`, `WEBSOCKET` and `VAPID` do not apply to accounts.
     ALL.iter()
-        .filter(|name| ![CORE, WEBSOCKET].contains(name))
+        .filter(|name| ![CORE, WEBSOCKET, VAPID].contains(name))
         .map(|name| ((*name).to_owned(), account.into()))
         .collect::<serde_json::Map<_, _>>()
         .into()

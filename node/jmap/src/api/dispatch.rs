@@ -48,7 +48,7 @@ const METHODS: &[Method] = methods! {
     "Email/set"                     MAIL        Change     email::set::set;
     "Email/copy"                    MAIL        Change     copy;
     "Email/import"                  MAIL        Change     email::import::import;
-    "Email/parse"                   MAIL        Read       email::get::parse;
+    "Email/parse"                   MAIL        Read       email::parse::parse;
     "SearchSnippet/get"             MAIL        Read       email::snippet::get;
     "Identity/get"                  SUBMISSION  Read       methods::identity::get;
     "Identity/changes"              SUBMISSION  Read       methods::identity::changes;
@@ -70,12 +70,17 @@ const METHODS: &[Method] = methods! {
 };
 
 impl Method {
-    /// Returns the method with this name, if the server announces its capability. The capability need not be
-    /// in the request's `using`, because clients leave some out.
+    /// Returns the method with this name, if the server announces its capability.
     pub(crate) fn named(name: &str) -> MethodResult<&'static Self> {
         let is_wanted =
             |method: &&Self| method.name == name && capabilities::ALL.contains(&method.capability);
         METHODS.iter().find(is_wanted).ok_or_else(|| MethodError::new(ErrorType::UnknownMethod))
+    }
+
+    /// Returns whether a request with these capabilities may call the method (RFC 8620 §1.8). Mail includes
+    /// submission, which the same RFC defines, because the Bulwark webmail sends with only that capability.
+    pub(crate) fn is_in(&self, using: &[String]) -> bool {
+        using.iter().any(|name| name == self.capability || name == MAIL && self.capability == SUBMISSION)
     }
 
     /// Runs the method, if the caller has its right.

@@ -40,10 +40,10 @@ pub(crate) async fn resolve(
     let references: Vec<_> = names.iter().filter_map(|name| arguments.remove_entry(name)).collect();
     for (name, reference) in references {
         let name = &name[1..];
-        let found = find(reference, responses)?;
         if arguments.contains_key(name) {
             return Err(MethodError::invalid(format!("{name} is given twice")));
         }
+        let found = find(reference, responses)?;
         copies.add(found.values.iter().map(|value| size_of::<Value>() + memory_octets(value)).sum()).await?;
         let value = match found.values[..] {
             [single] if !found.is_list => single.clone(),
@@ -81,7 +81,9 @@ fn find(reference: Value, responses: &[Response]) -> MethodResult<Found<'_>> {
 /// Splits a JSON Pointer (RFC 6901) into its tokens, each as a name and as an index.
 fn tokens(path: &str) -> Option<Vec<(String, Option<usize>)>> {
     let mut tokens = path.split('/');
-    let token = |token: &str| (token.replace("~1", "/").replace("~0", "~"), token.parse().ok());
+    // An index has neither a sign nor leading zeros.
+    let index = |token: &str| token.parse().ok().filter(|index: &usize| index.to_string() == token);
+    let token = |token: &str| (token.replace("~1", "/").replace("~0", "~"), index(token));
     (path.len() <= PATH_OCTETS && tokens.next() == Some("")).then(|| tokens.map(token).collect())
 }
 
@@ -143,7 +145,7 @@ mod tests {
 
     #[test]
     fn wrong_references_are_rejected() {
-        for wrong in ["/list/*/no", "/list/7", "list", "/list/x", "/list/0/id/x"] {
+        for wrong in ["/list/*/no", "/list/7", "/list/01", "/list/+1", "list", "/list/x", "/list/0/id/x"] {
             assert!(resolved(reference(wrong)).is_err(), "{wrong}");
         }
         for wrong in [
@@ -159,9 +161,10 @@ mod tests {
 
     #[test]
     fn references_and_their_paths_are_limited() {
-        let responses = [("Thread/get".to_owned(), json!([1]), "t1".to_owned())];
         let is_resolved = |count: usize, path_octets: usize| {
-            let reference = reference(&format!("/{}", "0".repeat(path_octets - 1)));
+            let name = "x".repeat(path_octets - 1);
+            let responses = [("Thread/get".to_owned(), json!({&name: 1}), "t1".to_owned())];
+            let reference = reference(&format!("/{name}"));
             resolve((0..count).map(|at| (format!("#{at}"), reference.clone())).collect(), &responses).is_ok()
         };
         assert!(is_resolved(REFERENCES_IN_CALL, PATH_OCTETS));

@@ -31,9 +31,9 @@ use sterna_gateway_smtp::Peer;
 use sterna_storage_stores::directory::Account;
 use sterna_storage_types::{Credential, Error, Secret};
 
-use super::calls::{self, Caller, Failure, RequestError, RequestObject};
+use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};
 use super::capabilities::JMAP_REQUEST_OCTETS;
-use super::cross_site::OtherSites;
+use super::cross_site::{self, OtherSites};
 use super::session::session;
 use super::websocket;
 use crate::context::JmapContext;
@@ -85,7 +85,7 @@ pub fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
     }
     router
         .layer(Extension(IsPublic(is_public)))
-        .layer(middleware::from_fn(allow_other_sites))
+        .layer(middleware::from_fn_with_state(context.clone(), allow_other_sites))
         .with_state(context)
 }
 
@@ -96,7 +96,7 @@ async fn check_origin(
     next: Next,
 ) -> Response {
     let base = base(&context, is_public, request.headers());
-    match other_sites.refusal(request.headers(), &base, &context.config.upload_origins) {
+    match other_sites.refusal(request.headers(), &base, &context.config) {
         Some(reason) => problem(StatusCode::FORBIDDEN, reason),
         None => next.run(request).await,
     }
@@ -115,19 +115,17 @@ async fn check_right(
     }
 }
 
-/// Adds the CORS headers that let scripts of other sites read the responses.
-async fn allow_other_sites(request: Request, next: Next) -> Response {
-    let is_question = request.method() == Method::OPTIONS;
+/// Answers preflight requests, and adds the CORS headers that let scripts of other sites read the responses.
+async fn allow_other_sites(
+    State(context): State<Arc<JmapContext>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let is_preflight = request.method() == Method::OPTIONS;
+    let fields = cross_site::response_fields(&context.config, request.headers(), is_preflight);
     let mut response =
-        if is_question { StatusCode::NO_CONTENT.into_response() } else { next.run(request).await };
-    let headers = response.headers_mut();
-    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-    if is_question {
-        headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST"));
-        let allowed = HeaderValue::from_static("Authorization, Content-Type, Last-Event-ID");
-        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed);
-        headers.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("86400"));
-    }
+        if is_preflight { StatusCode::NO_CONTENT.into_response() } else { next.run(request).await };
+    response.headers_mut().extend(fields);
     response
 }
 
@@ -249,7 +247,7 @@ async fn show_session(
     Extension(account): Extension<Arc<Account>>,
     headers: HeaderMap,
 ) -> Response {
-    let session = session(&account, &base(&context, is_public, &headers), context.message_octets());
+    let session = session(&context, &account, &base(&context, is_public, &headers));
     ([(header::CACHE_CONTROL, "no-cache, no-store, must-revalidate")], Json(session)).into_response()
 }
 
@@ -262,15 +260,17 @@ async fn call(
 ) -> Response {
     let (parts, body) = request.into_parts();
     let mut pieces = body.into_data_stream();
+    if cross_site::media_type(&parts.headers) != "application/json" {
+        let error = RequestError::new(RequestErrorType::NotJson, "the content type must be application/json");
+        return discard(&mut pieces, JMAP_REQUEST_OCTETS as u64, rejected(error)).await;
+    }
     let _permit = match context.request_permit(account.id).await {
         Ok(permit) => permit,
         Err(error) => {
             return discard(&mut pieces, JMAP_REQUEST_OCTETS as u64, unavailable(&error)).await;
         }
     };
-    let state =
-        session(&account, &base(&context, is_public, &parts.headers), context.message_octets())["state"]
-            .take();
+    let state = session(&context, &account, &base(&context, is_public, &parts.headers))["state"].take();
     let peer = Peer { address: client.peer, tls: None };
     let context = &*context;
     let caller = Caller { account, credential, peer: &peer };
@@ -368,7 +368,8 @@ async fn upload(
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let kind = kind.unwrap_or("application/octet-stream");
     let uploaded = json!({"accountId": id, "blobId": blob.to_string(), "type": kind, "size": size});
-    (StatusCode::CREATED, Json(uploaded)).into_response()
+    // RFC 8620 §6.1 names no status, and the mail program aerc accepts only 200.
+    Json(uploaded).into_response()
 }
 
 /// Stores a request body as an upload. Returns its id and its size.
@@ -523,7 +524,7 @@ async fn open_socket(
     let Some(permit) = context.socket_permit(account.id) else {
         return problem(StatusCode::TOO_MANY_REQUESTS, "the account has too many WebSockets");
     };
-    let state = session(&account, &base, context.message_octets())["state"].take();
+    let state = session(&context, &account, &base)["state"].take();
     let session = websocket::Session {
         context,
         account,

@@ -19,7 +19,7 @@ use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::protocol::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
 use crate::protocol::request_budget::JMAP_RESPONSE_OCTETS;
-use crate::request::{Request, arguments};
+use crate::request::{MAIL, Request, arguments};
 use crate::store::blobs::{Blob, BlobId, BlobSource, store_upload};
 
 /// Maximum number of data sources that `Blob/upload` concatenates into one file (`maxDataSources`).
@@ -275,7 +275,7 @@ struct LookupArguments {
 /// two different identifiers.
 pub(crate) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult {
     let LookupArguments { type_names, ids } = arguments(given)?;
-    if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str())) {
+    if type_names.iter().any(|name| !TYPE_NAMES.contains(&name.as_str()) || !request.uses(MAIL)) {
         return Err(MethodError::new(ErrorType::UnknownDataType));
     }
     if ids.len() > JMAP_OBJECTS_IN_GET {

@@ -8,7 +8,7 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::protocol::query_changes::QueryChanges;
-use crate::request::{Request, arguments};
+use crate::request::{MAIL, Request, arguments};
 use crate::store::state;
 
 const PROPERTIES: [&str; 10] = [
@@ -26,7 +26,10 @@ const PROPERTIES: [&str; 10] = [
 
 /// Returns the account's Quota object. The list is empty if the account has no quota.
 async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>> {
-    let Some(limit) = request.account.quota_octets else { return Ok(Vec::new()) };
+    // A client that does not know the quota's only type gets no quota (RFC 9425 §4.1).
+    let Some(limit) = request.account.quota_octets.filter(|_| request.uses(MAIL)) else {
+        return Ok(Vec::new());
+    };
     let usage = request.store().usage(request.id()).await?;
     let quota = json!({
         "id": "Q0",

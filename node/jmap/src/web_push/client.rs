@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
+use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{StatusCode, redirect};
 use rustls::ClientConfig;
 use sterna_gateway_net::dns::Resolver;
@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 
 use super::destination::{Destinations, NO_ADDRESS};
 use super::encryption::{Keys, encrypt};
+use super::vapid::VapidKey;
 
 /// How long a push service keeps a message for a device that is offline.
 const PUSH_TTL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -30,6 +31,7 @@ pub struct PushClient {
     client: reqwest::Client,
     resolver: GuardedResolver,
     requests: Arc<Semaphore>,
+    key: Arc<VapidKey>,
 }
 
 /// Why a push service has not accepted a message.
@@ -81,7 +83,12 @@ impl Resolve for GuardedResolver {
 
 impl PushClient {
     /// Creates a client that may connect to public addresses and to addresses in `private_networks`.
-    pub fn new(dns: Resolver, tls: &ClientConfig, private_networks: Vec<Network>) -> reqwest::Result<Self> {
+    pub fn new(
+        dns: Resolver,
+        tls: &ClientConfig,
+        private_networks: Vec<Network>,
+        key: VapidKey,
+    ) -> reqwest::Result<Self> {
         let resolver = GuardedResolver { dns, destinations: Arc::new(Destinations::new(private_networks)) };
         let client = reqwest::Client::builder()
             .dns_resolver(resolver.clone())
@@ -93,7 +100,13 @@ impl PushClient {
             .https_only(true)
             .no_proxy()
             .build()?;
-        Ok(Self { client, resolver, requests: Arc::new(Semaphore::new(PUSH_CONCURRENT_REQUESTS)) })
+        let requests = Arc::new(Semaphore::new(PUSH_CONCURRENT_REQUESTS));
+        Ok(Self { client, resolver, requests, key: Arc::new(key) })
+    }
+
+    /// Returns the key with which push services verify the requests (`applicationServerKey`).
+    pub(crate) fn public_key(&self) -> &str {
+        self.key.public()
     }
 
     /// Checks whether messages may be sent to a URL, without connecting to it. The error gives the reason for
@@ -110,8 +123,9 @@ impl PushClient {
         // The URL is checked again, because the allowed networks may have changed since it was stored.
         let url = self.resolver.destinations.parse(url).map_err(PushError::failed)?;
         let _permit = self.requests.acquire().await;
+        let signed = self.key.authorization(&url).ok_or_else(|| PushError::failed("cannot sign"))?;
         let request = self.client.post(url).header(CONTENT_TYPE, "application/json");
-        let request = request.header("TTL", PUSH_TTL.as_secs());
+        let request = request.header("TTL", PUSH_TTL.as_secs()).header(AUTHORIZATION, signed);
         let request = match keys {
             Some(keys) => {
                 let body =

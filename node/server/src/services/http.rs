@@ -48,6 +48,8 @@ pub(super) fn bind_public(
         .merge(list_pages::routes(context.stores.directory.clone()));
     if public.console {
         secure_routes = secure_routes.merge(http::public_routes(state));
+    } else if public.jmap {
+        secure_routes = secure_routes.merge(http::jmap_routes(state));
     }
     for (name, addresses, mode, routes) in [
         ("https", &public.https, tls, secure_routes),

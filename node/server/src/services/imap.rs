@@ -28,6 +28,7 @@ pub(super) fn bind(
         idle_timeout_s: config.limits.command_timeout_seconds + 60,
         write_timeout_s: config.limits.write_timeout_seconds,
         search_index: config.search.index,
+        jmap_url: config.public.jmap_session_url(&config.public_names()),
         ..ImapConfig::default()
     };
     let stores = &context.stores;

@@ -35,6 +35,7 @@ pub(super) fn build(
         search_index: config.search.index,
         trusted_networks: config.login.trusted_networks.clone(),
         upload_origins: config.http.upload_origins.clone(),
+        cors_origins: config.http.cors_origins.clone(),
     };
     Arc::new(JmapContext::new(services, settings))
 }
