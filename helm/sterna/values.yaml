@@ -143,9 +143,18 @@ directory:
 # An entry with `notAfter`, a time within the next day such as "2027-01-31T14:00" (UTC), runs once and never after that time.
 jobs: {}
 
+jmap:
+  # Serves JMAP on mail.ports.https, without the console and the admin API.
+  public: false
+  # Origins of webmail programs that use JMAP from the browser, such as [https://webmail.example.org]. Pages of other
+  # origins are then refused.
+  origins: []
+
 # An Ingress for the console and JMAP. It switches `public.console` on, which also serves them on mail.ports.https.
 ingress:
   host: ""
+  # With false, the Ingress and mail.ports.https serve JMAP without the console and the admin API.
+  console: true
   className: ""
   # Secret with the certificate for the host.
   tlsSecret: ""

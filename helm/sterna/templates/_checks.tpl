@@ -49,6 +49,14 @@
 {{- if gt (int $frontends.autoscaling.min) (int $frontends.autoscaling.max) -}}
 {{- $wrong = append $wrong (printf "frontends.autoscaling.min is %v, which is more than max, %v." $frontends.autoscaling.min $frontends.autoscaling.max) -}}
 {{- end -}}
+{{- if and (.Values.jmap).public (not .Values.mail.ports.https) -}}
+{{- $wrong = append $wrong "jmap.public needs mail.ports.https, on which JMAP is served." -}}
+{{- end -}}
+{{- range (.Values.jmap).origins -}}
+{{- if not (regexMatch "^[a-z][a-z0-9+.-]*://[^/*]+$" .) -}}
+{{- $wrong = append $wrong (printf "jmap.origins has %q: write an origin without a path, such as https://webmail.example.org." .) -}}
+{{- end -}}
+{{- end -}}
 {{- if and (.Values.ingress).host (not .Values.mail.ports.https) -}}
 {{- $wrong = append $wrong "ingress.host needs mail.ports.https, to which the Ingress forwards." -}}
 {{- end -}}

@@ -230,7 +230,16 @@ route:
 {{- $_ := set $config "http" (dict "listen" (list "[::]:8425") "token_file" "/run/sterna/admin-api/token") -}}
 {{- end -}}
 {{- if (.Values.ingress).host -}}
-{{- $_ := set $config.public "console" true -}}
+{{- $_ := set $config.public (ternary "console" "jmap" (dig "console" true .Values.ingress)) true -}}
+{{- end -}}
+{{- if and (.Values.jmap).public .Values.mail.ports.https -}}
+{{- $_ := set $config.public "jmap" true -}}
+{{- if ne (int .Values.mail.ports.https) 443 -}}
+{{- $_ := set $config.public "jmap_url" (printf "https://%s:%d/.well-known/jmap" .Values.hostName (int .Values.mail.ports.https)) -}}
+{{- end -}}
+{{- end -}}
+{{- with (.Values.jmap).origins -}}
+{{- $_ := set $config "http" (merge (dict "cors_origins" .) ($config.http | default dict)) -}}
 {{- end -}}
 {{- if include "sterna.isCluster" . -}}
 {{- $_ := set $config "cluster" (include "sterna.clusterConfig" . | fromYaml) -}}
