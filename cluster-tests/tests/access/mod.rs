@@ -4,7 +4,10 @@
 mod client_setup;
 mod idle_memory;
 mod jmap;
+mod jmap_composing;
+mod jmap_endpoints;
 mod jmap_push;
+mod jmap_reading;
 mod search_index;
 mod searchable_text;
 mod sharing;
