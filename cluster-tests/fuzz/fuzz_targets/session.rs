@@ -94,7 +94,9 @@ impl Node {
         let objects = BodyStore::local_folder(folder).await.expect("a folder");
         let (key, config) = (Secret::new([7; 32]), BodyStoreConfig::default());
         let bodies = BodyStore::open(db.clone(), objects, key, config).await.expect("bodies");
-        let store = MailStore::new(db.clone(), bodies.clone(), MailStoreConfig::default());
+        let describe_email = Some(sterna_node_mailbox::email_facts::describe as _);
+        let config = MailStoreConfig { describe_email, ..MailStoreConfig::default() };
+        let store = MailStore::new(db.clone(), bodies.clone(), config);
         let directory = Directory::open(db).await.expect("a directory");
         let domain = NewDomain::named("example.org".parse().expect("a name"));
         directory.create_domain(domain).await.expect("a domain");

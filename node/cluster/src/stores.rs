@@ -58,6 +58,7 @@ impl Stores {
             single_node: is_alone,
             index_cache_octets: config.search.cache_octets,
             has_documents: sterna_node_mailbox::search::has_documents,
+            describe_email: Some(sterna_node_mailbox::email_facts::describe),
             has_index: config.search.index,
             shares_across_domains: config.sharing.across_domains,
             ..MailStoreConfig::default()

@@ -70,7 +70,11 @@ impl Node {
         let key = Secret::new([7; 32]);
         let bodies =
             BodyStore::open(db.clone(), objects, key, BodyStoreConfig::default()).await.expect("bodies");
-        let config = MailStoreConfig { single_node: setting.engine.is_none(), ..Default::default() };
+        let config = MailStoreConfig {
+            single_node: setting.engine.is_none(),
+            describe_email: Some(sterna_node_mailbox::email_facts::describe),
+            ..Default::default()
+        };
         let store = MailStore::new(db.clone(), bodies.clone(), config);
         let directory = Directory::open(db).await.expect("a directory");
         store.use_groups_of(directory.clone());

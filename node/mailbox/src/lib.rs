@@ -2,15 +2,18 @@
 //! the budget here; rights are checked by the protocol, before it names a mailbox.
 //!
 //! In reading order: `context`, `error`; `memory`, `pacer` and `progress` (what long work must observe);
-//! `message_loader` (records and summaries), `object_id`; `columns` and `column_loader` (the values that are
-//! compared); `query`, `sort`, `thread`; `search` (the text of messages, and the task that writes the search
+//! `message_loader` (records and summaries), `object_id`; `body_lists` and `email_facts` (what the index of Emails
+//! needs); `columns` and `column_loader` (the values that are compared);
+//! `query`, `sort`, `thread`; `search` (the text of messages, and the task that writes the search
 //! index); `body_stream`, `line_ends`, `mailbox_name`, `printable` (forms in which protocols send mail and
 //! names).
 
+pub mod body_lists;
 pub mod body_stream;
 mod column_loader;
 pub mod columns;
 pub mod context;
+pub mod email_facts;
 pub mod error;
 pub mod line_ends;
 pub mod mailbox_name;

@@ -1,4 +1,4 @@
-//! Object identifiers (RFC 8474). They are computed from stored data, and are not stored themselves.
+//! Object identifiers (RFC 8474). EMAILID and MAILBOXID are computed from stored data.
 
 use data_encoding::HEXLOWER;
 pub use sterna_gateway_message::mailbox_id as mailbox;
@@ -21,6 +21,16 @@ pub fn email_octets(record: &MessageMetadata, local_header: &[u8]) -> [u8; 24] {
     octets[..16].copy_from_slice(&record.body.0);
     octets[16..].copy_from_slice(&hash.finalize().as_bytes()[..8]);
     octets
+}
+
+/// Returns the THREADID of a Thread in the index of Emails.
+pub fn thread(id: u64) -> String {
+    format!("T{id:016x}")
+}
+
+/// Parses the output of [`thread`].
+pub fn parse_thread(text: &str) -> Option<u64> {
+    u64::from_str_radix(text.strip_prefix('T')?, 16).ok().filter(|id| thread(*id) == text)
 }
 
 /// Returns the start of the EMAILID: the part that can be computed from the record, without the local header.

@@ -77,6 +77,8 @@ pub mod subspace {
     pub const COUNTER: u8 = b'r';
     /// Parts of each mailbox's search index, and the list of mailboxes that are due for indexing.
     pub const SEARCH: u8 = b'x';
+    /// Index of each account's Emails and Threads.
+    pub const EMAIL_INDEX: u8 = b'j';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
     /// Index of the access control lists by grantee. This subspace also records that a user has unsubscribed

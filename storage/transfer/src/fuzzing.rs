@@ -36,6 +36,7 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::WITHHELD_CHECKS,
         mailstore::fuzzing::IDENTITY_CHECKS,
         sterna_storage_stores::submissions::fuzzing::CHECKS,
+        mailstore::fuzzing::EMAIL_CHECKS,
     ]
     .concat()
 }

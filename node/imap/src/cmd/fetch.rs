@@ -1,5 +1,6 @@
 //! FETCH and UID FETCH (RFC 9051 §6.4.5, RFC 7162 §3.1.4).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
@@ -13,11 +14,11 @@ use sterna_node_mailbox::pacer::Pacer;
 use sterna_storage_stores::mailstore::{
     FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
 };
-use sterna_storage_types::{Flags, ModSeq, SystemFlag, UidSet};
+use sterna_storage_types::{Flags, ModSeq, SystemFlag, Uid, UidSet};
 
 use super::binary::EncodedPart;
 use super::context::CommandContext;
-use super::{resync, section};
+use super::{resync, section, thread_id};
 use crate::codec::command::{Fetch, FetchItem, SectionName};
 use crate::codec::sequence_set::SequenceSet;
 use crate::codec::{date, message_data, writer};
@@ -66,8 +67,8 @@ impl Plan {
             _ => false,
         });
         let in_record = |item: &FetchItem| {
-            use FetchItem::{EmailId, InternalDate, SaveDate, Size};
-            matches!(item, InternalDate | Size | SaveDate | EmailId)
+            use FetchItem::{EmailId, InternalDate, SaveDate, Size, ThreadId};
+            matches!(item, InternalDate | Size | SaveDate | EmailId | ThreadId)
         };
         let records = octets || any(in_record);
         let sets_seen = !keeps_unseen && any(sets_seen);
@@ -207,8 +208,6 @@ fn from_message(out: &mut Vec<u8>, item: &FetchItem, message: MessageEntry<'_>, 
             writer::number(out, message.modseq.0);
             out.push(b')');
         }
-        // THREADID is NIL because threads are not stored (RFC 8474 §5.2).
-        FetchItem::ThreadId => out.extend_from_slice(b"THREADID NIL"),
         _ => {}
     }
 }
@@ -226,6 +225,11 @@ async fn from_store(
     let mut failure = None;
     let mut given = UidSet::new();
     let (messages, _held) = loader.read(batch, plan.wanted).await?;
+    let threads = match plan.items.contains(&FetchItem::ThreadId) {
+        true => Some(Box::pin(thread_id::of_messages(loader, &batch.uids)).await?),
+        false => None,
+    };
+    let threads = threads.as_ref();
     let mut readers = plan.octets.then(|| loader.octets(messages.iter(), ahead));
     let mut pacer = Pacer::new();
     for records in &messages {
@@ -234,7 +238,7 @@ async fn from_store(
             (Some(readers), Some(_)) => readers.next().await,
             _ => None,
         };
-        match (FetchResponse { plan, records, loader, known: &known }).write(context, reader).await {
+        match (FetchResponse { plan, records, loader, known: &known, threads }).write(context, reader).await {
             Ok(WriteResult { text, refused }) => {
                 failure = failure.or(refused);
                 if text {
@@ -272,6 +276,8 @@ struct FetchResponse<'a> {
     records: &'a MessageRecords,
     loader: MessageLoader<'a>,
     known: &'a Snapshot,
+    /// The Thread of each message that is not expunged, if THREADID is requested.
+    threads: Option<&'a BTreeMap<Uid, u64>>,
 }
 
 /// What was written for a message.
@@ -315,7 +321,8 @@ impl FetchResponse<'_> {
         };
         let gone = || StatusResponse::no("EXPUNGEISSUED", "Some of the messages are gone");
         let record = self.records.record.clone();
-        if self.plan.wanted.records && record.is_none() {
+        let lacks_thread = self.threads.is_some_and(|threads| !threads.contains_key(&message.uid));
+        if self.plan.wanted.records && record.is_none() || lacks_thread {
             return Ok(WriteResult::nothing(Some(gone())));
         }
         let reader = reader.transpose()?;
@@ -403,6 +410,13 @@ impl FetchResponse<'_> {
                 let local_header = context.imap.store.local_header(record).await?;
                 let id = object_id::email(record, &local_header);
                 writer::text(out, format_args!("EMAILID ({id})"));
+            }
+            (FetchItem::ThreadId, ..) => {
+                let thread = self.threads.and_then(|threads| threads.get(&message.uid)).copied();
+                writer::text(
+                    out,
+                    format_args!("THREADID ({})", object_id::thread(thread.unwrap_or_default())),
+                );
             }
             (FetchItem::Preview, _, Some(summary)) => {
                 out.extend_from_slice(b"PREVIEW ");

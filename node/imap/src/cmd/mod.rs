@@ -43,6 +43,7 @@ mod status;
 mod store;
 mod subscribe;
 mod thread;
+mod thread_id;
 mod uid_batches;
 
 pub(crate) use append::{AppendTarget, admit as admit_append, run as append, stage as stage_append};

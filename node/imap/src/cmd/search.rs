@@ -12,6 +12,7 @@ use sterna_storage_types::{ModSeq, Uid, UidSet};
 
 use super::context::CommandContext;
 use super::search_key;
+use super::thread_id::ThreadMessages;
 use crate::codec::command::{Search, SearchKey, SearchReturn};
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
@@ -109,8 +110,10 @@ pub(super) async fn matching(context: &mut CommandContext<'_>, search: &Search) 
     if search.key.count() > IMAP_SEARCH_KEYS {
         return Err(StatusResponse::no("LIMIT", "Too many keys in one search").into());
     }
+    let threads = Box::pin(ThreadMessages::read(context, &search.key)).await?;
     let decode = |octets: &[u8]| encoding.decode_without_bom_handling(octets).0.into_owned();
-    let query = CompiledQuery::new(search_key::query(&search.key, context.session.selected(), &decode));
+    let query =
+        CompiledQuery::new(search_key::query(&search.key, context.session.selected(), &threads, &decode));
     let size = query.size();
     if size.texts > IMAP_SEARCH_TEXTS || size.fields > IMAP_SEARCH_HEADERS {
         return Err(StatusResponse::no("LIMIT", "Too many texts in one search").into());

@@ -7,13 +7,19 @@ use std::time::Duration;
 use sterna_node_mailbox::query::{Criterion, Days, Query};
 use sterna_storage_types::Timestamp;
 
+use super::thread_id::ThreadMessages;
 use crate::codec::command::SearchKey;
 use crate::codec::sequence_set::SequenceSet;
 use crate::session::Selected;
 
 /// Returns the query for a key. `decode` converts texts from the command's charset to UTF-8.
-pub(super) fn query(key: &SearchKey, selected: &Selected, decode: &dyn Fn(&[u8]) -> String) -> Query {
-    let inner = |key: &SearchKey| query(key, selected, decode);
+pub(super) fn query(
+    key: &SearchKey,
+    selected: &Selected,
+    threads: &ThreadMessages,
+    decode: &dyn Fn(&[u8]) -> String,
+) -> Query {
+    let inner = |key: &SearchKey| query(key, selected, threads, decode);
     Query::Test(match key {
         SearchKey::All => return Query::All(Vec::new()),
         SearchKey::Not(key) => return inner(key).negated(),
@@ -37,6 +43,7 @@ pub(super) fn query(key: &SearchKey, selected: &Selected, decode: &dyn Fn(&[u8])
         SearchKey::SavedOn(day) => Criterion::Saved(Days::On(*day)),
         SearchKey::SavedSince(day) => Criterion::Saved(Days::Since(*day)),
         SearchKey::EmailId(id) => Criterion::EmailId(id.clone()),
+        SearchKey::ThreadId(id) => Criterion::Uids(threads.of(id)),
         SearchKey::SentBefore(day) => Criterion::Sent(Days::Before(*day)),
         SearchKey::SentOn(day) => Criterion::Sent(Days::On(*day)),
         SearchKey::SentSince(day) => Criterion::Sent(Days::Since(*day)),

@@ -152,11 +152,7 @@ impl Cursor<'_> {
             "SAVEDON" => SearchKey::SavedOn(self.date()?),
             "SAVEDSINCE" => SearchKey::SavedSince(self.date()?),
             "EMAILID" => SearchKey::EmailId(self.object_id()?),
-            "THREADID" => {
-                // No message has a THREADID, so this key matches nothing.
-                self.object_id()?;
-                not(SearchKey::All)
-            }
+            "THREADID" => SearchKey::ThreadId(self.object_id()?),
             "LARGER" => SearchKey::Larger(self.number64()?),
             "SMALLER" => SearchKey::Smaller(self.number64()?),
             "MODSEQ" => self.search_modseq()?,

@@ -94,6 +94,8 @@ pub enum SearchKey {
     SavedSince(Day),
     /// `EMAILID` (RFC 8474).
     EmailId(String),
+    /// `THREADID` (RFC 8474).
+    ThreadId(String),
     /// `LARGER`.
     Larger(u64),
     /// `SMALLER`.

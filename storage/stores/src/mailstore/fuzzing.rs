@@ -8,6 +8,8 @@ use sterna_storage_types::Result;
 use super::checkpoint::{self, CheckpointHeader};
 use super::commands::logins::LoginHistory;
 use super::commands::push::PushSubscriptions;
+use super::email_index::log::LogRecord;
+use super::email_index::records::{Cursor, EmailRecord, FurtherCopy, Head, SeenChange, ThreadRecord};
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
 use super::records::flag_ranges::FlagRanges;
@@ -58,6 +60,16 @@ pub const ORIGIN_CHECKS: &[Check] = &[record::<OriginRecord>];
 /// Fuzz checks for the stored forms of identities, and of the known states of lists.
 pub const IDENTITY_CHECKS: &[Check] =
     &[record::<super::StoredIdentity>, record::<super::commands::known_states::KnownStates>];
+/// Checks of the index of Emails.
+pub const EMAIL_CHECKS: &[Check] = &[
+    record::<Head>,
+    record::<Cursor>,
+    record::<EmailRecord>,
+    record::<FurtherCopy>,
+    record::<ThreadRecord>,
+    record::<SeenChange>,
+    record::<LogRecord>,
+];
 
 /// Check of the legal hold.
 pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];

@@ -14,6 +14,7 @@
 //!   hold, recent logins, push subscriptions, maildrop locks
 //! - the search index
 //! - withheld mail: recall and quarantine
+//! - the search index; the index of Emails and Threads
 //! - deferred tasks, and recovery after data loss
 
 mod checkpoint;
@@ -21,6 +22,7 @@ mod checkpoint_writer;
 mod commands;
 mod deferred;
 mod delivery_batches;
+mod email_index;
 mod imported_message;
 mod keys;
 mod locks;
@@ -64,6 +66,11 @@ pub use commands::read_message::MessageReader;
 pub use commands::replace::Replacement;
 pub use commands::shared_mailboxes::SharedMailbox;
 pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
+pub use email_index::keys::{EmailKey, EmailList};
+pub use email_index::log::EmailChange;
+pub use email_index::reader::{EmailIndex, IndexPositions, ListedEmail};
+pub use email_index::records::{DescribeEmail, EmailCounts, EmailFacts};
+pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use imported_message::{ImportOutcome, ImportedMessage};
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};

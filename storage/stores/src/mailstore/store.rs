@@ -9,6 +9,7 @@ use sterna_storage_kv::{Database, Read, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
 use super::delivery_batches::DeliveryBatches;
+use super::email_index::records::DescribeEmail;
 use super::locks::MailboxLocks;
 use super::quota::{QuotaHeadroom, domain_octets};
 use super::records::mailbox::read_account;
@@ -42,6 +43,8 @@ pub struct MailStoreConfig {
     /// Returns whether a message with this summary has attached documents, which can be searched only through
     /// the search index.
     pub has_documents: fn(&[u8]) -> bool,
+    /// Describes messages for the index of Emails. Without it, the store cannot write that index.
+    pub describe_email: Option<DescribeEmail>,
     /// Whether the search index is switched on.
     pub has_index: bool,
     /// Whether rights can be granted to accounts of other domains than the owner's.
@@ -58,6 +61,7 @@ impl Default for MailStoreConfig {
             task_interval: Duration::from_secs(10),
             index_cache_octets: 64 << 20,
             has_documents: |_| false,
+            describe_email: None,
             has_index: true,
             shares_across_domains: false,
         }
@@ -79,6 +83,8 @@ pub(super) struct Inner {
     pub(super) locks: Arc<MailboxLocks>,
     // Locks of mailboxes with a bulk insert in progress.
     pub(super) block_locks: Arc<MailboxLocks>,
+    // Locks of accounts whose index of Emails is being written.
+    pub(super) email_index_locks: Arc<MailboxLocks>,
     // Distinguishes this process's bulk inserts from those of an earlier process.
     pub(super) incarnation: u64,
     pub(super) has_outbox_reader: AtomicBool,
@@ -107,6 +113,7 @@ impl MailStore {
             views,
             locks: Arc::default(),
             block_locks: Arc::default(),
+            email_index_locks: Arc::default(),
             incarnation: rand::random::<u64>() | 1,
             has_outbox_reader: AtomicBool::new(false),
             lanes: DeliveryBatches::default(),

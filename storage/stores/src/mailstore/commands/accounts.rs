@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, 
 
 use super::mailboxes::insert_mailbox;
 use super::push::set_indexed;
+use crate::mailstore::email_index::schedule;
 use crate::mailstore::quota::move_domain_usage;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
@@ -31,6 +32,7 @@ impl MailStore {
             insert_mailbox(tx, account, &mut record, name, special_use);
         }
         tx.set(keys::account(account), record.encode());
+        schedule::create(tx, account);
     }
 
     /// Like [`MailStore::init_account_in`], in a transaction of its own. Fails with `Exists` if the id was

@@ -7,6 +7,7 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp};
 
 use crate::bodies::Owner;
+use crate::mailstore::email_index::schedule::{schedule, unschedule};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::hold::read_hold;
@@ -150,6 +151,7 @@ impl MailStore {
                 if last.is_none() {
                     tx.clear_range(keys::all_of_mailbox(subspace::COUNTERS, mailbox));
                     tx.clear(work.key());
+                    schedule(tx, mailbox.account);
                 }
                 Ok(last.map(|(key, _)| key.clone()))
             };
@@ -164,6 +166,7 @@ impl MailStore {
     pub(super) async fn purge_account(&self, work: DeferredTask, account: AccountId) -> Result<bool> {
         self.remove_index(records::parts_of_account(account)).await?;
         self.inner.db.clear_range_in_batches(records::origins_of_account(account)).await?;
+        self.inner.db.clear_range_in_batches(keys::all_of_account(subspace::EMAIL_INDEX, account)).await?;
         self.erase_grants(account).await?;
         for space in [subspace::MESSAGE, subspace::EXPUNGED] {
             while !self.erase_batch(space, account).await? {}
@@ -178,6 +181,7 @@ impl MailStore {
         self.inner.db.clear_range_in_batches(keys::all_of_account(subspace::ACCOUNT_OBJECT, account)).await?;
         let end = async |tx: &mut Transaction| {
             tx.clear_range(keys::all_of_account(subspace::ACCOUNT, account));
+            unschedule(tx, account);
             tx.clear(work.key());
             Ok(())
         };

@@ -40,6 +40,7 @@ impl MailStore {
         for duty in [Duty::Purges, Duty::MailboxTasks] {
             tasks.spawn(in_background(self.clone().work_until(stop.clone(), duty, sharing.shards(duty))));
         }
+        tasks.spawn(in_background(self.clone().index_emails_until(stop, sharing.shards(Duty::MailboxTasks))));
     }
 
     async fn work_until(self, stop: CancellationToken, duty: Duty, shards: Shards) {

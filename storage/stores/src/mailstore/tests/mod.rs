@@ -7,6 +7,7 @@ mod concurrency;
 mod deferred;
 mod deleted;
 mod devices;
+mod email_index;
 mod import;
 mod mailboxes;
 mod maildrop_lock;

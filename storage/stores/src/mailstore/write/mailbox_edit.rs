@@ -10,6 +10,7 @@ use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, U
 
 use super::expunged::retain_expunged;
 use crate::bodies::BodyStore;
+use crate::mailstore::email_index::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
 use crate::mailstore::quota::add_usage;
 use crate::mailstore::records::change_log::{self, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
@@ -289,6 +290,13 @@ impl MailboxEdit {
             != self.before.uid_next / CHECKPOINT_CHECK_MESSAGES;
         if self.counters.messages >= CHECKPOINT_MESSAGES && (has_grown || passes(CHECKPOINT_CHECK_COMMITS)) {
             tx.set(DeferredTask::Outline { mailbox }.key(), Bytes::new());
+        }
+        let due = EMAIL_INDEX_DUE_CHANGES;
+        if passes(due.into())
+            || self.counters.uid_next / due != self.before.uid_next / due
+            || self.changes.len() >= due as usize
+        {
+            schedule(tx, mailbox.account);
         }
         if self.counters.needs_new_uids() {
             // If renumbering has already begun, the task's value is the id of the new mailbox. `set` would

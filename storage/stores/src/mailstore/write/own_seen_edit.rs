@@ -7,6 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
 
+use crate::mailstore::email_index::schedule::seen_changed;
 use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
 
 /// A user's flags within a transaction.
@@ -64,6 +65,16 @@ impl OwnSeenEdit {
     /// Writes the changes, but not the user's [`OwnSeenState`].
     pub(in crate::mailstore) fn save_blocks(mut self, tx: &mut Transaction, modseq: ModSeq) {
         for (number, changes) in self.changes {
+            // The flags with MODSEQ 0 are the common ones, which the user has seen so far.
+            if modseq.0 > 0 {
+                seen_changed(
+                    tx,
+                    self.mailbox,
+                    modseq,
+                    self.user,
+                    changes.iter().map(|(uid, _)| *uid).collect(),
+                );
+            }
             let block = self.blocks.entry(number).or_default();
             block.set(changes.into_iter().map(|(uid, seen)| (uid, seen, modseq.0)));
             tx.set(own_seen::block(self.mailbox, self.user, number), block.encode());

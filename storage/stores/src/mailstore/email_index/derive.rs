@@ -1,0 +1,210 @@
+//! Stores changed Emails with all that follows from them: lists, Threads, counts and the log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Flags, MailboxId, Result, SystemFlag};
+
+use super::edit::{EditedEmail, IndexEdit};
+use super::keys::{self, EmailKey, EmailList};
+use super::log::{self, EmailChange};
+use super::records::{EmailRecord, ThreadCount, ThreadRecord, is_unread, union};
+use super::survey::IndexState;
+
+/// Maximum members in the record of a Thread. Further ones have keys of their own.
+const LISTED_MEMBERS: usize = if cfg!(test) { 2 } else { 32 };
+/// Maximum links of removed Emails that a Thread keeps, so that later replies to these Emails join it.
+const KEPT_LINKS: usize = 256;
+
+/// What readers see of an Email.
+#[derive(Default, PartialEq, Eq)]
+struct Shape<'r> {
+    /// The different flags of the copies in each mailbox.
+    copies: BTreeSet<(MailboxId, &'r Flags)>,
+    mailboxes: Vec<MailboxId>,
+    flags: Flags,
+}
+
+impl<'r> Shape<'r> {
+    fn of(record: &'r EmailRecord) -> Self {
+        let places =
+            record.shown().flat_map(|group| group.places.iter().map(|place| (place.0, &group.flags)));
+        let copies: BTreeSet<_> = places.collect();
+        let mut mailboxes: Vec<_> = copies.iter().map(|(mailbox, _)| *mailbox).collect();
+        mailboxes.dedup();
+        Self { copies, mailboxes, flags: union(record.shown().map(|group| &group.flags)) }
+    }
+
+    fn lists(&self) -> BTreeSet<EmailList> {
+        let is_unseen = !self.mailboxes.is_empty() && !self.flags.contains(SystemFlag::Seen);
+        let mailboxes = self.mailboxes.iter().copied().map(EmailList::Mailbox);
+        mailboxes
+            .chain(EmailList::of_flags(&self.flags))
+            .chain(is_unseen.then_some(EmailList::Unseen))
+            .collect()
+    }
+}
+
+/// Stores the Emails of `edit`, and updates `index`. The caller stores `index`.
+pub(super) async fn save(tx: &mut Transaction, mut edit: IndexEdit, index: &mut IndexState) -> Result<()> {
+    edit.fill_records(tx).await?;
+    let account = edit.account;
+    let mut by_thread: BTreeMap<u64, Vec<_>> = BTreeMap::new();
+    for (key, email) in edit.emails {
+        by_thread.entry(email.now.thread).or_default().push((key, email));
+    }
+    let stored: Vec<_> = by_thread.keys().map(|thread| keys::thread(account, *thread)).collect();
+    let values = tx.get_many(&stored, true).await?;
+    let mut changes = Vec::new();
+    for ((id, emails), value) in by_thread.into_iter().zip(values) {
+        tokio::task::consume_budget().await;
+        let before = value.map(|value| ThreadRecord::decode(&value)).transpose()?.unwrap_or_default();
+        let mut thread = ThreadEdit { account, id, record: before.clone(), changes: &mut changes };
+        thread.record.trash = index.head.trash;
+        for (key, email) in &emails {
+            thread.save_email(tx, *key, email, index);
+        }
+        thread.save(tx, &before, index);
+    }
+    if !index.head.is_built {
+        return Ok(());
+    }
+    log::append(tx, account, &mut index.head, changes).await
+}
+
+/// A Thread whose Emails are being stored.
+struct ThreadEdit<'c> {
+    account: AccountId,
+    id: u64,
+    record: ThreadRecord,
+    changes: &'c mut Vec<EmailChange>,
+}
+
+impl ThreadEdit<'_> {
+    fn save_email(
+        &mut self,
+        tx: &mut Transaction,
+        key: EmailKey,
+        email: &EditedEmail,
+        index: &mut IndexState,
+    ) {
+        self.save_record(tx, key, email);
+        let before = email.before.as_ref().map(Shape::of).unwrap_or_default();
+        let after = Shape::of(&email.now);
+        let change = |others, only_for| EmailChange {
+            id: email.now.id,
+            key,
+            thread: email.now.thread,
+            before: before.mailboxes.clone(),
+            after: after.mailboxes.clone(),
+            others,
+            is_renamed: email.is_renamed,
+            only_for,
+        };
+        if before == after {
+            let users = email.seen_by.iter().copied().map(Some).chain(email.is_renamed.then_some(None));
+            let users = users.filter(|_| !after.mailboxes.is_empty());
+            self.changes.extend(users.map(|user| change(Vec::new(), user)));
+            return;
+        }
+        let old_lists = before.lists();
+        let new_lists = after.lists();
+        old_lists.difference(&new_lists).for_each(|list| tx.clear(keys::listed(self.account, *list, key)));
+        for list in new_lists.difference(&old_lists) {
+            tx.set(keys::listed(self.account, *list, key), keys::number_value(self.id));
+        }
+        self.count_email(&before, -1, index);
+        let others = self.record.counts.iter().map(|count| count.mailbox);
+        let others = if before.mailboxes == after.mailboxes { Vec::new() } else { others.collect() };
+        self.count_email(&after, 1, index);
+        self.changes.push(change(others, None));
+    }
+
+    fn save_record(&mut self, tx: &mut Transaction, key: EmailKey, email: &EditedEmail) {
+        let account = self.account;
+        let thread = &mut self.record;
+        if email.now.groups.is_empty() {
+            tx.clear(keys::email(account, key));
+            tx.clear(keys::id(account, &email.now.id));
+            thread.links.extend(&email.now.links);
+            if let Some(at) = thread.members.iter().position(|member| *member == key) {
+                thread.members.remove(at);
+            } else {
+                tx.clear(keys::further_member(account, self.id, key));
+                thread.further_members = thread.further_members.saturating_sub(1);
+            }
+            return;
+        }
+        if email.before.as_ref() != Some(&email.now) {
+            tx.set(keys::email(account, key), email.now.encode());
+        }
+        if email.before.is_none() {
+            tx.set(keys::id(account, &email.now.id), key.encode());
+            if thread.members.len() < LISTED_MEMBERS {
+                thread.members.push(key);
+            } else {
+                tx.set(keys::further_member(account, self.id, key), Bytes::new());
+                thread.further_members += 1;
+            }
+        }
+    }
+
+    /// Adds an Email to the counts of its mailboxes and of the Thread, or subtracts it. `sign` is 1 or -1.
+    fn count_email(&mut self, email: &Shape<'_>, sign: i32, index: &mut IndexState) {
+        let unread = if is_unread(&email.flags) { sign } else { 0 };
+        let counts = &mut self.record.counts;
+        for mailbox in email.mailboxes.iter().copied() {
+            let at = counts.partition_point(|count| count.mailbox < mailbox);
+            if counts.get(at).is_none_or(|count| count.mailbox != mailbox) {
+                counts.insert(at, ThreadCount { mailbox, emails: 0, unread_emails: 0 });
+            }
+            add(&mut counts[at].emails, sign);
+            add(&mut counts[at].unread_emails, unread);
+            if let Some(cursor) = index.cursors.get_mut(&mailbox) {
+                add(&mut cursor.counts.emails, sign);
+                add(&mut cursor.counts.unread_emails, unread);
+            }
+        }
+        counts.retain(|count| count.emails > 0);
+        if !email.mailboxes.is_empty() {
+            index.head.emails = index.head.emails.saturating_add_signed(sign.into());
+        }
+    }
+
+    fn save(mut self, tx: &mut Transaction, before: &ThreadRecord, index: &mut IndexState) {
+        let is_empty = self.record.members.is_empty() && self.record.further_members == 0;
+        let dropped = self.record.links.len().saturating_sub(if is_empty { 0 } else { KEPT_LINKS });
+        self.record.links.drain(..dropped).for_each(|link| tx.clear(keys::link(self.account, link)));
+        if self.record == *before {
+            return;
+        }
+        count_thread(before, -1, index);
+        count_thread(&self.record, 1, index);
+        match is_empty {
+            true => tx.clear(keys::thread(self.account, self.id)),
+            false => tx.set(keys::thread(self.account, self.id), self.record.encode()),
+        }
+    }
+}
+
+/// Adds a Thread to the counts of its mailboxes, or subtracts it. An unread Email in the trash makes the Thread
+/// unread only there, and one elsewhere only outside the trash (RFC 8621 §2).
+fn count_thread(thread: &ThreadRecord, sign: i32, index: &mut IndexState) {
+    let is_trash = |count: &ThreadCount| Some(count.mailbox) == thread.trash;
+    let is_unread_outside = thread.counts.iter().any(|count| count.unread_emails > 0 && !is_trash(count));
+    for count in &thread.counts {
+        let Some(cursor) = index.cursors.get_mut(&count.mailbox) else { continue };
+        let is_unread = if is_trash(count) { count.unread_emails > 0 } else { is_unread_outside };
+        add(&mut cursor.counts.threads, sign);
+        add(&mut cursor.counts.unread_threads, if is_unread { sign } else { 0 });
+    }
+    if !thread.counts.is_empty() {
+        index.head.threads = index.head.threads.saturating_add_signed(sign.into());
+    }
+}
+
+fn add(count: &mut u32, delta: i32) {
+    *count = count.saturating_add_signed(delta);
+}

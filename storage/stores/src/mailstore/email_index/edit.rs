@@ -1,0 +1,207 @@
+//! Adds, changes and removes the copies of Emails within a transaction, and assigns the Threads of new Emails.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Flags, MailboxId, MailboxKey, Result, Uid};
+
+use super::keys::{self, EmailKey};
+use super::records::{EmailFacts, EmailRecord, FurtherCopy};
+use crate::mailstore::MessageMetadata;
+
+/// An Email that a transaction has read or created.
+pub(super) struct EditedEmail {
+    /// The stored record; `None` for a new Email.
+    pub(super) before: Option<EmailRecord>,
+    pub(super) now: EmailRecord,
+    /// Whether a mailbox of the Email has got a new UIDVALIDITY.
+    pub(super) is_renamed: bool,
+    /// The users that have changed their own `\Seen` flag.
+    pub(super) seen_by: Vec<AccountId>,
+}
+
+/// The Emails that a transaction changes. The head serializes the transactions of an index, so all reads here
+/// are snapshot reads.
+pub(super) struct IndexEdit {
+    pub(super) account: AccountId,
+    pub(super) emails: BTreeMap<EmailKey, EditedEmail>,
+    /// The links that were read or stored, with their Threads.
+    links: HashMap<u64, Option<u64>>,
+}
+
+impl IndexEdit {
+    pub(super) fn new(account: AccountId) -> Self {
+        Self { account, emails: BTreeMap::new(), links: HashMap::new() }
+    }
+
+    /// Reads those of these Emails that exist and were not read yet.
+    pub(super) async fn load(&mut self, tx: &mut Transaction, mut wanted: Vec<EmailKey>) -> Result<()> {
+        wanted.retain(|key| !self.emails.contains_key(key));
+        wanted.sort_unstable();
+        wanted.dedup();
+        let stored: Vec<_> = wanted.iter().map(|key| keys::email(self.account, *key)).collect();
+        for (key, value) in wanted.into_iter().zip(tx.get_many(&stored, true).await?) {
+            if let Some(value) = value {
+                let now = EmailRecord::decode(&value)?;
+                self.insert(key, Some(now.clone()), now);
+            }
+        }
+        Ok(())
+    }
+
+    fn insert(&mut self, key: EmailKey, before: Option<EmailRecord>, now: EmailRecord) {
+        self.emails.insert(key, EditedEmail { before, now, is_renamed: false, seen_by: Vec::new() });
+    }
+
+    /// Adds messages that the index does not know. Returns the mailbox of each one that is a new Email. Unless
+    /// `joins_threads` is set, new Emails keep the Thread ids of earlier releases.
+    pub(super) async fn add(
+        &mut self,
+        tx: &mut Transaction,
+        mut messages: Vec<(MessageMetadata, EmailFacts)>,
+        joins_threads: bool,
+    ) -> Result<Vec<MailboxId>> {
+        messages.sort_by_key(|(message, _)| (message.internal_date, message.save_date));
+        let key_of = |(message, facts): &(MessageMetadata, EmailFacts)| {
+            EmailKey::new(message.internal_date, &facts.id)
+        };
+        let added: Vec<_> = messages.iter().map(key_of).collect();
+        self.load(tx, added.clone()).await?;
+        let new = added.iter().zip(&messages).filter(|(key, _)| !self.emails.contains_key(key));
+        let links = new.flat_map(|(_, (_, facts))| facts.links.iter().copied()).collect();
+        self.load_links(tx, links).await?;
+        let mut created = Vec::new();
+        for at in self.along_links(&messages) {
+            let (message, facts) = &messages[at];
+            let key = added[at];
+            if !self.emails.contains_key(&key) {
+                let record = self.create(tx, message, facts.clone(), joins_threads);
+                self.insert(key, None, record);
+                created.push(message.mailbox);
+            }
+            let mailbox = MailboxKey { account: self.account, mailbox: message.mailbox };
+            tx.set(keys::copy(mailbox, message.uid.get()), key.encode());
+            self.add_copy(tx, key, (message.mailbox, message.uid), message.flags.clone());
+        }
+        Ok(created)
+    }
+
+    /// Returns the positions of the messages in an order in which no message begins a Thread if a chain of the
+    /// others links it to an existing one.
+    fn along_links(&self, messages: &[(MessageMetadata, EmailFacts)]) -> Vec<usize> {
+        let mut linked: HashMap<u64, Vec<usize>> = HashMap::new();
+        for (at, (_, facts)) in messages.iter().enumerate() {
+            facts.links.iter().for_each(|link| linked.entry(*link).or_default().push(at));
+        }
+        let links = |at: usize| messages[at].1.links.iter();
+        let has_thread =
+            |at: &usize| links(*at).any(|link| self.links.get(link).is_some_and(Option::is_some));
+        let mut waiting: VecDeque<_> = (0..messages.len()).filter(has_thread).collect();
+        let mut others = 0..messages.len();
+        let mut is_placed = vec![false; messages.len()];
+        let mut order = Vec::with_capacity(messages.len());
+        while let Some(at) = waiting.pop_front().or_else(|| others.next()) {
+            if !std::mem::replace(&mut is_placed[at], true) {
+                order.push(at);
+                waiting.extend(links(at).filter_map(|link| linked.remove(link)).flatten());
+            }
+        }
+        order
+    }
+
+    async fn load_links(&mut self, tx: &mut Transaction, mut links: Vec<u64>) -> Result<()> {
+        links.retain(|link| !self.links.contains_key(link));
+        links.sort_unstable();
+        links.dedup();
+        let stored: Vec<_> = links.iter().map(|link| keys::link(self.account, *link)).collect();
+        for (link, value) in links.into_iter().zip(tx.get_many(&stored, true).await?) {
+            self.links.insert(link, value.map(|value| keys::number_at_end(&value)).transpose()?);
+        }
+        Ok(())
+    }
+
+    /// Returns the record of a new Email, and stores those of its links that are new. Threads are never merged,
+    /// because the id of an Email's Thread must not change (RFC 8621 §3).
+    fn create(
+        &mut self,
+        tx: &mut Transaction,
+        message: &MessageMetadata,
+        facts: EmailFacts,
+        joins_threads: bool,
+    ) -> EmailRecord {
+        let EmailFacts { id, mut links, former_thread, sent_s, has_attachment } = facts;
+        let joined = links.iter().find_map(|link| self.links.get(link).copied().flatten());
+        let thread = joined.or(links.last().copied()).filter(|_| joins_threads).unwrap_or(former_thread);
+        links.retain(|link| {
+            let known = self.links.entry(*link).or_default();
+            let is_new = known.is_none();
+            known.get_or_insert(thread);
+            is_new
+        });
+        links.iter().for_each(|link| tx.set(keys::link(self.account, *link), keys::number_value(thread)));
+        let size_octets = message.size_octets;
+        EmailRecord {
+            id,
+            thread,
+            sent_s,
+            size_octets,
+            has_attachment,
+            groups: Vec::new(),
+            further_copies: 0,
+            links,
+        }
+    }
+
+    fn add_copy(&mut self, tx: &mut Transaction, key: EmailKey, place: (MailboxId, Uid), flags: Flags) {
+        let Some(email) = self.emails.get_mut(&key) else { return };
+        if !email.now.add_copy(place, &flags) {
+            let mailbox = MailboxKey { account: self.account, mailbox: place.0 };
+            tx.set(keys::further_copy(key, mailbox, place.1), FurtherCopy { flags }.encode());
+            email.now.further_copies += 1;
+        }
+    }
+
+    /// Sets the flags of a copy that the index knows, or removes the copy. Its Email must be loaded.
+    pub(super) fn change(
+        &mut self,
+        tx: &mut Transaction,
+        key: EmailKey,
+        place: (MailboxId, Uid),
+        flags: Option<Flags>,
+    ) {
+        let mailbox = MailboxKey { account: self.account, mailbox: place.0 };
+        if flags.is_none() {
+            tx.clear(keys::copy(mailbox, place.1.get()));
+        }
+        let Some(EditedEmail { now: record, .. }) = self.emails.get_mut(&key) else { return };
+        if flags.is_some() && record.flags_of(place) == flags.as_ref() {
+            return;
+        }
+        if !record.remove_copy(place) {
+            tx.clear(keys::further_copy(key, mailbox, place.1));
+            record.further_copies = record.further_copies.saturating_sub(1);
+        }
+        if let Some(flags) = flags {
+            self.add_copy(tx, key, place, flags);
+        }
+    }
+
+    /// Moves further copies into the records that have room for them.
+    pub(super) async fn fill_records(&mut self, tx: &mut Transaction) -> Result<()> {
+        for (key, email) in self.emails.iter_mut().filter(|(_, email)| email.now.further_copies > 0) {
+            let mut moved = Vec::new();
+            let mut pairs = tx.range(keys::further_copies(self.account, *key), RangeOptions::SNAPSHOT);
+            while let Some((stored, value)) = pairs.next().await? {
+                if !email.now.add_copy(keys::further_copy_of(&stored)?, &FurtherCopy::decode(&value)?.flags) {
+                    break;
+                }
+                moved.push(stored);
+            }
+            drop(pairs);
+            email.now.further_copies = email.now.further_copies.saturating_sub(moved.len() as u64);
+            moved.into_iter().for_each(|stored| tx.clear(stored));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,339 @@
+//! Applies missing changes of the mailboxes to the index, a limited number in each transaction.
+//!
+//! New messages of all mailboxes come before other changes. A moved message therefore has its new copy before
+//! it loses the old one, and its Email never seems destroyed.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
+use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet};
+
+use super::derive;
+use super::edit::IndexEdit;
+use super::keys::{self, EmailKey};
+use super::records::{Cursor, EmailFacts, SeenChange};
+use super::survey::{IndexState, Survey, fingerprint, follows};
+use crate::mailstore::records::message::decode_summary;
+use crate::mailstore::views::load::{CHANGE_LOG_COMMITS, read_changes, read_keywords};
+use crate::mailstore::write::message_cursor::{MessageCursor, read_summaries};
+use crate::mailstore::{Counters, MailStore, MessageMetadata, keys as mail_keys};
+
+/// Maximum messages in one transaction.
+const STEP_MESSAGES: usize = if cfg!(test) { 5 } else { 512 };
+/// Maximum octets of summaries that one transaction holds.
+const STEP_SUMMARY_OCTETS: usize = 1 << 20;
+/// A transaction takes no further message after this time. It may have to read bodies from a bucket.
+const STEP_TIME: Duration = Duration::from_secs(1);
+/// Octets that are read of a message whose summary lacks facts.
+const DESCRIBED_OCTETS: u64 = 256 << 10;
+/// Maximum ranges of UIDs that are requested in one round trip.
+const ANNOUNCED_RANGES: usize = 64;
+
+impl MailStore {
+    /// Applies changes until the index is current, or the deadline has passed. Returns whether it is current.
+    /// Fails with `NotFound` if the account is deleted or closed.
+    pub(super) async fn catch_up(&self, account: AccountId, deadline: Instant) -> Result<bool> {
+        let mut messages = self.inner.db.batch_limit(STEP_MESSAGES).max(1);
+        loop {
+            let whole_account = MailboxKey { account, mailbox: mail_keys::WHOLE_ACCOUNT };
+            let turn = self.inner.email_index_locks.lock(whole_account).await;
+            let step = async |tx: &mut Transaction| Box::pin(self.index_step(tx, account, messages)).await;
+            match self.inner.db.run_idempotent(step).await {
+                Ok(true) => return Ok(true),
+                Ok(false) => {}
+                // Emails with very many copies or keywords have large records.
+                Err(Error::TooLarge(_)) if messages > 1 => messages /= 2,
+                // Another node works on the same index.
+                Err(Error::Overloaded(_)) if Instant::now() < deadline => {}
+                Err(error) => return Err(error),
+            }
+            drop(turn);
+            if Instant::now() >= deadline {
+                return Ok(false);
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    async fn index_step(&self, tx: &mut Transaction, account: AccountId, messages: usize) -> Result<bool> {
+        let survey = Survey::read(tx, account).await?;
+        if survey.is_current() {
+            return Ok(true);
+        }
+        let mut step = Step {
+            store: self,
+            edit: IndexEdit::new(account),
+            index: survey.index.clone(),
+            messages_left: messages,
+            deadline: Instant::now() + STEP_TIME,
+        };
+        step.note_changes(tx, &survey).await?;
+        step.add_new(tx, &survey.mailboxes).await?;
+        for mailbox in survey.index.cursors.keys() {
+            step.apply_pending(tx, *mailbox, survey.mailboxes.contains_key(mailbox)).await?;
+        }
+        let has_all_seen = step.apply_seen(tx, &survey.seen_changes).await? && !survey.has_more_seen_changes;
+        let Step { edit, mut index, .. } = step;
+        derive::save(tx, edit, &mut index).await?;
+        index.cursors.retain(|id, cursor| survey.mailboxes.contains_key(id) || !cursor.pending.is_empty());
+        let is_current = has_all_seen && follows(&index.cursors, &survey.mailboxes);
+        if is_current && !index.head.is_built {
+            index.head.is_built = true;
+            index.head.built_from =
+                fingerprint(index.cursors.values().map(|one| (one.uid_validity, one.modseq)));
+        }
+        index.head.joins_threads |= is_current && survey.is_upgraded;
+        save_state(tx, account, &survey.index.cursors, &index);
+        Ok(is_current)
+    }
+}
+
+fn save_state(
+    tx: &mut Transaction,
+    account: AccountId,
+    stored: &BTreeMap<MailboxId, Cursor>,
+    index: &IndexState,
+) {
+    tx.set(keys::head(account), index.head.encode());
+    for (mailbox, cursor) in index.cursors.iter().filter(|(id, cursor)| stored.get(id) != Some(cursor)) {
+        tx.set(keys::cursor(account, *mailbox), cursor.encode());
+    }
+    for mailbox in stored.keys().filter(|id| !index.cursors.contains_key(id)) {
+        tx.clear(keys::cursor(account, *mailbox));
+    }
+}
+
+/// The work of one transaction.
+struct Step<'s> {
+    store: &'s MailStore,
+    edit: IndexEdit,
+    index: IndexState,
+    /// Set to 0 if a mailbox has new messages that the transaction does not add.
+    messages_left: usize,
+    deadline: Instant,
+}
+
+impl Step<'_> {
+    fn key(&self, mailbox: MailboxId) -> MailboxKey {
+        MailboxKey { account: self.edit.account, mailbox }
+    }
+
+    fn cursor(&mut self, mailbox: MailboxId) -> &mut Cursor {
+        self.index.cursors.entry(mailbox).or_insert_with(|| Cursor { uid_next: 1, ..Cursor::default() })
+    }
+
+    /// Moves each cursor to the end of its change log, and notes the messages that have changed.
+    async fn note_changes(&mut self, tx: &mut Transaction, survey: &Survey) -> Result<()> {
+        const ALL: (u32, u32) = (1, u32::MAX);
+        let old_trash = std::mem::replace(&mut self.index.head.trash, survey.trash);
+        for (mailbox, cursor) in &mut self.index.cursors {
+            // A change of the trash has all Threads of the old and the new one counted again.
+            let is_recounted =
+                old_trash != survey.trash && [old_trash, survey.trash].contains(&Some(*mailbox));
+            // UIDVALIDITY 0 marks a deleted mailbox, whose messages are pending already.
+            if !survey.mailboxes.contains_key(mailbox) && std::mem::take(&mut cursor.uid_validity) > 0
+                || is_recounted
+            {
+                cursor.add_pending([ALL]);
+            }
+        }
+        for (mailbox, counters) in &survey.mailboxes {
+            let key = self.key(*mailbox);
+            let cursor = self.cursor(*mailbox);
+            let known = ModSeq(std::mem::replace(&mut cursor.modseq, counters.highest_modseq.0));
+            let uid_validity = std::mem::replace(&mut cursor.uid_validity, counters.uid_validity);
+            if cursor.uid_next == 1 {
+                continue;
+            }
+            if uid_validity != counters.uid_validity {
+                cursor.is_renamed = true;
+                cursor.add_pending([ALL]);
+            }
+            match read_changes(tx, key, known, counters.highest_modseq, CHANGE_LOG_COMMITS).await? {
+                Some(changes) => cursor.add_pending(changes.iter().map(|(_, one)| (one.first, one.last))),
+                None => cursor.add_pending([ALL]),
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_new(
+        &mut self,
+        tx: &mut Transaction,
+        mailboxes: &BTreeMap<MailboxId, Counters>,
+    ) -> Result<()> {
+        let mut new = Vec::new();
+        for (mailbox, counters) in mailboxes {
+            new.extend(self.read_new(tx, *mailbox, counters).await?);
+        }
+        for mailbox in self.edit.add(tx, new, self.index.head.joins_threads).await? {
+            self.index.head.arrivals += 1;
+            self.cursor(mailbox).arrivals += 1;
+        }
+        Ok(())
+    }
+
+    /// Reads messages that have arrived in a mailbox, and moves its cursor behind them.
+    async fn read_new(
+        &mut self,
+        tx: &mut Transaction,
+        mailbox: MailboxId,
+        counters: &Counters,
+    ) -> Result<Vec<(MessageMetadata, EmailFacts)>> {
+        let key = self.key(mailbox);
+        let first = Uid::new(self.cursor(mailbox).uid_next).filter(|uid| uid.get() < counters.uid_next);
+        let Some(first) = first.filter(|_| self.messages_left > 0) else { return Ok(Vec::new()) };
+        let mut new = UidSet::new();
+        new.insert_range(first..=Uid::MAX);
+        let cursor = MessageCursor::new(key, &new, counters.uid_next - 1);
+        tx.read_ahead(|| [mail_keys::keywords(key)]);
+        let (messages, rest) = cursor.read(tx, self.messages_left, true).await?;
+        let keywords = read_keywords(tx, key).await?;
+        let uids = messages.iter().map(|(uid, _)| *uid).collect();
+        let summaries = read_summaries(tx, key, &uids, STEP_SUMMARY_OCTETS).await?;
+        let mut described = Vec::with_capacity(summaries.len());
+        for ((uid, message), summary) in messages.iter().zip(&summaries) {
+            tokio::task::consume_budget().await;
+            let message = message.metadata(key, *uid, keywords.decode_flags(&message.flags));
+            let facts = self.describe(&message, summary).await?;
+            described.push((message, facts));
+            if Instant::now() > self.deadline {
+                break;
+            }
+        }
+        let is_complete = rest.is_none() && described.len() == messages.len();
+        let after = described.last().map_or(first.get(), |(message, _)| message.uid.get() + 1);
+        self.messages_left = if is_complete { self.messages_left - described.len() } else { 0 };
+        self.cursor(mailbox).uid_next = if is_complete { counters.uid_next } else { after };
+        Ok(described)
+    }
+
+    async fn describe(&self, message: &MessageMetadata, stored: &Bytes) -> Result<EmailFacts> {
+        let missing = || Error::Invalid("this store cannot describe messages".into());
+        let describe = self.store.inner.config.describe_email.ok_or_else(missing)?;
+        let (local_header, summary) = decode_summary(stored)?;
+        if let Some(facts) = describe(message, &local_header, &summary, None) {
+            return Ok(facts);
+        }
+        let read = async {
+            let reader = self.store.read(message).await?;
+            let start = u64::from(message.local_header_octets);
+            reader.read_all(start..reader.len().min(start + DESCRIBED_OCTETS)).await
+        };
+        let beginning = match Box::pin(read).await {
+            Ok(beginning) => beginning,
+            // One lost body must not stop the index of the account.
+            Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                tracing::warn!(%error, account = %message.account, uid = %message.uid, "cannot read a message to index it");
+                Bytes::new()
+            }
+            Err(error) => return Err(error),
+        };
+        tokio::task::yield_now().await;
+        describe(message, &local_header, &summary, Some(&beginning)).ok_or_else(missing)
+    }
+
+    /// Compares pending messages of a mailbox with their copies in the index.
+    async fn apply_pending(&mut self, tx: &mut Transaction, mailbox: MailboxId, exists: bool) -> Result<()> {
+        let key = self.key(mailbox);
+        let limit = self.messages_left;
+        let cursor = self.cursor(mailbox);
+        if limit == 0 || cursor.pending.is_empty() {
+            return Ok(());
+        }
+        let is_renamed = cursor.is_renamed;
+        let (copies, last) = read_copies(tx, key, &cursor.pending, limit).await?;
+        cursor.finish_pending(last);
+        self.messages_left -= copies.len();
+        let uids: UidSet = copies.iter().map(|(uid, _)| *uid).collect();
+        let mut flags = if exists { read_flags(tx, key, &uids).await? } else { HashMap::new() };
+        self.edit.load(tx, copies.iter().map(|(_, email)| *email).collect()).await?;
+        for (uid, email) in copies {
+            self.edit.change(tx, email, (mailbox, uid), flags.remove(&uid));
+            if let Some(email) = self.edit.emails.get_mut(&email) {
+                email.is_renamed |= is_renamed;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes the Emails in which users have changed their own `\Seen` flags. Returns whether none is left.
+    async fn apply_seen(&mut self, tx: &mut Transaction, changes: &[(Bytes, Bytes)]) -> Result<bool> {
+        for (stored, value) in changes {
+            if self.messages_left == 0 {
+                return Ok(false);
+            }
+            let mut change = SeenChange::decode(value)?;
+            let rest = change.uids.split_off(change.uids.len().min(self.messages_left));
+            let copies: Vec<_> =
+                change.uids.iter().map(|uid| keys::copy(self.key(change.mailbox), *uid)).collect();
+            self.messages_left -= copies.len();
+            let values = tx.get_many(&copies, true).await?;
+            let emails =
+                values.iter().flatten().map(|value| EmailKey::at_end(value)).collect::<Result<Vec<_>>>()?;
+            self.edit.load(tx, emails.clone()).await?;
+            for key in emails {
+                let email = self.edit.emails.get_mut(&key);
+                if let Some(email) = email.filter(|email| !email.seen_by.contains(&change.user)) {
+                    email.seen_by.push(change.user);
+                }
+            }
+            if !rest.is_empty() {
+                tx.set(stored.clone(), SeenChange { uids: rest, ..change }.encode());
+                return Ok(false);
+            }
+            tx.clear(stored.clone());
+        }
+        Ok(true)
+    }
+}
+
+/// Reads up to `limit` copies in these ranges of UIDs. Also returns the last UID that was covered.
+async fn read_copies(
+    tx: &mut Transaction,
+    mailbox: MailboxKey,
+    ranges: &[(u32, u32)],
+    limit: usize,
+) -> Result<(Vec<(Uid, EmailKey)>, u32)> {
+    let mut copies = Vec::new();
+    let mut covered = 0;
+    for ranges in ranges[..ranges.len().min(limit)].chunks(ANNOUNCED_RANGES) {
+        let singles = ranges.iter().filter(|(first, last)| first == last);
+        tx.read_ahead(|| singles.map(|(uid, _)| Read::Key(keys::copy(mailbox, *uid))));
+        for (first, last) in ranges.iter().copied() {
+            let pairs = if first == last {
+                let key = keys::copy(mailbox, first);
+                tx.get_snapshot(&key).await?.map(|value| (key, value)).into_iter().collect()
+            } else {
+                let options = RangeOptions { limit: Some(limit - copies.len()), ..RangeOptions::SNAPSHOT };
+                tx.range(keys::copies(mailbox, first, last), options).collect().await?
+            };
+            for (key, value) in &pairs {
+                copies.push((mail_keys::uid_of(key)?, EmailKey::at_end(value)?));
+            }
+            if let Some((uid, _)) = copies.get(limit - 1) {
+                let covered = uid.get();
+                return Ok((copies, covered));
+            }
+            covered = last;
+        }
+    }
+    Ok((copies, covered))
+}
+
+/// Reads the flags of those of these messages that exist.
+async fn read_flags(tx: &mut Transaction, mailbox: MailboxKey, uids: &UidSet) -> Result<HashMap<Uid, Flags>> {
+    let mut cursor = Some(MessageCursor::new(mailbox, uids, u32::MAX));
+    let mut messages = Vec::new();
+    tx.read_ahead(|| [mail_keys::keywords(mailbox)]);
+    while let Some(next) = cursor {
+        let (found, rest) = next.read(tx, STEP_MESSAGES, true).await?;
+        messages.extend(found);
+        cursor = rest;
+    }
+    let keywords = read_keywords(tx, mailbox).await?;
+    Ok(messages.iter().map(|(uid, message)| (*uid, keywords.decode_flags(&message.flags))).collect())
+}

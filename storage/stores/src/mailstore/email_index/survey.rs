@@ -1,0 +1,121 @@
+//! Compares the index with the mailboxes, at one version.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
+
+use super::keys;
+use super::records::{Cursor, Head};
+use crate::mailstore::records::mailbox::{CountersRecord, all_mailboxes, read_account};
+use crate::mailstore::{Counters, SpecialUse, keys as mail_keys};
+
+/// Maximum records of changed `\Seen` flags that one transaction applies.
+const SEEN_CHANGES: usize = 16;
+
+/// The head and the cursors of an index.
+#[derive(Debug, Clone, Default)]
+pub(super) struct IndexState {
+    pub(super) head: Head,
+    pub(super) cursors: BTreeMap<MailboxId, Cursor>,
+}
+
+impl IndexState {
+    /// Reads the state. The transaction then conflicts with any other change of the index.
+    pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
+        tx.read_ahead(|| [Read::range(keys::cursors(account))]);
+        let head = tx.get(&keys::head(account)).await?.map(|value| Head::decode(&value)).transpose()?;
+        let mut cursors = BTreeMap::new();
+        let mut pairs = tx.range(keys::cursors(account), RangeOptions::SNAPSHOT);
+        while let Some((key, value)) = pairs.next().await? {
+            cursors.insert(MailboxId(keys::number_at_end(&key)?), Cursor::decode(&value)?);
+        }
+        Ok(Self { head: head.unwrap_or_default(), cursors })
+    }
+}
+
+/// The index and the mailboxes that it follows.
+pub(super) struct Survey {
+    pub(super) index: IndexState,
+    pub(super) mailboxes: BTreeMap<MailboxId, Counters>,
+    /// The first mailbox by name with that special use.
+    pub(super) trash: Option<MailboxId>,
+    /// The first keys and values of [`super::records::SeenChange`].
+    pub(super) seen_changes: Vec<(Bytes, Bytes)>,
+    pub(super) has_more_seen_changes: bool,
+    /// Whether no node of an earlier release can serve the account any more.
+    pub(super) is_upgraded: bool,
+}
+
+impl Survey {
+    /// Reads the survey. Fails with `NotFound` if the account is deleted or closed.
+    pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
+        tx.read_ahead(|| {
+            [
+                Read::range(mail_keys::mailboxes(account)),
+                Read::Key(mail_keys::account(account)),
+                Read::first(keys::seen_changes(account), SEEN_CHANGES),
+            ]
+        });
+        let index = IndexState::read(tx, account).await?;
+        read_account(tx, account).await?.open_domain().ok_or(Error::NotFound("account".into()))?;
+        let listed = all_mailboxes(tx, account).await?;
+        let options = RangeOptions { limit: Some(SEEN_CHANGES), ..RangeOptions::SNAPSHOT };
+        let seen_changes = tx.range(keys::seen_changes(account), options).collect().await?;
+        let key = |mailbox: MailboxId| mail_keys::counters(MailboxKey { account, mailbox });
+        let counters: Vec<_> = listed.iter().map(|(id, _)| key(*id)).collect();
+        let mut mailboxes = BTreeMap::new();
+        for ((id, _), value) in listed.iter().zip(tx.get_many(&counters, true).await?) {
+            if let Some(value) = value {
+                mailboxes.insert(*id, CountersRecord::decode(&value)?.counters);
+            }
+        }
+        let trashes = listed
+            .iter()
+            .filter(|(_, record)| record.special_use == Some(SpecialUse::Trash) && !record.name.is_inbox());
+        Ok(Self {
+            index,
+            mailboxes,
+            trash: trashes.min_by(|one, other| one.1.name.cmp(&other.1.name)).map(|(id, _)| *id),
+            has_more_seen_changes: seen_changes.len() == SEEN_CHANGES,
+            seen_changes,
+            is_upgraded: tx.may_write(DataFormat::EMAIL_INDEX),
+        })
+    }
+
+    /// Returns whether the index contains all changes.
+    pub(super) fn is_current(&self) -> bool {
+        let IndexState { head, cursors } = &self.index;
+        head.is_built
+            && (head.joins_threads || !self.is_upgraded)
+            && head.trash == self.trash
+            && self.seen_changes.is_empty()
+            && follows(cursors, &self.mailboxes)
+    }
+}
+
+/// Returns whether the cursors are at the ends of exactly these mailboxes.
+pub(super) fn follows(
+    cursors: &BTreeMap<MailboxId, Cursor>,
+    mailboxes: &BTreeMap<MailboxId, Counters>,
+) -> bool {
+    cursors.keys().eq(mailboxes.keys())
+        && cursors.values().zip(mailboxes.values()).all(|(cursor, counters)| is_at_end(cursor, counters))
+}
+
+fn is_at_end(cursor: &Cursor, counters: &Counters) -> bool {
+    cursor.uid_validity == counters.uid_validity
+        && cursor.modseq == counters.highest_modseq.0
+        && cursor.uid_next >= counters.uid_next
+        && cursor.pending.is_empty()
+}
+
+/// Returns a hash of the UIDVALIDITY and the HIGHESTMODSEQ of all mailboxes.
+pub(super) fn fingerprint(mailboxes: impl IntoIterator<Item = (u32, u64)>) -> u64 {
+    let mut mailboxes: Vec<_> = mailboxes.into_iter().collect();
+    mailboxes.sort_unstable();
+    let numbers = mailboxes.into_iter().flat_map(|(uid_validity, modseq)| [uid_validity.into(), modseq]);
+    keys::hash(&numbers.flat_map(u64::to_be_bytes).collect::<Vec<_>>())
+}

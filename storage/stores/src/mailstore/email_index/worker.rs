@@ -1,0 +1,110 @@
+//! Keeps the indexes of the accounts in this node's shards close to their mailboxes, and builds the indexes of
+//! accounts that earlier releases have created.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::shards::{Shard, Shards};
+use sterna_storage_kv::{DataFormat, KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, Result};
+use tokio_util::sync::CancellationToken;
+
+use super::keys;
+use super::schedule::{schedule, unschedule};
+use super::survey::Survey;
+use crate::mailstore::{MailStore, keys as mail_keys};
+
+/// Time after which the worker turns to the next account.
+const TIME_SLICE: Duration = Duration::from_secs(2);
+/// Maximum keys that the worker reads at once.
+const LISTED_KEYS: RangeOptions = RangeOptions { limit: Some(512), ..RangeOptions::SNAPSHOT };
+
+impl MailStore {
+    /// Runs the worker until `stop` is cancelled.
+    pub(in crate::mailstore) async fn index_emails_until(self, stop: CancellationToken, shards: Shards) {
+        if self.inner.config.describe_email.is_none() {
+            return;
+        }
+        let work = async {
+            let mut is_scheduled = false;
+            loop {
+                tokio::time::sleep(self.inner.config.task_interval).await;
+                let round = async {
+                    if !is_scheduled && shards.owned().contains(Shard::of_job("email index")) {
+                        is_scheduled = self.schedule_earlier_accounts().await?;
+                    }
+                    while self.index_due_accounts(&shards).await? {}
+                    Ok::<_, Error>(())
+                };
+                if let Err(error) = round.await {
+                    tracing::warn!(%error, "cannot list the accounts whose Emails are due for indexing, will retry");
+                }
+            }
+        };
+        stop.run_until_cancelled(work).await;
+    }
+
+    /// Works on each account that is due for one time slice. Returns whether an account needs more time.
+    pub(in crate::mailstore) async fn index_due_accounts(&self, shards: &Shards) -> Result<bool> {
+        let mut range = keys::all_due();
+        let mut has_more = false;
+        loop {
+            let due = self.inner.db.begin().range(range.clone(), LISTED_KEYS).collect().await?;
+            let Some((last, _)) = due.last() else { return Ok(has_more) };
+            range.begin = KeyRange::key(last).end;
+            for (key, _) in &due {
+                let account = AccountId(keys::number_at_end(key)?);
+                if shards.owned().has_account(account) {
+                    match self.index_account(account).await {
+                        Ok(is_current) => has_more |= !is_current,
+                        Err(error) => tracing::warn!(%error, %account, "cannot index Emails, will retry"),
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns whether the time slice was long enough.
+    async fn index_account(&self, account: AccountId) -> Result<bool> {
+        match self.catch_up(account, Instant::now() + TIME_SLICE).await {
+            Ok(false) => return Ok(false),
+            Ok(true) | Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
+        let finish = async |tx: &mut Transaction| {
+            // This read conflicts with a commit that lists the account again.
+            tx.get(&keys::due(account)).await?;
+            match Survey::read(tx, account).await {
+                Ok(survey) if !survey.is_current() => {}
+                Ok(_) | Err(Error::NotFound(_)) => unschedule(tx, account),
+                Err(error) => return Err(error),
+            }
+            Ok(true)
+        };
+        self.inner.db.run_idempotent(finish).await
+    }
+
+    /// Lists all accounts as due, once, as soon as all nodes are upgraded. Returns whether that is done.
+    pub(in crate::mailstore) async fn schedule_earlier_accounts(&self) -> Result<bool> {
+        if !self.inner.db.begin().may_write(DataFormat::EMAIL_INDEX) {
+            return Ok(false);
+        }
+        let accounts = KeyRange::prefix(&[subspace::ACCOUNT]);
+        let step = async |tx: &mut Transaction| {
+            let next = tx.get(&keys::scheduled()).await?.unwrap_or_else(|| accounts.begin.clone());
+            if next >= accounts.end {
+                return Ok(true);
+            }
+            let pairs = tx.range(KeyRange::new(next, accounts.end.clone()), LISTED_KEYS).collect().await?;
+            for (key, _) in pairs.iter().filter(|(key, _)| mail_keys::is_account(key)) {
+                schedule(tx, AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?));
+            }
+            let next: Bytes = pairs.last().map_or(accounts.end.clone(), |(key, _)| KeyRange::key(key).end);
+            tx.set(keys::scheduled(), next);
+            Ok(false)
+        };
+        while !self.inner.db.run_idempotent(&step).await? {}
+        Ok(true)
+    }
+}
