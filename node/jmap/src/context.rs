@@ -20,7 +20,6 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::permits::Permits;
 use crate::protocol::request_budget::JMAP_WAIT;
-use crate::store::message_list::MessageLists;
 use crate::web_push::PushClient;
 
 /// Maximum concurrent requests of one account on one node. Further requests wait.
@@ -78,20 +77,17 @@ pub struct JmapServices {
 pub struct JmapContext {
     pub(crate) services: JmapServices,
     pub(crate) config: JmapConfig,
-    /// Cache of the message list of each mailbox.
-    pub(crate) lists: MessageLists,
     requests: Permits<AccountId>,
     uploads: Permits<AccountId>,
     sockets: Permits<AccountId>,
 }
 
 impl JmapContext {
-    /// Creates the state, with an empty cache of message lists.
+    /// Creates the state.
     pub fn new(services: JmapServices, config: JmapConfig) -> Self {
         Self {
             services,
             config,
-            lists: MessageLists::default(),
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
             uploads: Permits::new(JMAP_CONCURRENT_UPLOADS),
             sockets: Permits::new(JMAP_SOCKETS),

@@ -1,18 +1,11 @@
 //! JMAP for mail (RFC 8620, RFC 8621), served on the same HTTP ports as the accounts' web pages. JMAP uses
 //! the same mailboxes, search and logins as IMAP, and sends mail in the same way as SMTP submission.
 //!
-//! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. All copies refer to
-//!   the same body, and the Email id contains the id of that body. Each account records which of its messages
-//!   refer to a body, so the copies can be found from the Email id (`store::emails`).
-//! - **State:** a string with UIDNEXT and HIGHESTMODSEQ of each mailbox. Any node can parse a state, and read
-//!   the changes since that state from the change logs of the mailboxes. The answer is
-//!   `cannotCalculateChanges` if a log no longer reaches back to that state, a mailbox was deleted, or data
-//!   was lost (`store::state`, `email::changes`).
-//! - **Thread:** the id is a hash of the first message identifier in References. No table of threads is
-//!   stored (`protocol::ids`).
-//! - **Queries** work on one list of messages per mailbox. A list takes 64 octets per message. A node keeps
-//!   the lists in a cache of limited size, and adds new messages to them (`store::message_list`). A query
-//!   builds rows from the lists, and takes the memory for these rows from the node's budget (`email::rows`).
+//! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. The mail store keeps
+//!   an index of each account's Emails, with their Threads, counts and changes (`store::emails`).
+//! - **State:** a position in the account's log of changes, which any node can read (`store::email_state`,
+//!   `email::changes`).
+//! - **Queries** read a list of the index in order, and only as far as the response needs (`email::results`).
 //! - **Uploads** are stored like expunged messages, which the store retains for a limited time but does not
 //!   show in any mailbox (`MailStore::retain`). Only their blob ids reach them (`store::blobs`).
 //! - **Costs:** a request runs beside the async workers, and charges memory before it allocates it

@@ -2,6 +2,7 @@
 //! the arguments and results of `/set`, and the paging of query results (RFC 8620 §5).
 
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -227,27 +228,43 @@ pub(crate) struct Window {
     calculate_total: bool,
 }
 
+/// The results of a query at [`Window::positions`].
+pub(crate) struct ResultPage {
+    pub(crate) start: usize,
+    pub(crate) ids: Vec<String>,
+    /// The number of all results. Unless [`Window::needs_total`], it need only show whether more results follow.
+    pub(crate) total: usize,
+}
+
 impl Window {
-    /// Returns the response of a query with these results.
-    pub(crate) fn response<T: ToString>(&self, account: &str, state: &str, results: &[T]) -> MethodResult {
-        let total = results.len() as i64;
+    pub(crate) fn anchor(&self) -> Option<&str> {
+        self.anchor.as_deref()
+    }
+
+    /// Returns whether the response depends on the number of all results.
+    pub(crate) fn needs_total(&self) -> bool {
+        self.calculate_total || self.anchor.is_none() && self.position < 0
+    }
+
+    /// Returns the positions of the requested results, which may lie behind the last one. `anchor` is the
+    /// position of the anchor, if it is a result. `total` counts only if [`Self::needs_total`].
+    pub(crate) fn positions(&self, anchor: Option<usize>, total: usize) -> MethodResult<Range<usize>> {
         let start = match &self.anchor {
-            Some(anchor) => {
-                let found = results.iter().position(|id| id.to_string() == *anchor);
-                let found = found.ok_or_else(|| MethodError::new(ErrorType::AnchorNotFound))?;
+            Some(_) => {
+                let found = anchor.ok_or_else(|| MethodError::new(ErrorType::AnchorNotFound))?;
                 (found as i64).saturating_add(self.anchor_offset).max(0)
             }
-            None if self.position < 0 => total.saturating_add(self.position).max(0),
+            None if self.position < 0 => (total as i64).saturating_add(self.position).max(0),
             None => self.position,
-        };
-        let most = JMAP_QUERY_IDS as i64;
-        let limit = self.limit.unwrap_or(most);
-        if limit < 0 {
-            return Err(MethodError::invalid("limit is negative"));
-        }
-        let from = start.min(total) as usize;
-        let ids: Vec<String> =
-            results[from..].iter().take(limit.min(most) as usize).map(ToString::to_string).collect();
+        } as usize;
+        let limit = self.limit.map_or(Ok(JMAP_QUERY_IDS), usize::try_from);
+        let limit = limit.map_err(|_| MethodError::invalid("limit is negative"))?;
+        Ok(start..start.saturating_add(limit.min(JMAP_QUERY_IDS)))
+    }
+
+    /// Returns the response with a part of the results.
+    pub(crate) fn page(&self, account: &str, state: &str, page: ResultPage) -> Value {
+        let ResultPage { start, ids, total } = page;
         let mut response = json!({
             "accountId": account,
             "queryState": state,
@@ -258,10 +275,18 @@ impl Window {
         if self.calculate_total {
             response["total"] = total.into();
         }
-        if limit > most || self.limit.is_none() && total - from as i64 > most {
-            response["limit"] = most.into();
+        if self.limit.unwrap_or(total.saturating_sub(start) as i64) > JMAP_QUERY_IDS as i64 {
+            response["limit"] = JMAP_QUERY_IDS.into();
         }
-        Ok(response)
+        response
+    }
+
+    /// Returns the response of a query with these results.
+    pub(crate) fn response<T: ToString>(&self, account: &str, state: &str, results: &[T]) -> MethodResult {
+        let anchor = self.anchor().and_then(|anchor| results.iter().position(|id| id.to_string() == anchor));
+        let wanted = self.positions(anchor, results.len())?;
+        let ids = results.iter().skip(wanted.start).take(wanted.len()).map(ToString::to_string).collect();
+        Ok(self.page(account, state, ResultPage { start: wanted.start, ids, total: results.len() }))
     }
 }
 

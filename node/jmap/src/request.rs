@@ -17,7 +17,7 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::ids;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::blobs::BlobReader;
-use crate::store::emails::EmailFinder;
+use crate::store::emails::{EmailFinder, Mail};
 use crate::store::folders::{Folders, Viewer};
 
 /// The capability of RFC 8621, to which the types Email, Mailbox and Thread belong.
@@ -61,7 +61,7 @@ impl<'c> Request<'c> {
     }
 
     pub(crate) fn finder(&self) -> EmailFinder<'c> {
-        EmailFinder::new(self.store(), self.id(), self.budget.clone())
+        EmailFinder::new(self.store(), self.viewer(), self.budget.clone())
     }
 
     pub(crate) fn blobs(&self) -> BlobReader<'_> {
@@ -77,6 +77,18 @@ impl<'c> Request<'c> {
     pub(crate) async fn folders(&self) -> MethodResult<Folders> {
         self.budget.pause().await;
         Ok(Folders::read_for(self.store(), self.viewer()).await?)
+    }
+
+    /// Opens the mailboxes and Emails of the account that the user may see.
+    pub(crate) async fn mail(&self) -> MethodResult<Mail> {
+        self.budget.pause().await;
+        Ok(Mail::open(self.store(), self.viewer()).await?)
+    }
+
+    /// Like [`Self::mail`], for the states after a change. Does not fail if the change was too large to be
+    /// indexed at once.
+    pub(crate) async fn recent_mail(&self) -> MethodResult<Mail> {
+        Ok(Mail::recent(self.store(), self.viewer()).await?)
     }
 
     /// Like [`ids::resolve`], for the objects that this request has created.

@@ -121,6 +121,16 @@ mod tests {
     }
 
     #[test]
+    fn former_thread_is_hash_of_first_message() {
+        let thread = |message: &str| links(&Summary::from_message(message.as_bytes())).expect("has one").1;
+        let first = thread("Message-ID: <a@x>\r\n\r\n");
+        assert_eq!(first.to_be_bytes(), blake3::hash(b"a@x").as_bytes()[..8]);
+        assert_eq!(thread("Message-ID: <b@x>\r\nIn-Reply-To: <a@x>\r\n\r\n"), first);
+        assert_eq!(thread("Message-ID: <c@x>\r\nReferences: <a@x> <b@x>\r\n\r\n"), first);
+        assert_ne!(thread("Message-ID: <d@x>\r\n\r\n"), first);
+    }
+
+    #[test]
     fn replies_with_same_topic_are_linked() {
         let first = "Message-ID: <a@x>\nSubject: Plan for  May";
         for subject in

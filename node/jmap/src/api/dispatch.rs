@@ -39,12 +39,12 @@ const METHODS: &[Method] = methods! {
     "Mailbox/query"                 MAIL        Read       methods::mailbox_get::query;
     "Mailbox/queryChanges"          MAIL        Read       methods::mailbox_get::query_changes;
     "Mailbox/set"                   MAIL        Change     methods::mailbox_set::set;
-    "Thread/get"                    MAIL        Read       email::get::thread;
+    "Thread/get"                    MAIL        Read       email::thread::get;
     "Thread/changes"                MAIL        Read       email::changes::thread;
     "Email/get"                     MAIL        Read       email::get::get;
     "Email/changes"                 MAIL        Read       email::changes::email;
     "Email/query"                   MAIL        Read       email::query::query;
-    "Email/queryChanges"            MAIL        Read       email::query::changes;
+    "Email/queryChanges"            MAIL        Read       email::query_changes::changes;
     "Email/set"                     MAIL        Change     email::set::set;
     "Email/copy"                    MAIL        Change     copy;
     "Email/import"                  MAIL        Change     email::import::import;

@@ -1,247 +1,125 @@
-//! `Email/changes` and `Thread/changes` (RFC 8620 §5.2): reads the change logs of the mailboxes.
+//! `Email/changes` and `Thread/changes` (RFC 8620 §5.2): reads the account's log of changes.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::ops::Range;
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
-use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
-use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Error, MailboxId, ModSeq, Uid};
+use sterna_storage_stores::mailstore::{EmailChange, EmailIndex, EmailView};
+use sterna_storage_types::{Error, MailboxId};
 
-use super::rows::EmailRows;
 use crate::objects::ChangesArguments;
-use crate::protocol::error::{MethodError, MethodResult};
-use crate::protocol::error_type::ErrorType;
+use crate::protocol::error::MethodResult;
 use crate::protocol::ids::{self, EmailId, ThreadId};
+use crate::protocol::request_budget::{Held, RequestBudget};
 use crate::request::Request;
-use crate::store::emails::JMAP_PARALLEL_READS;
-use crate::store::folders::Folders;
-use crate::store::state::{EmailState, KnownMailbox, ReportedChange};
+use crate::store::email_state::{EmailState, Page, cannot_calculate};
 
-/// The Emails that were created, updated or destroyed since a given state.
-#[derive(Debug, Default)]
-pub(crate) struct EmailChanges {
-    pub(crate) created: Vec<EmailId>,
-    pub(crate) updated: Vec<EmailId>,
-    /// Destroyed Emails. The store retains expunged messages for a while; the mailbox and UID locate the
-    /// retained copy.
-    pub(crate) destroyed: Vec<(EmailId, MailboxId, Uid)>,
-    pub(crate) state: EmailState,
-    /// Whether there are more changes after `state`.
-    pub(crate) has_more: bool,
-}
+/// Maximum changes of the log that a call reads. The pages of `/changes` divide these between them, so that
+/// each object appears on one page, with the net effect of its changes.
+pub(crate) const JMAP_LOGGED_CHANGES: u64 = 8_192;
+/// Memory for one change without its lists of mailboxes, and for its place in the tables of a call.
+const CHANGE_OCTETS: usize = 512;
 
-/// A changed message.
-struct ChangedMessage {
-    mailbox: MailboxId,
-    uid: Uid,
-    /// Whether the client knows the message.
-    is_known: bool,
-}
-
-/// Returns the Email id of a changed message. Returns `None` if the client never saw the message and it has
-/// already been purged.
-async fn identify(
-    store: &MailStore,
-    account: AccountId,
-    message: ChangedMessage,
-) -> MethodResult<Option<(EmailId, ChangedMessage)>> {
-    let read = async {
-        let record = store.record_with_expunged(account, message.mailbox, message.uid).await?;
-        Ok::<_, Error>(EmailId::new(&record, &store.local_header(&record).await?))
-    };
-    match read.await {
-        Ok(id) => Ok(Some((id, message))),
-        Err(Error::NotFound(_)) if !message.is_known => Ok(None),
-        // The message was expunged so long ago that it has been purged.
-        Err(Error::NotFound(_)) => Err(cannot()),
-        Err(error) => Err(error.into()),
-    }
-}
-
-fn cannot() -> MethodError {
-    MethodError::new(ErrorType::CannotCalculateChanges)
-}
-
-impl EmailChanges {
-    /// Returns the changes after the state `since`. `most` limits their number. The result may include Emails
-    /// that are unchanged, or that only the client itself has changed.
-    pub(crate) async fn read(request: &Request<'_>, since: &str, most: usize) -> MethodResult<Self> {
-        let since = EmailState::decode(since).ok_or_else(cannot)?;
-        let folders = request.folders().await?;
-        let is_there = |known: &KnownMailbox| {
-            folders.list.iter().any(|folder| folder.mailbox.uid_validity == known.uid_validity)
+/// Reads the changes at these positions that concern `view`.
+pub(crate) async fn read_log(
+    index: &mut EmailIndex,
+    budget: &RequestBudget,
+    view: &EmailView,
+    positions: Range<u64>,
+) -> MethodResult<(Vec<EmailChange>, Held)> {
+    let mut held = budget.hold(0).await?;
+    let mut all = Vec::new();
+    let mut position = positions.start;
+    while position < positions.end {
+        let mut changes = match index.changes(position).await {
+            Err(Error::NotFound(_)) => return Err(cannot_calculate()),
+            changes => changes?,
         };
-        // Changes cannot be computed if a mailbox was deleted, because its former contents are no longer
-        // known.
-        if !since.mailboxes.iter().all(is_there) {
-            return Err(cannot());
-        }
-        let mut changes = Self::default();
-        let messages = changes.collect(request, &since, &folders, most).await?;
-        let mut known: BTreeMap<EmailId, (bool, MailboxId, Uid)> = BTreeMap::new();
-        let store = request.store();
-        let ids: Vec<_> =
-            messages.into_iter().map(|message| identify(store, request.id(), message)).collect();
-        let mut ids = stream::iter(ids).buffered(JMAP_PARALLEL_READS);
-        while let Some(found) = ids.try_next().await? {
-            if let Some((id, ChangedMessage { mailbox, uid, is_known })) = found {
-                known.entry(id).or_insert((false, mailbox, uid)).0 |= is_known;
-            }
-        }
-        drop(ids);
-        let ids: Vec<EmailId> = known.keys().copied().collect();
-        for ((id, (is_known, mailbox, uid)), email) in
-            known.into_iter().zip(request.finder().find(&ids).await?)
-        {
-            let Some(email) = email else {
-                changes.destroyed.push((id, mailbox, uid));
-                continue;
-            };
-            // The client may know the Email from a copy in another mailbox.
-            let was_there = |copy: &crate::store::emails::MessageCopy| {
-                let known =
-                    folders.of(copy.mailbox).and_then(|folder| since.mailbox(folder.mailbox.uid_validity));
-                known.is_some_and(|known| copy.uid.get() < known.uid_next)
-            };
-            match is_known || email.copies.iter().any(was_there) {
-                true => changes.updated.push(id),
-                false => changes.created.push(id),
-            }
-        }
-        Ok(changes)
+        changes.truncate(usize::try_from(positions.end - position).unwrap_or(usize::MAX));
+        position += changes.len() as u64;
+        let mailboxes = changes.iter().map(|one| one.before.len() + one.after.len() + one.others.len());
+        held.add(changes.len() * CHANGE_OCTETS + mailboxes.sum::<usize>() * size_of::<MailboxId>()).await?;
+        all.extend(changes.into_iter().filter_map(|change| view.restrict(change)));
     }
-
-    /// Reads the change logs, and sets the new state.
-    async fn collect(
-        &mut self,
-        request: &Request<'_>,
-        since: &EmailState,
-        folders: &Folders,
-        most: usize,
-    ) -> MethodResult<Vec<ChangedMessage>> {
-        let current = EmailState::of(folders);
-        let mut messages: BTreeMap<(u64, Uid), ChangedMessage> = BTreeMap::new();
-        let mut count = 0;
-        for now in current.mailboxes {
-            let known = since.mailbox(now.uid_validity);
-            let old =
-                known.unwrap_or(KnownMailbox { uid_validity: now.uid_validity, uid_next: 1, modseq: 0 });
-            let done = since.partial.filter(|last| last.uid_validity == now.uid_validity);
-            if old.modseq == now.modseq && done.is_none() {
-                self.state.mailboxes.push(now);
-                continue;
-            }
-            if count >= most {
-                self.has_more = true;
-                self.state.mailboxes.extend(known);
-                self.state.partial = self.state.partial.or(done);
-                continue;
-            }
-            let folder = folders.list.iter().find(|folder| folder.mailbox.uid_validity == now.uid_validity);
-            let mailbox = folder.ok_or_else(cannot)?.mailbox.id;
-            let ranges = request.store().changes(request.id(), mailbox, ModSeq(old.modseq)).await;
-            let ranges = match ranges {
-                Err(Error::NotFound(_)) => None,
-                ranges => ranges?,
-            };
-            let mut last = None;
-            'ranges: for range in ranges.ok_or_else(cannot)? {
-                for uid in range.first..=range.last {
-                    let change = (range.modseq.0, uid);
-                    if done.is_some_and(|done| change <= (done.modseq, done.uid)) {
-                        continue;
-                    }
-                    if count >= most {
-                        self.has_more = true;
-                        break 'ranges;
-                    }
-                    count += 1;
-                    last = Some(change);
-                    let Some(uid) = Uid::new(uid) else { continue };
-                    let is_known = uid.get() < old.uid_next;
-                    messages.insert((mailbox.0, uid), ChangedMessage { mailbox, uid, is_known });
-                }
-            }
-            match last.filter(|_| self.has_more) {
-                // The next call reports the rest of this mailbox. That call starts again at the last commit,
-                // which may have been reported only in part.
-                Some((modseq, uid)) => {
-                    let old = KnownMailbox { modseq: modseq - 1, ..old };
-                    self.state.mailboxes.push(old);
-                    self.state.partial = Some(ReportedChange { uid_validity: now.uid_validity, modseq, uid });
-                }
-                None => self.state.mailboxes.push(now),
-            }
-        }
-        Ok(messages.into_values().collect())
-    }
+    Ok((all, held))
 }
 
-fn texts<T: ToString>(ids: impl IntoIterator<Item = T>) -> Vec<String> {
-    ids.into_iter().map(|id| id.to_string()).collect()
+/// An object, with whether it existed before its changes and whether it exists after them.
+struct Changed<Id> {
+    id: Id,
+    existed: bool,
+    exists: bool,
 }
 
 pub(crate) async fn email(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
-    let changes = EmailChanges::read(request, &since_state, most).await?;
-    Ok(json!({
-        "accountId": ids::account(request.id()),
-        "oldState": since_state,
-        "newState": changes.state.encode(),
-        "hasMoreChanges": changes.has_more,
-        "created": texts(changes.created),
-        "updated": texts(changes.updated),
-        "destroyed": texts(changes.destroyed.into_iter().map(|(id, ..)| id)),
-    }))
+    let changed = |change: &EmailChange| {
+        Some(Changed {
+            id: EmailId(change.id),
+            existed: !change.before.is_empty(),
+            exists: !change.after.is_empty(),
+        })
+    };
+    respond(request, ChangesArguments::parse(given)?, EmailState::of, changed).await
 }
 
 /// Returns the Threads to which Emails were added, or from which they were removed.
 pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
-    let changes = EmailChanges::read(request, &since_state, most).await?;
-    // For each changed Thread: whether it has Emails that the client knows, and whether it has any Emails at
-    // all.
-    let mut threads: BTreeMap<ThreadId, (bool, bool)> = BTreeMap::new();
-    for (id, mailbox, uid) in &changes.destroyed {
-        let thread = thread_of(request, *id, *mailbox, *uid).await?;
-        threads.extend(thread.map(|thread| (thread, (true, false))));
+    let changed = |EmailChange { thread, before, after, others, .. }: &EmailChange| {
+        let exists = |mailboxes: &[MailboxId]| !mailboxes.is_empty() || !others.is_empty();
+        let changed = Changed { id: ThreadId(*thread), existed: exists(before), exists: exists(after) };
+        (before.is_empty() != after.is_empty()).then_some(changed)
+    };
+    respond(request, ChangesArguments::parse(given)?, EmailState::of_threads, changed).await
+}
+
+async fn respond<Id: Copy + Eq + Hash + ToString>(
+    request: &Request<'_>,
+    ChangesArguments { since_state, most }: ChangesArguments,
+    state_of: fn(&EmailIndex) -> EmailState,
+    changed: fn(&EmailChange) -> Option<Changed<Id>>,
+) -> MethodResult {
+    let mut index = request.mail().await?.index;
+    let current = state_of(&index);
+    let (mut state, view) = EmailState::resolve(&since_state, &index)?;
+    let last = current.position.max(state.position);
+    let end = state.page.map_or(last, |page| page.end).min(state.position + JMAP_LOGGED_CHANGES);
+    let (changes, _held) = read_log(&mut index, &request.budget, &view, state.position..end).await?;
+    let all = net_effects(changes.iter().filter_map(changed));
+    let first = state.page.map_or(0, |page| page.reported as usize).min(all.len());
+    let page = &all[first..all.len().min(first + most)];
+    let reported = first + page.len();
+    state.page = (reported < all.len()).then_some(Page { end, reported: reported as u32 });
+    if state.page.is_none() {
+        state.position = end;
     }
-    let rows = EmailRows::read(request, None).await?;
-    let new: HashSet<EmailId> = changes.created.iter().copied().collect();
-    for row in rows.list.iter().filter(|row| new.contains(&row.id)) {
-        threads.entry(row.thread).or_default();
-    }
-    for row in &rows.list {
-        if let Some((has_known, exists)) = threads.get_mut(&row.thread) {
-            *has_known |= !new.contains(&row.id);
-            *exists = true;
-        }
-    }
-    let select = |wanted: fn(&(bool, bool)) -> bool| {
-        texts(threads.iter().filter(|(_, state)| wanted(state)).map(|(thread, _)| thread))
+    let has_more = state.page.is_some() || end < last;
+    let select = |existed: bool, exists: bool| -> Vec<String> {
+        let selected = page.iter().filter(|one| one.existed == existed && one.exists == exists);
+        selected.map(|one| one.id.to_string()).collect()
     };
     Ok(json!({
         "accountId": ids::account(request.id()),
         "oldState": since_state,
-        "newState": changes.state.encode(),
-        "hasMoreChanges": changes.has_more,
-        "created": select(|(has_known, exists)| *exists && !has_known),
-        "updated": select(|(has_known, exists)| *exists && *has_known),
-        "destroyed": select(|(_, exists)| !exists),
+        "newState": if has_more { state.encode() } else { current.encode() },
+        "hasMoreChanges": has_more,
+        "created": select(false, true),
+        "updated": select(true, true),
+        "destroyed": select(true, false),
     }))
 }
 
-/// Returns the Thread of an expunged message.
-pub(crate) async fn thread_of(
-    request: &Request<'_>,
-    id: EmailId,
-    mailbox: MailboxId,
-    uid: Uid,
-) -> MethodResult<Option<ThreadId>> {
-    let context = request.context.mailboxes();
-    let loader = MessageLoader { context, account: request.id(), mailbox };
-    let message = MessageRecords { uid, record: None, summary: None };
-    let Some(loaded) = loader.summary(&message).await? else { return Ok(None) };
-    Ok(Some(ThreadId::new(id, &loaded.get()?, None)))
+/// Combines the changes of each object. Leaves out the objects that were created and destroyed again.
+fn net_effects<Id: Copy + Eq + Hash>(changes: impl Iterator<Item = Changed<Id>>) -> Vec<Changed<Id>> {
+    let mut all: Vec<Changed<Id>> = Vec::new();
+    let mut places = HashMap::new();
+    for change in changes {
+        let at = *places.entry(change.id).or_insert(all.len());
+        match all.get_mut(at) {
+            Some(earlier) => earlier.exists = change.exists,
+            None => all.push(change),
+        }
+    }
+    all.retain(|one| one.existed || one.exists);
+    all
 }

@@ -1,35 +1,33 @@
-//! Filters of `Email/query` (RFC 8621 §4.4.1). A filter is first evaluated on the cached message lists. Only
-//! the messages that remain undecided are searched for text, as in IMAP.
+//! Compiles the filters of `Email/query` (RFC 8621 §4.4.1). Neighbouring conditions on texts become one search,
+//! as IMAP runs it. The other conditions are tests of an Email in the index.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::ops::Range;
 
 use serde_json::{Map, Value};
-use sterna_node_mailbox::message_loader::MessageLoader;
-use sterna_node_mailbox::query::{CompiledQuery, Criterion, Expression, MailboxSearch};
-use sterna_storage_types::{Flags, MailboxId, UidSet};
+use sterna_node_mailbox::query::{CompiledQuery, Criterion, Expression, Query};
+use sterna_storage_stores::mailstore::EmailKey;
+use sterna_storage_types::{MailboxId, Timestamp};
 
-use super::rows::{EmailRows, Row};
 use crate::objects::FILTER_TEXT_OCTETS;
 use crate::protocol::dates;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
-use crate::protocol::ids::ThreadId;
 use crate::protocol::keywords::Flag;
-use crate::request::Request;
 use crate::store::folders::Folders;
 
 /// Maximum conditions in a filter.
 pub(crate) const JMAP_FILTER_CONDITIONS: usize = 200;
-/// Maximum number of search terms in a filter. Each term requires a search of the messages.
-const JMAP_FILTER_TEXTS: usize = 16;
+/// Maximum number of search terms in a filter, as in IMAP. Each term requires a search of the messages.
+const JMAP_FILTER_TEXTS: usize = 64;
+/// The header fields in which the condition `text` looks.
+const TEXT_FIELDS: [&str; 5] = ["from", "to", "cc", "bcc", "subject"];
 
 /// A compiled filter.
-#[derive(Debug)]
 pub(crate) struct Filter {
-    expression: Expression<Condition>,
+    pub(super) expression: Expression<Condition>,
+    pub(super) searches: Vec<CompiledQuery>,
     texts: Vec<(TextScope, String)>,
-    conditions: usize,
 }
 
 /// Where to look for a text.
@@ -39,28 +37,29 @@ pub(crate) enum TextScope {
     Field(String),
     /// In the body.
     Body,
-    /// In header and body.
+    /// In [`TEXT_FIELDS`], the names of attachments and the body.
     Anywhere,
 }
 
 /// A test of one Email.
 #[derive(Debug)]
-enum Condition {
+pub(super) enum Condition {
+    /// `None` stands for a mailbox that does not exist, or that the user may not read.
     InMailbox(Option<MailboxId>),
     /// The Email is in a mailbox other than these.
     InOther(BTreeSet<MailboxId>),
-    /// The Email was received before this time, in milliseconds.
-    Before(i64),
-    Since(i64),
+    Before(Timestamp),
+    Since(Timestamp),
     /// The Email has at least this size, in octets.
     AtLeast(u64),
     Below(u64),
     Has(Flag),
+    Lacks(Flag),
     HasAttachment(bool),
     /// All, some or none of the Emails in the Thread have the keyword.
     InThread(Quantity, Flag),
-    /// Index into [`Filter::texts`].
-    Text(usize),
+    /// Index into [`Filter::searches`].
+    Found(usize),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,104 +74,25 @@ fn unsupported(why: impl Into<String>) -> MethodError {
 }
 
 impl Filter {
+    /// Returns the filter that matches everything.
+    pub(crate) fn all() -> Self {
+        Self { expression: Expression::All(Vec::new()), searches: Vec::new(), texts: Vec::new() }
+    }
+
     /// Compiles a filter; `None` matches everything.
     pub(crate) fn new(filter: Option<&Value>, folders: &Folders) -> MethodResult<Self> {
-        let mut compiled = Self { expression: Expression::All(Vec::new()), texts: Vec::new(), conditions: 0 };
-        if let Some(filter) = filter.filter(|filter| !filter.is_null()) {
-            compiled.expression = compiled.compile(filter, folders)?;
-        }
+        let Some(filter) = filter.filter(|filter| !filter.is_null()) else { return Ok(Self::all()) };
+        let mut compiler = Compiler { folders, searches: Vec::new(), texts: Vec::new(), conditions: 0 };
+        let root = compiler.compile(filter)?;
+        let expression = compiler.test(root);
+        let mut compiled = Self { expression, searches: Vec::new(), texts: compiler.texts };
+        // A search need not read the messages that the dates of the filter exclude.
+        let Range { start, end } = compiled.range();
+        let has_dates = (start..end) != (EmailKey::MIN..EmailKey::MAX);
+        let dates = || Criterion::Between(start.received().as_millis(), end.received().as_millis());
+        let narrowed = |query| if has_dates { Query::All(vec![Query::Test(dates()), query]) } else { query };
+        compiled.searches = compiler.searches.into_iter().map(narrowed).map(CompiledQuery::new).collect();
         Ok(compiled)
-    }
-
-    /// Compiles a filter recursively. The JSON parser limits the depth.
-    fn compile(&mut self, filter: &Value, folders: &Folders) -> MethodResult<Expression<Condition>> {
-        let Value::Object(filter) = filter else { return Err(unsupported("a condition is not an object")) };
-        self.conditions += 1;
-        if self.conditions > JMAP_FILTER_CONDITIONS {
-            return Err(unsupported("too many conditions"));
-        }
-        let Some(operator) = filter.get("operator") else { return self.condition(filter, folders) };
-        let list = filter.get("conditions").and_then(Value::as_array);
-        let list = list.ok_or_else(|| unsupported("an operator has no conditions"))?;
-        let list = list.iter().map(|one| self.compile(one, folders)).collect::<MethodResult<_>>()?;
-        match operator.as_str() {
-            Some("AND") => Ok(Expression::All(list)),
-            Some("OR") => Ok(Expression::Any(list)),
-            Some("NOT") => Ok(Expression::Any(list).negated()),
-            _ => Err(unsupported("unknown operator")),
-        }
-    }
-
-    fn condition(
-        &mut self,
-        filter: &Map<String, Value>,
-        folders: &Folders,
-    ) -> MethodResult<Expression<Condition>> {
-        let mut all = Vec::new();
-        for (name, value) in filter {
-            let wrong = || unsupported(format!("{name} has an invalid value"));
-            let is_short = |text: &&str| text.len() <= FILTER_TEXT_OCTETS;
-            let text = || value.as_str().filter(is_short).ok_or_else(wrong);
-            let number = || value.as_u64().ok_or_else(wrong);
-            let time = || dates::parse(text()?).map(|time| time.as_millis()).ok_or_else(wrong);
-            let flag = || Flag::parse(text()?).ok_or_else(wrong);
-            let mailbox = |id: &str| folders.find(id).map(|folder| folder.mailbox.id);
-            all.push(match &**name {
-                "inMailbox" => Expression::Test(Condition::InMailbox(mailbox(text()?))),
-                "inMailboxOtherThan" => {
-                    let ids = value.as_array().ok_or_else(wrong)?.iter().filter_map(Value::as_str);
-                    Expression::Test(Condition::InOther(ids.filter_map(mailbox).collect()))
-                }
-                "before" => Expression::Test(Condition::Before(time()?)),
-                "after" => Expression::Test(Condition::Since(time()?)),
-                "minSize" => Expression::Test(Condition::AtLeast(number()?)),
-                "maxSize" => Expression::Test(Condition::Below(number()?)),
-                "hasKeyword" => Expression::Test(Condition::Has(flag()?)),
-                "notKeyword" => Expression::Test(Condition::Has(flag()?)).negated(),
-                "allInThreadHaveKeyword" => Expression::Test(Condition::InThread(Quantity::All, flag()?)),
-                "someInThreadHaveKeyword" => Expression::Test(Condition::InThread(Quantity::Some, flag()?)),
-                "noneInThreadHaveKeyword" => Expression::Test(Condition::InThread(Quantity::None, flag()?)),
-                "hasAttachment" => {
-                    Expression::Test(Condition::HasAttachment(value.as_bool().ok_or_else(wrong)?))
-                }
-                "text" => self.text(&TextScope::Anywhere, text()?),
-                "body" => self.text(&TextScope::Body, text()?),
-                "from" | "to" | "cc" | "bcc" | "subject" => {
-                    self.text(&TextScope::Field(name.clone()), text()?)
-                }
-                "header" => {
-                    let parts: Vec<&str> = value
-                        .as_array()
-                        .ok_or_else(wrong)?
-                        .iter()
-                        .filter_map(Value::as_str)
-                        .take(3)
-                        .collect();
-                    let (field, text) = match parts[..] {
-                        _ if !parts.iter().all(is_short) => return Err(wrong()),
-                        [field] => (field, ""),
-                        [field, text] => (field, text),
-                        _ => return Err(wrong()),
-                    };
-                    self.one_text(TextScope::Field(field.to_ascii_lowercase()), text.to_owned())
-                }
-                _ => return Err(unsupported(format!("unknown condition {name}"))),
-            });
-        }
-        if self.texts.len() > JMAP_FILTER_TEXTS {
-            return Err(unsupported("too many search terms"));
-        }
-        Ok(Expression::All(all))
-    }
-
-    fn text(&mut self, scope: &TextScope, text: &str) -> Expression<Condition> {
-        let words = words(text).into_iter().map(|word| self.one_text(scope.clone(), word)).collect();
-        Expression::All(words)
-    }
-
-    fn one_text(&mut self, scope: TextScope, text: String) -> Expression<Condition> {
-        self.texts.push((scope, text));
-        Expression::Test(Condition::Text(self.texts.len() - 1))
     }
 
     /// Returns the search terms, which snippets highlight.
@@ -180,167 +100,235 @@ impl Filter {
         &self.texts
     }
 
-    /// Returns the single mailbox to which the filter restricts the results. Returns `None` if the filter has
-    /// no such restriction, or if evaluating it also needs data from other mailboxes.
-    pub(crate) fn only_mailbox(&self) -> Option<MailboxId> {
-        let is_local = |expression: &Expression<Condition>| {
-            !expression.has_test(&|one| {
-                matches!(one, Condition::InThread(..) | Condition::InOther(_) | Condition::InMailbox(_))
-            })
-        };
-        // Nested `All` conditions are flattened: each `FilterCondition` object compiles to an `All` of its
-        // properties, and an `AND` operator wraps such objects in another `All`.
-        let mut all = vec![&self.expression];
-        let mut mailbox = None;
-        while let Some(expression) = all.pop() {
+    /// Returns the parts of the filter that must all hold.
+    fn parts(&self) -> Vec<&Expression<Condition>> {
+        let mut nested = vec![&self.expression];
+        let mut parts = Vec::new();
+        while let Some(expression) = nested.pop() {
             match expression {
-                Expression::All(inner) => all.extend(inner),
-                Expression::Test(Condition::InMailbox(Some(id))) if mailbox.is_none() => mailbox = Some(*id),
-                expression if is_local(expression) => {}
-                _ => return None,
+                Expression::All(inner) => nested.extend(inner),
+                part => parts.push(part),
             }
         }
-        mailbox
+        parts
+    }
+
+    /// Returns the conditions that each result meets.
+    pub(super) fn required(&self) -> impl Iterator<Item = &Condition> {
+        self.parts()
+            .into_iter()
+            .filter_map(|part| if let Expression::Test(one) = part { Some(one) } else { None })
+    }
+
+    /// Returns a mailbox that contains all results.
+    pub(super) fn mailbox(&self) -> Option<MailboxId> {
+        self.required().find_map(|one| if let Condition::InMailbox(id) = one { *id } else { None })
+    }
+
+    /// Returns a range with the keys of all results.
+    pub(super) fn range(&self) -> Range<EmailKey> {
+        self.required().fold(EmailKey::MIN..EmailKey::MAX, |range, condition| match condition {
+            Condition::Since(time) => range.start.max(EmailKey::first_at(*time))..range.end,
+            Condition::Before(time) => range.start..range.end.min(EmailKey::first_at(*time)),
+            _ => range,
+        })
+    }
+
+    /// Returns whether the filter asks for nothing but [`Self::mailbox`] and [`Self::range`].
+    pub(super) fn is_plain(&self) -> bool {
+        let mailbox = self.mailbox();
+        self.parts().into_iter().all(|part| match part {
+            Expression::Test(Condition::InMailbox(id)) => id.is_some() && *id == mailbox,
+            Expression::Test(Condition::Before(_) | Condition::Since(_)) => true,
+            _ => false,
+        })
+    }
+
+    /// Returns whether a move that neither enters nor leaves [`Self::mailbox`] can change the results. A search
+    /// can miss a message that is being moved.
+    pub(super) fn uses_other_mailboxes(&self) -> bool {
+        let mailbox = self.mailbox();
+        self.expression.has_test(&|condition| match condition {
+            Condition::InMailbox(id) => *id != mailbox,
+            other => matches!(other, Condition::InOther(_) | Condition::Found(_)),
+        })
+    }
+
+    pub(super) fn uses_keywords(&self) -> bool {
+        self.expression.has_test(&|one| matches!(one, Condition::Has(_) | Condition::Lacks(_)))
     }
 
     /// Returns whether a condition depends on other Emails of the Thread.
-    pub(crate) fn needs_threads(&self) -> bool {
+    pub(super) fn uses_threads(&self) -> bool {
         self.expression.has_test(&|one| matches!(one, Condition::InThread(..)))
     }
-
-    /// Returns the positions of the matching rows, in order.
-    pub(crate) async fn matching(&self, request: &Request<'_>, rows: &EmailRows) -> MethodResult<Vec<usize>> {
-        // Each row may be in the lists of found and undecided rows, in its Thread, and in the set of each
-        // term.
-        let sets = 2 + 4 * usize::from(self.needs_threads()) + self.texts.len();
-        let _held = request.budget.hold(rows.list.len() * sets * 2 * size_of::<usize>()).await?;
-        let mut data = KnownData { rows, threads: self.threads(rows), texts: None };
-        let mut found = Vec::new();
-        let mut undecided = Vec::new();
-        for (position, row) in rows.list.iter().enumerate() {
-            request.budget.pause().await;
-            match self.expression.evaluate(&|condition| condition.matches(position, row, &data)) {
-                Some(true) => found.push(position),
-                Some(false) => {}
-                None => undecided.push(position),
-            }
-        }
-        if undecided.is_empty() {
-            return Ok(found);
-        }
-        let mut texts = Vec::with_capacity(self.texts.len());
-        for (scope, text) in &self.texts {
-            let query = CompiledQuery::new(Expression::Test(scope.criterion(text)));
-            texts.push(search(request, rows, &undecided, &query).await?);
-        }
-        data.texts = Some(texts);
-        for position in undecided {
-            request.budget.pause().await;
-            let row = &rows.list[position];
-            if self.expression.evaluate(&|condition| condition.matches(position, row, &data)) == Some(true) {
-                found.push(position);
-            }
-        }
-        found.sort_unstable();
-        Ok(found)
-    }
-
-    fn threads(&self, rows: &EmailRows) -> HashMap<ThreadId, Vec<usize>> {
-        let mut threads: HashMap<ThreadId, Vec<usize>> = HashMap::new();
-        if self.needs_threads() {
-            for (position, row) in rows.list.iter().enumerate() {
-                threads.entry(row.thread).or_default().push(position);
-            }
-        }
-        threads
-    }
 }
 
-/// Searches the rows at the positions `wanted`, and returns the positions of the rows that match.
-async fn search(
-    request: &Request<'_>,
-    rows: &EmailRows,
-    wanted: &[usize],
-    query: &CompiledQuery,
-) -> MethodResult<HashSet<usize>> {
-    // All copies of an Email have the same text, so only one copy is searched.
-    let mut by_mailbox: HashMap<usize, UidSet> = HashMap::new();
-    for position in wanted {
-        let (mailbox, uid) = rows.list[*position].copy;
-        by_mailbox.entry(mailbox).or_default().insert(uid);
-    }
-    let mut found = HashMap::new();
-    for (at, uids) in by_mailbox {
-        let (mailbox, snapshot) = &rows.mailboxes[at];
-        let context = request.context.mailboxes();
-        let loader = MessageLoader { context, account: request.id(), mailbox: *mailbox };
-        let search = MailboxSearch { loader, known: snapshot, query };
-        request.budget.pause().await;
-        found.insert(at, Box::pin(search.among(&uids)).await?);
-    }
-    let is_found = |position: &&usize| {
-        let (mailbox, uid) = rows.list[**position].copy;
-        found.get(&mailbox).is_some_and(|uids| uids.contains(uid))
-    };
-    Ok(wanted.iter().filter(is_found).copied().collect())
+/// A compiled part of a filter.
+enum Part {
+    /// It has only conditions on texts.
+    Search(Query),
+    Test(Expression<Condition>),
 }
 
-/// The data against which conditions are evaluated.
-struct KnownData<'r> {
-    rows: &'r EmailRows,
-    threads: HashMap<ThreadId, Vec<usize>>,
-    /// For each search term, the rows that contain it; `None` until the text search has run.
-    texts: Option<Vec<HashSet<usize>>>,
+struct Compiler<'f> {
+    folders: &'f Folders,
+    searches: Vec<Query>,
+    texts: Vec<(TextScope, String)>,
+    conditions: usize,
 }
 
-impl Condition {
-    /// Returns whether the Email matches, or `None` if that cannot be decided without searching for texts.
-    fn matches(&self, position: usize, row: &Row, data: &KnownData<'_>) -> Option<bool> {
-        let id = |at: usize| data.rows.mailboxes[at].0;
-        Some(match self {
-            Self::InMailbox(wanted) => row.mailboxes().any(|at| Some(id(at)) == *wanted),
-            Self::InOther(others) => row.mailboxes().any(|at| !others.contains(&id(at))),
-            Self::Before(time) => row.received_ms < *time,
-            Self::Since(time) => row.received_ms >= *time,
-            Self::AtLeast(octets) => row.size_octets >= *octets,
-            Self::Below(octets) => row.size_octets < *octets,
-            Self::Has(flag) => flag.is_in(&row.flags),
-            Self::HasAttachment(wanted) => row.has_attachment == *wanted,
-            Self::InThread(quantity, flag) => {
-                let flags =
-                    data.threads.get(&row.thread).into_iter().flatten().map(|at| &data.rows.list[*at].flags);
-                quantity.holds(flags, flag)
+impl Compiler<'_> {
+    /// Compiles a filter recursively. The JSON parser limits the depth.
+    fn compile(&mut self, filter: &Value) -> MethodResult<Part> {
+        let Value::Object(filter) = filter else { return Err(unsupported("a condition is not an object")) };
+        self.conditions += 1;
+        if self.conditions > JMAP_FILTER_CONDITIONS {
+            return Err(unsupported("too many conditions"));
+        }
+        let Some(operator) = filter.get("operator") else { return self.conditions(filter) };
+        let list = filter.get("conditions").and_then(Value::as_array);
+        let list = list.ok_or_else(|| unsupported("an operator has no conditions"))?;
+        let list = list.iter().map(|one| self.compile(one)).collect::<MethodResult<_>>()?;
+        match operator.as_str() {
+            Some("AND") => Ok(self.join(list, Query::All, Expression::All)),
+            Some("OR") => Ok(self.join(list, Query::Any, Expression::Any)),
+            Some("NOT") => Ok(match self.join(list, Query::Any, Expression::Any) {
+                Part::Search(query) => Part::Search(query.negated()),
+                Part::Test(expression) => Part::Test(expression.negated()),
+            }),
+            _ => Err(unsupported("unknown operator")),
+        }
+    }
+
+    /// Joins parts with an operator, which is given for searches and for tests.
+    fn join(
+        &mut self,
+        parts: Vec<Part>,
+        of_searches: fn(Vec<Query>) -> Query,
+        of_tests: fn(Vec<Expression<Condition>>) -> Expression<Condition>,
+    ) -> Part {
+        let mut searches = Vec::new();
+        let mut tests = Vec::new();
+        for part in parts {
+            match part {
+                Part::Search(query) => searches.push(query),
+                Part::Test(expression) => tests.push(expression),
             }
-            Self::Text(number) => data.texts.as_ref()?[*number].contains(&position),
+        }
+        if !searches.is_empty() {
+            let search = Part::Search(of_searches(searches));
+            if tests.is_empty() {
+                return search;
+            }
+            tests.push(self.test(search));
+        }
+        Part::Test(if tests.len() == 1 { tests.remove(0) } else { of_tests(tests) })
+    }
+
+    fn test(&mut self, part: Part) -> Expression<Condition> {
+        match part {
+            Part::Test(expression) => expression,
+            Part::Search(query) => {
+                self.searches.push(query);
+                Expression::Test(Condition::Found(self.searches.len() - 1))
+            }
+        }
+    }
+
+    fn conditions(&mut self, filter: &Map<String, Value>) -> MethodResult<Part> {
+        let mut all = Vec::new();
+        for (name, value) in filter {
+            let Some((scope, texts)) = text_condition(name, value)? else {
+                all.push(Part::Test(Expression::Test(self.condition(name, value)?)));
+                continue;
+            };
+            if self.texts.len() + texts.len() > JMAP_FILTER_TEXTS {
+                return Err(unsupported(format!("more than {JMAP_FILTER_TEXTS} search terms")));
+            }
+            all.extend(texts.iter().map(|text| Part::Search(scope.query(text))));
+            self.texts.extend(texts.into_iter().map(|text| (scope.clone(), text)));
+        }
+        Ok(self.join(all, Query::All, Expression::All))
+    }
+
+    fn condition(&self, name: &str, value: &Value) -> MethodResult<Condition> {
+        let number = || value.as_u64().ok_or_else(|| invalid_value(name));
+        let time = || dates::parse(short_text(name, value)?).ok_or_else(|| invalid_value(name));
+        let flag = || Flag::parse(short_text(name, value)?).ok_or_else(|| invalid_value(name));
+        let mailbox =
+            |id: &str| self.folders.find(id).filter(|one| one.is_readable()).map(|one| one.mailbox.id);
+        Ok(match name {
+            "inMailbox" => Condition::InMailbox(mailbox(short_text(name, value)?)),
+            "inMailboxOtherThan" => {
+                let ids =
+                    value.as_array().ok_or_else(|| invalid_value(name))?.iter().filter_map(Value::as_str);
+                Condition::InOther(ids.filter_map(mailbox).collect())
+            }
+            "before" => Condition::Before(time()?),
+            "after" => Condition::Since(time()?),
+            "minSize" => Condition::AtLeast(number()?),
+            "maxSize" => Condition::Below(number()?),
+            "hasKeyword" => Condition::Has(flag()?),
+            "notKeyword" => Condition::Lacks(flag()?),
+            "allInThreadHaveKeyword" => Condition::InThread(Quantity::All, flag()?),
+            "someInThreadHaveKeyword" => Condition::InThread(Quantity::Some, flag()?),
+            "noneInThreadHaveKeyword" => Condition::InThread(Quantity::None, flag()?),
+            "hasAttachment" => Condition::HasAttachment(value.as_bool().ok_or_else(|| invalid_value(name))?),
+            _ => return Err(unsupported(format!("unknown condition {name}"))),
         })
     }
 }
 
+fn invalid_value(name: &str) -> MethodError {
+    unsupported(format!("{name} has an invalid value"))
+}
+
+fn short_text<'v>(name: &str, value: &'v Value) -> MethodResult<&'v str> {
+    value.as_str().filter(|text| text.len() <= FILTER_TEXT_OCTETS).ok_or_else(|| invalid_value(name))
+}
+
+/// Returns the texts that a condition looks for, or `None` if it is of another kind.
+fn text_condition(name: &str, value: &Value) -> MethodResult<Option<(TextScope, Vec<String>)>> {
+    let scope = match name {
+        "text" => TextScope::Anywhere,
+        "body" => TextScope::Body,
+        _ if TEXT_FIELDS.contains(&name) => TextScope::Field(name.to_owned()),
+        "header" => {
+            let (field, text) = match value.as_array().map(Vec::as_slice) {
+                Some([field]) => (short_text(name, field)?, ""),
+                Some([field, text]) => (short_text(name, field)?, short_text(name, text)?),
+                _ => return Err(invalid_value(name)),
+            };
+            return Ok(Some((TextScope::Field(field.to_ascii_lowercase()), vec![text.to_owned()])));
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some((scope, words(short_text(name, value)?))))
+}
+
 impl TextScope {
-    /// Returns the criterion for a text in this scope.
-    fn criterion(&self, text: &str) -> Criterion {
-        match self {
+    /// Returns the search for a text in this scope.
+    fn query(&self, text: &str) -> Query {
+        let field = |name: &str| Criterion::Field { name: name.to_owned(), text: text.to_owned() };
+        Query::Test(match self {
             Self::Field(name) if text.is_empty() => Criterion::HasField(name.clone()),
-            Self::Field(name) => Criterion::Field { name: name.clone(), text: text.to_owned() },
+            Self::Field(name) => field(name),
             Self::Body => Criterion::Body(text.to_owned()),
-            Self::Anywhere => Criterion::Text(text.to_owned()),
-        }
+            Self::Anywhere => {
+                let places = [Criterion::Body(text.to_owned()), Criterion::PartName(text.to_owned())];
+                let places = places.into_iter().chain(TEXT_FIELDS.map(field)).map(Query::Test).collect();
+                // IMAP's TEXT also matches other fields and the names of fields, but the search index answers it.
+                return Query::All(vec![Query::Test(Criterion::Text(text.to_owned())), Query::Any(places)]);
+            }
+        })
     }
 }
 
-impl Quantity {
-    /// Returns whether all, some or none of `flags` contain `flag`, as this quantity requires.
-    pub(crate) fn holds<'f>(self, mut flags: impl Iterator<Item = &'f Arc<Flags>>, flag: &Flag) -> bool {
-        match self {
-            Self::All => flags.all(|flags| flag.is_in(flags)),
-            Self::Some => flags.any(|flags| flag.is_in(flags)),
-            Self::None => !flags.any(|flags| flag.is_in(flags)),
-        }
-    }
-}
-
-/// Splits a text into words and quoted phrases, each of which must be found.
+/// Splits a text into words and quoted phrases, each of which must be found. Any part of a word matches, so a
+/// `*` that marks a prefix is dropped. Bulwark appends one to each word.
 fn words(text: &str) -> Vec<String> {
+    let unmarked = |word: &mut String| std::mem::take(word).trim_end_matches('*').to_owned();
     let mut words = Vec::new();
     let mut word = String::new();
     let mut quote = None;
@@ -356,11 +344,11 @@ fn words(text: &str) -> Vec<String> {
             ('"' | '\'', None) if word.is_empty() && characters.clone().any(|end| end == character) => {
                 quote = Some(character);
             }
-            (space, None) if space.is_whitespace() => words.push(std::mem::take(&mut word)),
+            (space, None) if space.is_whitespace() => words.push(unmarked(&mut word)),
             _ => word.push(character),
         }
     }
-    words.push(word);
+    words.push(unmarked(&mut word));
     words.retain(|word| !word.is_empty());
     words
 }
@@ -374,6 +362,7 @@ mod tests {
         assert_eq!(words(r#" one  "two three" 'four \' five' "#), ["one", "two three", "four ' five"]);
         assert_eq!(words(r#"don't 5" x"#), ["don't", "5\"", "x"]);
         assert_eq!(words("\"open"), ["\"open"]);
+        assert_eq!(words(r#"pine* a*b "c*"* *"#), ["pine", "a*b", "c*"]);
         assert!(words(" ").is_empty());
     }
 }

@@ -1,28 +1,27 @@
-//! `Email/get` and `Thread/get` (RFC 8621 §4.2, §3.1).
+//! `Email/get` (RFC 8621 §4.2).
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::HashSet;
 
 use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords, read_references};
+use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords};
 use sterna_storage_stores::mailstore::MessageReader;
 
 use super::properties::{EmailProperties, MessageView, PropertyArguments};
-use super::rows::EmailRows;
+use super::results::{all_emails, ids_of};
 use crate::mime::message_octets::MessageOctets;
-use crate::objects::{GetArguments, JMAP_OBJECTS_IN_GET, object_of};
+use crate::objects::{JMAP_OBJECTS_IN_GET, object_of};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
-use crate::protocol::ids::{self, EmailId, ThreadId};
-use crate::protocol::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
+use crate::protocol::ids::{self, EmailId};
+use crate::protocol::json_size::SMALL_OBJECT_OCTETS;
 use crate::protocol::request_budget::Output;
 use crate::protocol::{dates, keywords};
 use crate::request::{Request, arguments};
 use crate::store::blobs::BlobId;
-use crate::store::emails::{Email, JMAP_PARALLEL_READS};
+use crate::store::emails::{Email, JMAP_PARALLEL_READS, Mail};
 use crate::store::folders::Folders;
-use crate::store::state::EmailState;
 
 #[derive(Deserialize)]
 struct Arguments {
@@ -34,13 +33,14 @@ struct Arguments {
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { ids, properties } = arguments(given)?;
     let properties = EmailProperties::new(properties, true)?;
-    let folders = request.folders().await?;
-    let state = EmailState::of(&folders).encode();
+    let mail = request.mail().await?;
+    let state = mail.email_state();
+    let Mail { folders, mut index } = mail;
     let wanted = match ids {
         Some(ids) => ids,
         None => {
-            let rows = EmailRows::read(request, None).await?;
-            rows.list.iter().take(JMAP_OBJECTS_IN_GET + 1).map(|row| row.id.to_string()).collect()
+            let all = Box::pin(all_emails(request, &mut index, false)).await?;
+            ids_of(request, &mut index, &all).await?.iter().map(|(_, id)| id.to_string()).collect()
         }
     };
     if wanted.len() > JMAP_OBJECTS_IN_GET {
@@ -55,7 +55,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
             None => not_found.push(id.clone()),
         }
     }
-    let emails = request.finder().find(&known).await?;
+    let emails = request.finder().in_index(index).find(&known).await?;
     let missing =
         known.iter().zip(&emails).filter(|(_, email)| email.is_none()).map(|(id, _)| id.to_string());
     not_found.extend(missing);
@@ -86,12 +86,9 @@ pub(crate) async fn object(
     output.add(properties.names_octets()).await?;
     let mut out = Map::new();
     out.insert("id".to_owned(), email.id.to_string().into());
-    let mut thread = None;
     if properties.needs_summary() {
         let loaded = load_summary(request, email).await?;
         let summary = loaded.get()?;
-        let references = read_references(context.store, None, &email.record, &summary).await?;
-        thread = Some(ThreadId::new(email.id, &summary, references.as_deref()));
         let reader: Option<MessageReader> = match properties.needs_octets(&summary) {
             true => Some(context.store.read(&email.record).await?),
             false => None,
@@ -105,7 +102,7 @@ pub(crate) async fn object(
     for name in &properties.metadata {
         let value = match &**name {
             "blobId" => BlobId::message(email.id).to_string().into(),
-            "threadId" => thread.map(|thread| thread.to_string()).into(),
+            "threadId" => email.thread.to_string().into(),
             "mailboxIds" => {
                 output.build(email.copies.len() * SMALL_OBJECT_OCTETS, || mailbox_ids(folders, email)).await?
             }
@@ -124,14 +121,6 @@ pub(crate) async fn object(
     Ok(Value::Object(out))
 }
 
-/// Returns the Thread of an Email.
-pub(crate) async fn thread_of(request: &Request<'_>, email: &Email) -> MethodResult<ThreadId> {
-    let loaded = load_summary(request, email).await?;
-    let summary = loaded.get()?;
-    let references = read_references(request.store(), None, &email.record, &summary).await?;
-    Ok(ThreadId::new(email.id, &summary, references.as_deref()))
-}
-
 async fn load_summary(request: &Request<'_>, email: &Email) -> MethodResult<LoadedSummary> {
     let mailbox = email.record.mailbox;
     let uid = email.record.uid;
@@ -144,32 +133,4 @@ fn mailbox_ids(folders: &Folders, email: &Email) -> Value {
     let ids = email.copies.iter().filter_map(|copy| folders.of(copy.mailbox)).map(|folder| folder.id.clone());
     let ids: Map<String, Value> = ids.map(|id| (id, true.into())).collect();
     ids.into()
-}
-
-pub(crate) async fn thread(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let given: GetArguments = arguments(given)?;
-    given.check(&["id", "emailIds"])?;
-    let state = EmailState::of(&request.folders().await?).encode();
-    let rows = EmailRows::read(request, None).await?;
-    let wanted: Option<HashSet<ThreadId>> =
-        given.ids.as_ref().map(|ids| ids.iter().filter_map(|id| id.parse().ok()).collect());
-    let mut threads: HashMap<ThreadId, BTreeSet<(i64, EmailId)>> = HashMap::new();
-    let output = request.budget.output();
-    for row in &rows.list {
-        request.budget.pause().await;
-        if wanted.as_ref().is_some_and(|ids| !ids.contains(&row.thread)) {
-            continue;
-        }
-        output.add(ID_OCTETS).await?;
-        threads.entry(row.thread).or_default().insert((row.received_ms, row.id));
-        if threads.len() > JMAP_OBJECTS_IN_GET {
-            return Err(MethodError::new(ErrorType::RequestTooLarge));
-        }
-    }
-    let object = |(id, emails): (ThreadId, BTreeSet<(i64, EmailId)>)| {
-        let emails: Vec<String> = emails.into_iter().map(|(_, id)| id.to_string()).collect();
-        Map::from_iter([("id".to_owned(), id.to_string().into()), ("emailIds".to_owned(), emails.into())])
-    };
-    let objects = threads.into_iter().map(object).collect();
-    Ok(given.select(&ids::account(request.id()), &state, objects))
 }

@@ -16,7 +16,6 @@ use crate::protocol::{dates, keywords};
 use crate::request::{Request, arguments};
 use crate::store::blobs::BlobSource;
 use crate::store::folders::Folders;
-use crate::store::state::EmailState;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -30,11 +29,10 @@ pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodRes
     if emails.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let folders = request.folders().await?;
-    let old = EmailState::of(&folders);
-    let expected = if_in_state.filter(|state| !old.is_known_by(state));
-    let old = old.encode();
-    check_state(expected.as_deref(), &old)?;
+    let mail = request.mail().await?;
+    let old = mail.email_state();
+    let folders = mail.folders;
+    check_state(if_in_state.as_deref(), &old)?;
     let mut created = Map::new();
     let mut not_created = Map::new();
     for (key, email) in emails {
@@ -47,7 +45,7 @@ pub(crate) async fn import(request: &mut Request<'_>, given: Value) -> MethodRes
             Err(error) => drop(not_created.insert(key, error.into_value())),
         }
     }
-    let new = EmailState::of(&request.folders().await?).encode();
+    let new = request.recent_mail().await?.email_state();
     let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };
     Ok(json!({
         "accountId": ids::account(request.id()),

@@ -2,17 +2,22 @@
 //!
 //! In reading order: `properties`, `get`, `parse`, `changes`; `rows`, `filter`, `sort`, `query`, `snippet`; `builder`,
 //! `new_email`, `set`, `import`.
+//! In reading order: `filter`, `matcher`, `sort`, `results`, `query`; `changes`, `query_changes`; `properties`,
+//! `get`, `thread`, `snippet`; `builder`, `new_email`, `set`, `import`.
 
 pub(crate) mod builder;
 pub(crate) mod changes;
 pub(crate) mod filter;
 pub(crate) mod get;
 pub(crate) mod import;
+pub(crate) mod matcher;
 pub(crate) mod new_email;
 pub(crate) mod parse;
 pub(crate) mod properties;
 pub(crate) mod query;
-pub(crate) mod rows;
+pub(crate) mod query_changes;
+pub(crate) mod results;
 pub(crate) mod set;
 pub(crate) mod snippet;
 pub(crate) mod sort;
+pub(crate) mod thread;

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use sterna_gateway_message::Summary;
-use sterna_storage_stores::mailstore::{BodyRef, BodySource, CopyTarget, NewMessage, SUMMARY_OCTETS};
-use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, Timestamp};
+use sterna_storage_stores::mailstore::{
+    BodyRef, BodySource, CopyTarget, EmailView, NewMessage, SUMMARY_OCTETS,
+};
+use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, Timestamp, Uid};
 
-use crate::protocol::error::SetError;
+use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::ids::{EmailId, ThreadId};
 use crate::request::Request;
 use crate::store::blobs::{BlobId, hold_summary};
@@ -53,7 +55,7 @@ pub(crate) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value,
     let summary = Summary::from_message(&new.message).encode_whole();
     held.shrink_to(summary.len());
     request.budget.pause().await;
-    let stored = if summary.len() > SUMMARY_OCTETS { Bytes::new() } else { summary.clone() };
+    let stored = if summary.len() > SUMMARY_OCTETS { Bytes::new() } else { summary };
     let body = match new.stored {
         Some(body) => BodySource::Shared(body),
         None => request.context.services.bodies.write(request.account.domain, &new.message).await?.into(),
@@ -74,11 +76,21 @@ pub(crate) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value,
         store.copy_to(from, to, &[uid].into_iter().collect()).await?;
     }
     let id = EmailId::new(&record, b"");
-    let thread = ThreadId::new(id, &Summary::decode(&summary)?, None);
+    let thread = thread_of(request, first, uid).await?;
     Ok(json!({
         "id": id.to_string(),
         "blobId": BlobId::message(id).to_string(),
-        "threadId": thread.to_string(),
+        "threadId": thread.map(|thread| thread.to_string()),
         "size": record.size_octets,
     }))
+}
+
+/// Returns the Thread of a message that was just stored, or `None` if it is gone or not indexed yet.
+pub(crate) async fn thread_of(
+    request: &Request<'_>,
+    mailbox: MailboxId,
+    uid: Uid,
+) -> MethodResult<Option<ThreadId>> {
+    let mut index = request.store().recent_email_index(EmailView::whole(request.id())).await?;
+    Ok(index.threads_of_messages(mailbox, &[uid]).await?.remove(&uid).map(ThreadId))
 }

@@ -116,12 +116,10 @@ impl EmailProperties {
         Ok(Self { metadata, content, headers, parts, values })
     }
 
-    /// Returns whether the summary is needed, which is the case if the client requests a content property, a
-    /// header field or `threadId`.
+    /// Returns whether the summary is needed, which is the case if the client requests a content property or a
+    /// header field.
     pub(crate) fn needs_summary(&self) -> bool {
-        !self.content.is_empty()
-            || !self.headers.is_empty()
-            || self.metadata.iter().any(|name| name == "threadId")
+        !self.content.is_empty() || !self.headers.is_empty()
     }
 
     /// Returns the memory of an object with these properties, without that of their values.

@@ -1,35 +1,60 @@
-//! `Email/query` and `Email/queryChanges` (RFC 8621 §4.4, §4.5).
-//!
-//! A query works on rows in memory ([`crate::email::rows`]). If the filter restricts the query to one
-//! mailbox, and the query needs no data from other mailboxes, only the rows of that mailbox are read.
-//! Otherwise the rows of the whole account are read. The text of a message is searched only if the filter's
-//! other conditions do not already decide whether the message matches.
-
-use std::collections::HashSet;
+//! `Email/query` (RFC 8621 §4.4).
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
+use sterna_storage_stores::mailstore::{EmailIndex, EmailKey};
 
-use super::changes::EmailChanges;
 use super::filter::Filter;
-use super::rows::EmailRows;
-use super::sort::{Comparator, sorted};
-use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_QUERY_IDS, Window};
-use crate::protocol::error::{MethodError, MethodResult};
-use crate::protocol::error_type::ErrorType;
-use crate::protocol::ids::{self, EmailId, ThreadId};
-use crate::protocol::json_size::{ID_OCTETS, SMALL_OBJECT_OCTETS};
-use crate::protocol::query_changes::QueryChanges;
-use crate::protocol::request_budget::Held;
+use super::matcher::Matcher;
+use super::results::{Results, ids_of};
+use super::sort::{Comparator, Sort};
+use crate::objects::{ResultPage, Window};
+use crate::protocol::error::MethodResult;
+use crate::protocol::ids::{self, EmailId};
+use crate::protocol::json_size::ID_OCTETS;
 use crate::request::{Request, arguments};
-use crate::store::state::EmailState;
+use crate::store::email_state::EmailState;
+use crate::store::folders::Folders;
 
+/// The arguments that define the results.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct QueryArguments {
+pub(super) struct QueryArguments {
     filter: Option<Value>,
     sort: Option<Vec<Comparator>>,
     collapse_threads: bool,
+}
+
+/// A compiled query.
+pub(super) struct Query {
+    pub(super) filter: Filter,
+    pub(super) sort: Sort,
+    pub(super) is_collapsed: bool,
+}
+
+impl Query {
+    pub(super) fn new(given: &QueryArguments, folders: &Folders) -> MethodResult<Self> {
+        let filter = Filter::new(given.filter.as_ref(), folders)?;
+        let sort = Sort::new(given.sort.as_deref().unwrap_or_default())?;
+        Ok(Self { filter, sort, is_collapsed: given.collapse_threads })
+    }
+
+    /// Returns the number of results if the index has counted them.
+    pub(super) fn counted(&self, index: &EmailIndex) -> Option<usize> {
+        if !self.filter.is_plain() || self.filter.range() != (EmailKey::MIN..EmailKey::MAX) {
+            return None;
+        }
+        let counts = self.filter.mailbox().map(|mailbox| index.counts(mailbox));
+        let counts = counts.map(|counts| (counts.emails.into(), counts.threads.into()));
+        let (emails, threads) = counts.or_else(|| index.totals())?;
+        usize::try_from(if self.is_collapsed { threads } else { emails }).ok()
+    }
+}
+
+/// Returns the key of the Email with this id.
+pub(super) async fn key_of(index: &mut EmailIndex, id: Option<&str>) -> MethodResult<Option<EmailKey>> {
+    let Some(EmailId(id)) = id.and_then(|id| id.parse().ok()) else { return Ok(None) };
+    Ok(index.keys_of_ids(&[id]).await?.pop().flatten())
 }
 
 #[derive(Deserialize)]
@@ -40,99 +65,35 @@ struct Arguments {
     window: Window,
 }
 
-/// Results of a query, in order.
-struct Results {
-    state: EmailState,
-    emails: Vec<(EmailId, ThreadId)>,
-    /// Whether a change of one Email can add, remove or move other Emails of its Thread.
-    depends_on_threads: bool,
-    _held: Held,
-}
-
-impl QueryArguments {
-    async fn run(&self, request: &Request<'_>) -> MethodResult<Results> {
-        // The state is read before the messages. A change between the two reads is then reported twice, but
-        // is never missed.
-        let folders = request.folders().await?;
-        let state = EmailState::of(&folders);
-        let filter = Filter::new(self.filter.as_ref(), &folders)?;
-        let sort = self.sort.as_deref().unwrap_or_default();
-        let needs_threads = sort.iter().any(Comparator::needs_threads);
-        let only = filter.only_mailbox().filter(|_| !needs_threads);
-        let rows = EmailRows::read(request, only).await?;
-        let found = filter.matching(request, &rows).await?;
-        let found = sorted(request, &rows, found, sort).await?;
-        // Covers the results, the set of their Threads, and the list of their ids.
-        let held = request.budget.hold(found.len() * 2 * size_of::<(EmailId, ThreadId)>()).await?;
-        let mut seen = HashSet::new();
-        let emails = found.into_iter().map(|at| (rows.list[at].id, rows.list[at].thread));
-        let emails = emails.filter(|(_, thread)| !self.collapse_threads || seen.insert(*thread)).collect();
-        let depends_on_threads = self.collapse_threads || needs_threads || filter.needs_threads();
-        Ok(Results { state, emails, depends_on_threads, _held: held })
-    }
-}
-
 pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { query, window } = arguments(given)?;
-    let Results { state, emails, _held, .. } = query.run(request).await?;
-    let _ids = request.budget.hold(emails.len().min(JMAP_QUERY_IDS) * ID_OCTETS).await?;
-    let ids: Vec<EmailId> = emails.into_iter().map(|(id, _)| id).collect();
-    window.response(&ids::account(request.id()), &state.encode(), &ids)
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ChangesArguments {
-    since_query_state: String,
-    max_changes: Option<usize>,
-    #[serde(default)]
-    calculate_total: bool,
-    #[serde(flatten)]
-    query: QueryArguments,
-}
-
-/// Runs `Email/queryChanges`. Reports each updated or destroyed Email as removed. Reports each created or
-/// updated Email as added if it matches now. If the query collapses Threads or uses their keywords, the other
-/// Emails of a changed Thread count as updated too, because any of them may have entered the results, left
-/// them or moved.
-pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let given: ChangesArguments = arguments(given)?;
-    let changes = EmailChanges::read(request, &given.since_query_state, JMAP_OBJECTS_IN_GET).await?;
-    if changes.has_more {
-        return Err(MethodError::new(ErrorType::CannotCalculateChanges));
-    }
-    let Results { emails, depends_on_threads, _held, .. } = given.query.run(request).await?;
-    let mut changed: HashSet<EmailId> = changes.created.iter().chain(&changes.updated).copied().collect();
-    let mut removed: Vec<EmailId> = changes.updated.clone();
-    removed.extend(changes.destroyed.iter().map(|(id, ..)| *id));
-    let output = request.budget.output();
-    if depends_on_threads && !(changed.is_empty() && removed.is_empty()) {
-        let mut threads = HashSet::new();
-        for (id, mailbox, uid) in &changes.destroyed {
-            threads.extend(crate::email::changes::thread_of(request, *id, *mailbox, *uid).await?);
-        }
-        let rows = EmailRows::read(request, None).await?;
-        threads.extend(rows.list.iter().filter(|row| changed.contains(&row.id)).map(|row| row.thread));
-        let affected = rows.list.iter().filter(|row| threads.contains(&row.thread)).map(|row| row.id);
-        output.add(affected.clone().count() * ID_OCTETS).await?;
-        let affected: HashSet<EmailId> = affected.collect();
-        let new: HashSet<EmailId> = changes.created.iter().copied().collect();
-        removed.extend(affected.iter().filter(|id| !new.contains(id) && !changed.contains(id)));
-        changed.extend(affected);
-    }
-    output.add(emails.iter().filter(|(id, _)| changed.contains(id)).count() * SMALL_OBJECT_OCTETS).await?;
-    let added: Vec<Value> = emails
-        .iter()
-        .enumerate()
-        .filter(|(_, (id, _))| changed.contains(id))
-        .map(|(index, (id, _))| json!({"id": id.to_string(), "index": index}))
-        .collect();
-    let changes = QueryChanges {
-        old_state: given.since_query_state,
-        new_state: changes.state.encode(),
-        removed: removed.iter().map(ToString::to_string).collect(),
-        added,
-        total: given.calculate_total.then_some(emails.len()),
+    let mut mail = request.mail().await?;
+    let query = Query::new(&query, &mail.folders)?;
+    let counted = query.counted(&mail.index);
+    let anchor = key_of(&mut mail.index, window.anchor()).await?;
+    let mut matcher =
+        Matcher::new(request, &mut mail.index, &query.filter, query.sort.thread_flags()).await?;
+    let mut results = Results::begin(&mut matcher, &query.sort, None, query.is_collapsed).await?;
+    let anchor = match anchor {
+        Some(anchor) => results.find_until(&mut matcher, |_, email| email.key == anchor).await?,
+        None => None,
     };
-    changes.response(request.id(), given.max_changes)
+    if window.needs_total() && counted.is_none() {
+        results.find(&mut matcher, usize::MAX).await?;
+    }
+    let wanted = window.positions(anchor, counted.unwrap_or(results.found.len()))?;
+    // One further result shows whether the server's limit has cut the list.
+    results.find(&mut matcher, wanted.end.saturating_add(1)).await?;
+    drop(matcher);
+    let found = &results.found;
+    let page = &found[wanted.start.min(found.len())..wanted.end.min(found.len())];
+    let _ids = request.budget.hold(2 * page.len() * ID_OCTETS).await?;
+    let ids = ids_of(request, &mut mail.index, page).await?.iter().map(|(_, id)| id.to_string()).collect();
+    let mut state = EmailState::of(&mail.index).encode();
+    // The results of a slow query may belong to no single state, so that no list of changes would fit them.
+    if mail.index.is_mixed() {
+        state.push_str(".mixed");
+    }
+    let total = counted.unwrap_or(found.len());
+    Ok(window.page(&ids::account(request.id()), &state, ResultPage { start: wanted.start, ids, total }))
 }

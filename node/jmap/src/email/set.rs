@@ -21,14 +21,12 @@ use crate::protocol::keywords::{self, Flag};
 use crate::request::{Request, arguments};
 use crate::store::emails::Email;
 use crate::store::folders::Folders;
-use crate::store::state;
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let mut given: SetArguments = arguments(given)?;
-    let folders = request.folders().await?;
-    let old = state::EmailState::of(&folders);
-    given.if_in_state = given.if_in_state.filter(|state| !old.is_known_by(state));
-    let old = old.encode();
+    let given: SetArguments = arguments(given)?;
+    let mail = request.mail().await?;
+    let old = mail.email_state();
+    let folders = mail.folders;
     given.check(&old)?;
     let mut results = SetResults::default();
     for (key, email) in given.create.unwrap_or_default() {
@@ -49,7 +47,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     if !destroy.is_empty() {
         Box::pin(destroy_all(request, destroy, &mut results)).await?;
     }
-    let new = state::EmailState::of(&request.folders().await?).encode();
+    let new = request.recent_mail().await?.email_state();
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 

@@ -1,17 +1,17 @@
-//! Orders the results of `Email/query` (RFC 8621 §4.4.2).
+//! The order of the results of `Email/query` (RFC 8621 §4.4.2).
 
 use std::cmp::Ordering;
 use std::collections::HashMap;
 
-use futures::TryStreamExt as _;
 use serde::Deserialize;
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::base_subject::BaseSubject;
-use sterna_storage_types::Uid;
+use sterna_storage_stores::mailstore::{IndexedEmail, ListedEmail};
+use sterna_storage_types::MailboxKey;
 
 use super::filter::Quantity;
-use super::rows::EmailRows;
+use super::matcher::{Matcher, has_flag};
 use crate::mime::header_forms;
 use crate::objects::check_sort;
 use crate::protocol::collation::Collation;
@@ -20,6 +20,7 @@ use crate::protocol::error_type::ErrorType;
 use crate::protocol::keywords::Flag;
 use crate::protocol::request_budget::Held;
 use crate::request::Request;
+use crate::store::emails::by_first_mailbox;
 
 /// Properties by which a client can sort.
 pub(crate) const SORT_OPTIONS: [&str; 9] = [
@@ -49,18 +50,92 @@ fn yes() -> bool {
     true
 }
 
-impl Comparator {
-    /// Returns whether the sort key depends on the other Emails of the Thread.
-    pub(crate) fn needs_threads(&self) -> bool {
-        self.property.contains("InThread")
-    }
-}
-
 /// Maximum number of characters of a text that are compared.
 const COMPARED_CHARACTERS: usize = 100;
 
-/// Memory of one sort key in its table, without a text. The table has up to twice the places that it needs.
-const KEY_OCTETS: usize = 2 * size_of::<(usize, Key)>();
+/// What Emails are compared by.
+enum Property {
+    ReceivedAt,
+    SentAt,
+    Size,
+    Keyword(Flag),
+    InThread(Quantity, Flag),
+    /// `from`, `to` or `subject`.
+    Text(String, Collation),
+}
+
+/// The criteria of a query, each with whether it is ascending. Emails that are equal in all of them are ordered
+/// newest first, so that the order is the same each time and on every node.
+#[derive(Default)]
+pub(crate) struct Sort(Vec<(Property, bool)>);
+
+/// An order that the lists of the index have.
+pub(super) struct ListOrder<'s> {
+    /// A keyword that divides the results in two, and whether the Emails with it come first.
+    pub(super) keyword: Option<(&'s Flag, bool)>,
+    pub(super) is_newest_first: bool,
+}
+
+impl Sort {
+    pub(crate) fn new(comparators: &[Comparator]) -> MethodResult<Self> {
+        check_sort(comparators)?;
+        comparators
+            .iter()
+            .map(|one| Ok((one.property()?, one.is_ascending)))
+            .collect::<MethodResult<_>>()
+            .map(Self)
+    }
+
+    /// Returns the order if the results need not be sorted.
+    pub(super) fn of_lists(&self) -> Option<ListOrder<'_>> {
+        let (keyword, rest) = match &self.0[..] {
+            [(Property::Keyword(flag), is_ascending), rest @ ..] => (Some((flag, !is_ascending)), rest),
+            all => (None, all),
+        };
+        match rest {
+            [] => Some(ListOrder { keyword, is_newest_first: true }),
+            [(Property::ReceivedAt, is_ascending)] => {
+                Some(ListOrder { keyword, is_newest_first: !is_ascending })
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn uses_keywords(&self) -> bool {
+        self.0.iter().any(|(property, _)| matches!(property, Property::Keyword(_)))
+    }
+
+    /// Returns the keywords for which the order tests whole Threads.
+    pub(super) fn thread_flags(&self) -> Vec<Flag> {
+        let flag = |(property, _): &(Property, bool)| match property {
+            Property::InThread(_, flag) => Some(flag.clone()),
+            _ => None,
+        };
+        self.0.iter().filter_map(flag).collect()
+    }
+}
+
+impl Comparator {
+    fn property(&self) -> MethodResult<Property> {
+        let unsupported = |why: &str| MethodError::described(ErrorType::UnsupportedSort, why);
+        let collation =
+            Collation::named(self.collation.as_deref()).ok_or_else(|| unsupported("unknown collation"))?;
+        let flag = || {
+            let flag = self.keyword.as_deref().and_then(Flag::parse);
+            flag.ok_or_else(|| unsupported("the criterion needs a keyword"))
+        };
+        Ok(match &*self.property {
+            "receivedAt" => Property::ReceivedAt,
+            "sentAt" => Property::SentAt,
+            "size" => Property::Size,
+            "hasKeyword" => Property::Keyword(flag()?),
+            "allInThreadHaveKeyword" => Property::InThread(Quantity::All, flag()?),
+            "someInThreadHaveKeyword" => Property::InThread(Quantity::Some, flag()?),
+            "from" | "to" | "subject" => Property::Text(self.property.clone(), collation),
+            other => return Err(unsupported(other)),
+        })
+    }
+}
 
 /// The sort key of an Email for one criterion.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,120 +144,99 @@ enum Key {
     Text(String),
 }
 
-/// Returns the positions of the rows in the requested order, or newest first if no order was requested.
-pub(crate) async fn sorted(
-    request: &Request<'_>,
-    rows: &EmailRows,
-    mut found: Vec<usize>,
-    sort: &[Comparator],
-) -> MethodResult<Vec<usize>> {
-    check_sort(sort)?;
-    let mut held = request.budget.hold(0).await?;
-    let mut columns: Vec<(bool, HashMap<usize, Key>)> = Vec::new();
-    for criterion in sort {
-        held.add(found.len() * KEY_OCTETS).await?;
-        columns.push((criterion.is_ascending, column(request, rows, &found, criterion, &mut held).await?));
+/// Collects Emails with their sort keys.
+pub(super) struct Sorter<'s> {
+    sort: &'s Sort,
+    emails: Vec<ListedEmail>,
+    /// For each criterion, the keys of all Emails.
+    columns: Vec<Vec<Key>>,
+    held: Held,
+}
+
+impl<'s> Sorter<'s> {
+    pub(super) async fn new(request: &Request<'_>, sort: &'s Sort) -> MethodResult<Self> {
+        let held = request.budget.hold(0).await?;
+        Ok(Self { sort, emails: Vec::new(), columns: sort.0.iter().map(|_| Vec::new()).collect(), held })
     }
-    let compare = |one: &usize, other: &usize| {
-        let mut by_columns = columns.iter().map(|(is_ascending, keys)| {
-            let order = keys.get(one).cmp(&keys.get(other));
-            if *is_ascending { order } else { order.reverse() }
-        });
-        let one = &rows.list[*one];
-        let other = &rows.list[*other];
-        // Ties are broken by date and id, so that the order is the same each time and on every node.
-        let newest = other.received_ms.cmp(&one.received_ms).then_with(|| other.id.cmp(&one.id));
-        by_columns.find(|order| *order != Ordering::Equal).unwrap_or(newest)
-    };
-    found.sort_unstable_by(compare);
-    Ok(found)
-}
 
-async fn column(
-    request: &Request<'_>,
-    rows: &EmailRows,
-    found: &[usize],
-    criterion: &Comparator,
-    held: &mut Held,
-) -> MethodResult<HashMap<usize, Key>> {
-    let unsupported = |why: &str| MethodError::described(ErrorType::UnsupportedSort, why);
-    let collation =
-        Collation::named(criterion.collation.as_deref()).ok_or_else(|| unsupported("unknown collation"))?;
-    let flag = || {
-        let flag = criterion.keyword.as_deref().and_then(Flag::parse);
-        flag.ok_or_else(|| unsupported("the criterion needs a keyword"))
-    };
-    let numbers = |number: &dyn Fn(usize) -> i64| {
-        found.iter().map(|position| (*position, Key::Number(number(*position)))).collect()
-    };
-    Ok(match &*criterion.property {
-        "receivedAt" => numbers(&|at| rows.list[at].received_ms),
-        "sentAt" => numbers(&|at| rows.list[at].sent_s),
-        "size" => numbers(&|at| rows.list[at].size_octets as i64),
-        "hasKeyword" => {
-            let flag = flag()?;
-            numbers(&|at| flag.is_in(&rows.list[at].flags).into())
-        }
-        "allInThreadHaveKeyword" | "someInThreadHaveKeyword" => {
-            let _threads = request.budget.hold(rows.list.len() * 2 * KEY_OCTETS).await?;
-            let flag = flag()?;
-            let mut threads = HashMap::new();
-            for row in &rows.list {
-                threads.entry(row.thread).or_insert_with(Vec::new).push(&row.flags);
+    pub(super) async fn add(
+        &mut self,
+        matcher: &mut Matcher<'_, '_>,
+        emails: &[IndexedEmail],
+    ) -> MethodResult<()> {
+        // Lists have up to twice the room that they need.
+        let octets =
+            2 * (size_of::<ListedEmail>() + size_of::<usize>() + self.columns.len() * size_of::<Key>());
+        self.held.add(emails.len() * octets).await?;
+        self.emails.extend(emails.iter().map(|email| ListedEmail { key: email.key, thread: email.thread }));
+        for ((property, _), column) in self.sort.0.iter().zip(&mut self.columns) {
+            if let Property::Text(name, collation) = property {
+                let texts = texts(matcher.request, emails, name, *collation).await?;
+                self.held.add(texts.iter().map(String::capacity).sum()).await?;
+                column.extend(texts.into_iter().map(Key::Text));
+                continue;
             }
-            let quantity = if criterion.property.starts_with("all") { Quantity::All } else { Quantity::Some };
-            let holds: HashMap<_, _> = threads
-                .into_iter()
-                .map(|(thread, flags)| (thread, quantity.holds(flags.into_iter(), &flag)))
-                .collect();
-            numbers(&|at| holds[&rows.list[at].thread].into())
+            if matches!(property, Property::InThread(..)) {
+                matcher.read_threads(emails).await?;
+            }
+            column.extend(emails.iter().map(|email| Key::Number(number(matcher, email, property))));
         }
-        "from" | "to" | "subject" => {
-            texts(request, rows, found, TextOrder { property: &criterion.property, collation }, held).await?
-        }
-        other => return Err(unsupported(other)),
-    })
+        Ok(())
+    }
+
+    /// Returns the Emails in order, with their charge.
+    pub(super) fn finish(self) -> (Vec<ListedEmail>, Held) {
+        let mut order: Vec<usize> = (0..self.emails.len()).collect();
+        order.sort_unstable_by(|one, other| {
+            let mut by_columns = self.sort.0.iter().zip(&self.columns).map(|((_, is_ascending), keys)| {
+                let order = keys[*one].cmp(&keys[*other]);
+                if *is_ascending { order } else { order.reverse() }
+            });
+            let newest = || self.emails[*other].key.cmp(&self.emails[*one].key);
+            by_columns.find(|order| *order != Ordering::Equal).unwrap_or_else(newest)
+        });
+        (order.into_iter().map(|at| self.emails[at]).collect(), self.held)
+    }
 }
 
-/// A criterion that compares texts.
-struct TextOrder<'c> {
-    property: &'c str,
-    collation: Collation,
+fn number(matcher: &Matcher<'_, '_>, email: &IndexedEmail, property: &Property) -> i64 {
+    match property {
+        Property::ReceivedAt => email.key.received().as_millis(),
+        Property::SentAt => email.sent_s,
+        Property::Size => email.size_octets.cast_signed(),
+        Property::Keyword(flag) => has_flag(email, flag).into(),
+        Property::InThread(quantity, flag) => {
+            (matcher.in_thread(email.thread, *quantity, flag) == Some(true)).into()
+        }
+        Property::Text(..) => 0,
+    }
 }
 
-/// Reads the sort keys for `from`, `to` or `subject` from the summaries, one mailbox at a time.
+/// Reads the sort keys for `from`, `to` or `subject` from the summaries. If a summary was too large to be stored,
+/// the message is sorted by an empty text.
 async fn texts(
     request: &Request<'_>,
-    rows: &EmailRows,
-    found: &[usize],
-    order: TextOrder<'_>,
-    held: &mut Held,
-) -> MethodResult<HashMap<usize, Key>> {
-    let mut by_mailbox: HashMap<usize, HashMap<Uid, usize>> = HashMap::new();
-    for position in found {
-        let (mailbox, uid) = rows.list[*position].copy;
-        by_mailbox.entry(mailbox).or_default().insert(uid, *position);
+    emails: &[IndexedEmail],
+    property: &str,
+    collation: Collation,
+) -> MethodResult<Vec<String>> {
+    let mut keys = HashMap::new();
+    for (mailbox, emails) in by_first_mailbox(emails) {
+        let uids: Vec<_> = emails.iter().map(|email| email.copies[0].uid).collect();
+        let take = |at: usize, stored: bytes::Bytes| {
+            let text = Summary::decode(&stored).map(|summary| text(&summary, property)).unwrap_or_default();
+            keys.insert(
+                emails[at].key,
+                collation.key(&text.chars().take(COMPARED_CHARACTERS).collect::<String>()),
+            );
+            true
+        };
+        request
+            .store()
+            .each_summary_with_expunged(MailboxKey { account: request.id(), mailbox }, &uids, take)
+            .await?;
     }
-    let mut keys = HashMap::with_capacity(found.len());
-    for (mailbox, wanted) in by_mailbox {
-        let (Some(first), Some(last)) = (wanted.keys().min(), wanted.keys().max()) else { continue };
-        let (id, _) = rows.mailboxes[mailbox];
-        let mut summaries =
-            std::pin::pin!(request.store().summaries_with_expunged(request.id(), id, *first..=*last));
-        while let Some((uid, summary)) = summaries.try_next().await? {
-            let Some(position) = wanted.get(&uid) else { continue };
-            // If the summary was too large to be stored, the message is sorted by an empty text.
-            let text = match summary.is_empty() {
-                true => String::new(),
-                false => text(&Summary::decode(&summary)?, order.property),
-            };
-            let text: String = text.chars().take(COMPARED_CHARACTERS).collect();
-            let key = order.collation.key(&text);
-            held.add(key.capacity()).await?;
-            keys.insert(*position, Key::Text(key));
-        }
-    }
-    Ok(keys)
+    Ok(emails.iter().map(|email| keys.remove(&email.key).unwrap_or_default()).collect())
 }
 
 fn text(summary: &Summary<'_>, property: &str) -> String {

@@ -12,7 +12,6 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::email::get::thread_of;
 use crate::objects::{GetArguments, JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET, SetResults, object_of};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
@@ -298,7 +297,7 @@ pub(crate) async fn lookup(request: &Request<'_>, given: Value) -> MethodResult 
             let found: Vec<String> = match (&email, *name) {
                 (None, _) => Vec::new(),
                 (Some(email), "Email") => vec![email.id.to_string()],
-                (Some(email), "Thread") => vec![thread_of(request, email).await?.to_string()],
+                (Some(email), "Thread") => vec![email.thread.to_string()],
                 (Some(email), _) => {
                     let mailboxes: HashSet<_> = email.copies.iter().map(|copy| copy.mailbox).collect();
                     let found = folders.list.iter().filter(|folder| mailboxes.contains(&folder.mailbox.id));

@@ -6,17 +6,18 @@ use std::collections::{HashMap, HashSet};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_storage_types::{MailboxId, MailboxKey, SystemFlag};
+use sterna_storage_stores::mailstore::EmailCounts;
 
 use crate::email::filter::JMAP_FILTER_CONDITIONS;
 use crate::objects::{ChangesArguments, FILTER_TEXT_OCTETS, GetArguments, Window, check_sort};
 use crate::protocol::collation::Collation;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
-use crate::protocol::ids::{self, ThreadId};
+use crate::protocol::ids;
 use crate::protocol::json_size::SMALL_OBJECT_OCTETS;
 use crate::protocol::query_changes::QueryChanges;
 use crate::request::{Request, arguments};
+use crate::store::counts;
 use crate::store::folders::{Folder, Folders};
 use crate::store::state::MailboxState;
 
@@ -40,29 +41,21 @@ pub(crate) const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThrea
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
-    let folders = request.folders().await?;
+    let mut mail = request.mail().await?;
     let mut counts = match COUNTS.iter().any(|name| given.wants(name)) {
-        true => counts(request, &folders, COUNTS[2..].iter().any(|name| given.wants(name))).await?,
+        true => Box::pin(counts::read(request.store(), &mut mail, &request.budget)).await?,
         false => HashMap::new(),
     };
+    let folders = &mail.folders;
     // A Mailbox consists of two objects, and has a name.
     let _held = request.budget.hold(folders.list.len() * 3 * SMALL_OBJECT_OCTETS).await?;
     let mailbox = |folder: &Folder| object(folder, counts.remove(&folder.mailbox.id).unwrap_or_default());
     let objects = folders.list.iter().map(mailbox).collect();
-    let state = MailboxState::of(&folders).encode();
+    let state = mail.mailbox_state().encode();
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
-/// The total and unread numbers of Emails and Threads in a mailbox.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct Counts {
-    emails: u32,
-    unread_emails: u32,
-    threads: usize,
-    unread_threads: usize,
-}
-
-fn object(folder: &Folder, counts: Counts) -> Map<String, Value> {
+fn object(folder: &Folder, counts: EmailCounts) -> Map<String, Value> {
     let is_inbox = folder.mailbox.name.is_inbox();
     let object = json!({
         "id": folder.id,
@@ -96,66 +89,13 @@ pub(crate) fn rights(is_inbox: bool) -> Value {
     })
 }
 
-/// Counts the Emails and Threads of each mailbox. A Thread is unread if any of its Emails is unread. The
-/// trash is counted separately: an unread Email in the trash makes its Thread unread only in the trash, and
-/// an unread Email elsewhere makes its Thread unread only outside the trash (RFC 8621 §2).
-async fn counts(
-    request: &Request<'_>,
-    folders: &Folders,
-    with_threads: bool,
-) -> MethodResult<HashMap<MailboxId, Counts>> {
-    let context = &request.context;
-    let mut finder = request.finder();
-    let mut counts: HashMap<MailboxId, Counts> = HashMap::new();
-    let mut threads: Vec<(MailboxId, bool, HashSet<ThreadId>)> = Vec::new();
-    // Threads with unread Emails: outside the trash at index 0, and in the trash at index 1.
-    let mut unread: [HashSet<ThreadId>; 2] = Default::default();
-    let mut held = request.budget.hold(0).await?;
-    for folder in &folders.list {
-        let id = folder.mailbox.id;
-        let is_trash = folder.role == Some("trash");
-        let Some(snapshot) = finder.snapshot(id).await? else { continue };
-        let mailbox = MailboxKey { account: request.id(), mailbox: id };
-        let list = match with_threads {
-            true => Some(context.lists.read(context.mailboxes(), mailbox, &snapshot, &request.budget).await?),
-            false => None,
-        };
-        held.add(if with_threads { snapshot.len() as usize * 4 * size_of::<ThreadId>() } else { 0 }).await?;
-        let mut of_mailbox = HashSet::new();
-        let mut counted = Counts::default();
-        for message in snapshot.messages() {
-            request.budget.pause().await;
-            if message.flags.contains(SystemFlag::Deleted) {
-                continue;
-            }
-            let is_unread =
-                !message.flags.contains(SystemFlag::Seen) && !message.flags.contains(SystemFlag::Draft);
-            counted.emails += 1;
-            counted.unread_emails += u32::from(is_unread);
-            if let Some(listed) = list.as_ref().and_then(|list| list.get(message.uid)) {
-                of_mailbox.insert(listed.thread);
-                if is_unread {
-                    unread[usize::from(is_trash)].insert(listed.thread);
-                }
-            }
-        }
-        counts.insert(id, counted);
-        threads.push((id, is_trash, of_mailbox));
-    }
-    for (id, is_trash, of_mailbox) in threads {
-        let counted = counts.entry(id).or_default();
-        counted.threads = of_mailbox.len();
-        counted.unread_threads = of_mailbox.intersection(&unread[usize::from(is_trash)]).count();
-    }
-    Ok(counts)
-}
-
 pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
     let ChangesArguments { since_state, most } = ChangesArguments::parse(given)?;
     let cannot = || MethodError::new(ErrorType::CannotCalculateChanges);
     let old = MailboxState::decode(&since_state).ok_or_else(cannot)?;
-    let folders = request.folders().await?;
-    let current = MailboxState::of(&folders);
+    let mail = request.mail().await?;
+    let current = mail.mailbox_state();
+    let folders = mail.folders;
     let new = old.towards(&current, most);
     let mut created = Vec::new();
     let mut updated = Vec::new();
@@ -213,8 +153,9 @@ fn yes() -> bool {
 
 pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: QueryArguments = arguments(given)?;
-    let folders = request.folders().await?;
-    let state = MailboxState::of(&folders).encode();
+    let mail = request.recent_mail().await?;
+    let state = mail.mailbox_state().encode();
+    let folders = mail.folders;
     given.window.response(&ids::account(request.id()), &state, &results(request, &given, &folders).await?)
 }
 
@@ -235,8 +176,9 @@ pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
     let given: QueryChangesArguments = arguments(given)?;
     let old = MailboxState::decode(&given.since_query_state);
     let old = old.ok_or_else(|| MethodError::new(ErrorType::CannotCalculateChanges))?;
-    let folders = request.folders().await?;
-    let new = MailboxState::of(&folders);
+    let mail = request.recent_mail().await?;
+    let new = mail.mailbox_state();
+    let folders = mail.folders;
     let mut removed = Vec::new();
     let mut added = Vec::new();
     let results = results(request, &given.query, &folders).await?;

@@ -11,7 +11,6 @@ use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::request::{Request, arguments};
 use crate::store::folders::{Folder, Folders, sort_order, special_use};
-use crate::store::state::MailboxState;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -25,7 +24,7 @@ struct Arguments {
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { on_destroy_remove_emails, set } = arguments(given)?;
     let mut folders = request.folders().await?;
-    let old = MailboxState::of(&folders).encode();
+    let old = request.recent_mail().await?.mailbox_state().encode();
     set.check(&old)?;
     let mut results = SetResults::default();
     let mut waiting: Vec<(String, Value)> = set.create.unwrap_or_default().into_iter().collect();
@@ -65,7 +64,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         folders = request.folders().await?;
         results.destroy(id, result);
     }
-    let new = MailboxState::of(&folders).encode();
+    let new = request.recent_mail().await?.mailbox_state().encode();
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 

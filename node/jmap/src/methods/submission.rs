@@ -19,7 +19,6 @@ use super::submission_envelope::{
 };
 use super::submission_get::{self, id_text, parse_id};
 use crate::email;
-use crate::email::get::thread_of;
 use crate::objects::{JMAP_OBJECTS_IN_SET, SetArguments, SetResults, object_of};
 use crate::protocol::dates;
 use crate::protocol::error::{MethodError, MethodResult, SetError};
@@ -209,7 +208,7 @@ async fn create(request: &Request<'_>, object: Value) -> Result<Sent, SetError> 
     let stored = stored.ok_or_else(|| SetError::invalid(["envelope"], "the envelope is too large"))?;
     let (sender, parameters) = mail_from(&envelope.mail_from)?;
     let recipients = rcpt_to(&envelope.rcpt_to)?;
-    let thread = thread_of(request, &email).await?.to_string();
+    let thread = email.thread.to_string();
     let submission = NewSubmission {
         identity: identity_id,
         email: email_id.to_string(),

@@ -5,8 +5,8 @@ use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Result};
 
 use crate::protocol::ids;
-use crate::store::folders::Folders;
-use crate::store::state::{EmailState, MailboxState};
+use crate::store::emails::Mail;
+use crate::store::folders::Viewer;
 
 /// The types that change with the mail. Add new types only at the end, because subscriptions store
 /// [`States::hashes`] in this order.
@@ -14,30 +14,22 @@ pub(crate) const TYPES: [&str; 4] = ["Email", "Thread", "Mailbox", "EmailDeliver
 
 /// States of all types that change with the mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct States {
-    email: String,
-    mailbox: String,
-}
+pub(crate) struct States([String; 4]);
 
 impl States {
     pub(crate) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
-        let folders = Folders::read(store, account).await?;
-        Ok(Self { email: EmailState::of(&folders).encode(), mailbox: MailboxState::of(&folders).encode() })
+        let mail = Mail::open(store, Viewer::owner(account)).await?;
+        Ok(Self([
+            mail.email_state(),
+            mail.thread_state(),
+            mail.mailbox_state().encode(),
+            mail.delivery_state(),
+        ]))
     }
 
     /// Returns each of [`TYPES`] with its state.
     fn by_type(&self) -> [(&'static str, String); 4] {
-        // The state of `EmailDelivery` is the number of UIDs assigned so far. It grows with each new message,
-        // but stays the same when flags change (RFC 8621 §1.5).
-        let mailboxes = EmailState::decode(&self.email).unwrap_or_default().mailboxes;
-        let added: u64 = mailboxes.iter().map(|mailbox| u64::from(mailbox.uid_next.saturating_sub(1))).sum();
-        let [email, thread, mailbox, delivery] = TYPES;
-        [
-            (email, self.email.clone()),
-            (thread, self.email.clone()),
-            (mailbox, self.mailbox.clone()),
-            (delivery, added.to_string()),
-        ]
+        std::array::from_fn(|at| (TYPES[at], self.0[at].clone()))
     }
 
     /// Returns a hash of each type's state.
@@ -68,11 +60,16 @@ impl States {
 
     /// Returns an id for `Last-Event-ID`.
     pub(crate) fn id(&self) -> String {
-        format!("{}.{}", self.email, self.mailbox)
+        self.0.join(".")
     }
 
     pub(crate) fn from_id(id: &str) -> Option<Self> {
-        let (email, mailbox) = id.split_once('.')?;
-        Some(Self { email: email.to_owned(), mailbox: mailbox.to_owned() })
+        let mut states = id.split('.').map(str::to_owned);
+        Some(Self([
+            states.next()?,
+            states.next()?,
+            states.next().unwrap_or_default(),
+            states.next().unwrap_or_default(),
+        ]))
     }
 }

@@ -182,8 +182,7 @@ impl BlobReader<'_> {
     pub(crate) async fn record(&self, id: &BlobId) -> MethodResult<Option<MessageMetadata>> {
         match id.source {
             BlobSource::Message(email) => {
-                let mut finder =
-                    EmailFinder::new(self.context.store, self.viewer.account, self.budget.clone());
+                let mut finder = EmailFinder::new(self.context.store, self.viewer, self.budget.clone());
                 Ok(finder.find(&[email]).await?.pop().flatten().map(|email| email.record))
             }
             BlobSource::Upload(mailbox, uid) => {

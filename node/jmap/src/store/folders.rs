@@ -222,8 +222,8 @@ mod tests {
     fn deleting_parent_updates_its_children() {
         let before = folders(&[("a", None), ("a/b", None), ("a/b/c", None)]);
         let kept = before.list[1..].iter().map(|folder| (folder.mailbox.clone(), folder.counters));
-        let after = MailboxState::of(&Folders::new(AccountId(7), kept.collect()));
-        let before = MailboxState::of(&before);
+        let after = MailboxState::of(&Folders::new(AccountId(7), kept.collect()), |_| String::new());
+        let before = MailboxState::of(&before, |_| String::new());
         let changed: Vec<bool> = before
             .iter()
             .skip(1)
@@ -231,30 +231,5 @@ mod tests {
             .map(|(old, new)| old.properties != new.properties)
             .collect();
         assert_eq!(changed, [true, false]);
-    }
-
-    #[test]
-    fn draft_flag_changes_mailbox_state() {
-        let mut folders = folders(&[("INBOX", None)]);
-        let before = MailboxState::of(&folders);
-        // Setting `$draft` changes JMAP's `unreadEmails`, but the only counter that it changes in the store
-        // is HIGHESTMODSEQ.
-        folders.list[0].counters.highest_modseq.0 += 1;
-        assert_ne!(MailboxState::of(&folders), before);
-    }
-
-    #[test]
-    fn flag_change_updates_mailboxes_that_share_threads() {
-        let trash = Some(SpecialUse::Trash);
-        let mut folders = folders(&[("INBOX", None), ("Sent", None), ("Trash", trash), ("Unused", None)]);
-        for folder in &mut folders.list[..3] {
-            folder.counters.messages = 1;
-        }
-        let before = MailboxState::of(&folders);
-        // Reading a reply in INBOX changes `unreadThreads` of Sent.
-        folders.list[0].counters.highest_modseq.0 += 1;
-        let after = MailboxState::of(&folders);
-        let changed: Vec<bool> = before.iter().zip(after.iter()).map(|(old, new)| old != new).collect();
-        assert_eq!(changed, [true, true, false, false]);
     }
 }

@@ -1,10 +1,11 @@
 //! The mail store as JMAP sees it.
 //!
-//! In reading order: `folders` (the tree of mailboxes), `state` (state strings), `emails` (the copies that
-//! form an Email), `blobs` (files), `message_list` (the cached values that queries need).
+//! In reading order: `folders` (the tree of mailboxes), `state` and `email_state` (state strings), `emails` (the
+//! index of Emails, as a user sees it), `counts`, `blobs` (files).
 
 pub(crate) mod blobs;
+pub(crate) mod counts;
+pub(crate) mod email_state;
 pub(crate) mod emails;
 pub(crate) mod folders;
-pub(crate) mod message_list;
 pub(crate) mod state;

@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_message::search::{Needle, TextNeedle};
-use sterna_gateway_message::{Summary, date};
+use sterna_gateway_message::search::{Needle, Simplifier, TextMatch, TextNeedle, push_part_names};
+use sterna_gateway_message::{Structure, Summary, date};
 use sterna_storage_stores::mailstore::{MessageEntry, MessageMetadata};
 use sterna_storage_types::calendar::Day;
 use sterna_storage_types::{Keyword, ModSeq, SystemFlag, Timestamp, Uid, UidSet};
@@ -40,6 +40,7 @@ enum Key {
     Sent(Days),
     /// The number is the index into [`CompiledQuery::envelopes`].
     Envelope(EnvelopeField, Arc<Needle>, usize),
+    PartName(TextNeedle),
     /// Index into [`CompiledQuery::fields`].
     Field(usize),
     /// Index into [`CompiledQuery::texts`].
@@ -75,6 +76,8 @@ pub struct CompiledQuery {
     pub(super) headers: bool,
     /// Whether any key needs the day of the Date field.
     has_sent: bool,
+    /// Whether any key needs the names of attachments.
+    has_part_names: bool,
     /// Number of keys, including nested keys.
     pub(super) keys: usize,
 }
@@ -100,6 +103,7 @@ impl CompiledQuery {
             columns: Vec::new(),
             envelopes: Vec::new(),
             has_sent: false,
+            has_part_names: false,
             keys: query.count(),
             fields: Vec::new(),
             texts: Vec::new(),
@@ -148,6 +152,11 @@ impl CompiledQuery {
             // The envelope does not always show whether a field exists, so the header is searched.
             Criterion::HasField(name) => self.field(&name, Needle::new("")),
             Criterion::Field { name, text } => self.header(&name, Needle::new(&text)),
+            Criterion::PartName(text) => {
+                self.summaries = true;
+                self.has_part_names = true;
+                Key::PartName(TextNeedle::new(&text))
+            }
             Criterion::Body(text) => self.text(&text, false),
             Criterion::Text(text) => self.text(&text, true),
         }
@@ -177,6 +186,7 @@ impl CompiledQuery {
             record: None,
             summary: None,
             sent: None,
+            part_names: None,
             envelopes: None,
             header: None,
             fields: None,
@@ -188,6 +198,7 @@ impl CompiledQuery {
     /// long, the keys in `envelopes` stay undecided.
     pub(super) fn add_summary<'e>(&self, known: &mut KnownData<'e>, summary: &'e Summary<'e>, octets: usize) {
         known.sent = self.has_sent.then(|| sent_day(summary));
+        known.part_names = self.has_part_names.then_some(&summary.structure);
         known.summary = (octets <= known.longest_value_octets).then_some(summary);
     }
 
@@ -234,6 +245,8 @@ pub(super) struct KnownData<'e> {
     pub(super) summary: Option<&'e Summary<'e>>,
     /// The day of the Date field, if the message has a valid one.
     pub(super) sent: Option<Option<Day>>,
+    /// The structure with the names of attachments.
+    pub(super) part_names: Option<&'e Structure<'e>>,
     /// For each envelope key, whether its text was found in the message; `None` if the header must be read.
     pub(super) envelopes: Option<&'e [Option<bool>]>,
     pub(super) header: Option<&'e [u8]>,
@@ -322,6 +335,13 @@ impl Key {
                 Some(found) => found.get(*number).copied().flatten()?,
                 None => of.field_contains(*field, needle)?,
             },
+            Self::PartName(needle) => {
+                let mut names = String::new();
+                push_part_names(of.part_names?, &mut names);
+                let mut search = TextMatch::new(needle);
+                search.push(Simplifier::default().push(&names));
+                search.is_found()
+            }
             Self::Field(number) => of.fields?.get(*number).copied().unwrap_or(false),
             Self::Text(number) => of.texts?.get(*number).copied().unwrap_or(false),
         })

@@ -46,6 +46,8 @@ pub enum Criterion {
         /// Substring to find.
         text: String,
     },
+    /// The name of an attachment contains this text.
+    PartName(String),
     /// The body contains this text.
     Body(String),
     /// The header or the body contains this text.

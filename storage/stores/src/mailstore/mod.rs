@@ -14,7 +14,7 @@
 //!   hold, recent logins, push subscriptions, maildrop locks
 //! - the search index
 //! - withheld mail: recall and quarantine
-//! - the search index; the index of Emails and Threads
+//! - the index of Emails and Threads
 //! - deferred tasks, and recovery after data loss
 
 mod checkpoint;

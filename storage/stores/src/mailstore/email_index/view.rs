@@ -68,6 +68,13 @@ pub struct MessageCopy {
     pub flags: Arc<Flags>,
 }
 
+impl MessageCopy {
+    /// Returns the flags that any of these copies has.
+    pub fn all_flags(copies: &[Self]) -> Flags {
+        union(copies.iter().map(|copy| &*copy.flags))
+    }
+}
+
 /// An Email as a user sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IndexedEmail {
@@ -90,7 +97,7 @@ pub struct IndexedEmail {
 impl IndexedEmail {
     /// Returns the flags that any of the copies has.
     pub fn flags(&self) -> Flags {
-        union(self.copies.iter().map(|copy| &*copy.flags))
+        MessageCopy::all_flags(&self.copies)
     }
 
     /// Returns whether the Email has neither `\Seen` nor `\Draft`.
