@@ -7,6 +7,7 @@ pub mod admin_api;
 pub mod background;
 pub mod binary;
 pub mod browser;
+pub mod bulk_mail;
 pub mod certificates;
 pub mod cluster;
 pub mod crash_writer;

@@ -1,8 +1,12 @@
 //! Worst cases of JMAP. A case that needs a message uses the newest one of the account.
 
+use std::time::Duration;
+
 use serde_json::{Map, Value, json};
 
 use super::case::{SENDER, WorstCase};
+use crate::bulk_mail;
+use crate::host::wait_within;
 use crate::jmap_client::{JmapClient, reference, request_text};
 use crate::server::TestServer;
 
@@ -37,6 +41,8 @@ pub const CASES: &[WorstCase] = cases! {
     "JMAP query of 50,000 comparators": nothing, many_comparators;
     "JMAP query of mailboxes with 50,000 conditions": nothing, many_mailbox_conditions;
     "JMAP query for snippets of the longest terms": long_subject, longest_snippet_terms;
+    "JMAP Thread of 100,000 Emails": long_thread, whole_thread;
+    "JMAP Thread of 100,000 Emails, queried by its keywords": long_thread, most_conditions;
     "JMAP patch of 100,000 keywords": long_subject, many_keywords;
 };
 
@@ -228,12 +234,22 @@ fn million_words(client: &JmapClient) -> Outcome {
 }
 
 fn most_conditions(client: &JmapClient) -> Outcome {
-    let mut conditions = vec![json!({"someInThreadHaveKeyword": "none"}); 183];
-    conditions.extend(vec![json!({"subject": format!("{}b", "a".repeat(4_095))}); 16]);
+    let mut conditions = vec![json!({"someInThreadHaveKeyword": "none"}); 135];
+    conditions.extend(vec![json!({"subject": format!("{}b", "a".repeat(4_095))}); 64]);
     let sort = vec![json!({"property": "subject"}); 16];
     client
         .call("Email/query", json!({"filter": {"operator": "NOT", "conditions": conditions}, "sort": sort}))
         .map(drop)
+}
+
+fn long_thread(server: &TestServer) {
+    bulk_mail::append(server, SENDER, "INBOX", 0..100_000, u64::MAX);
+    let client = JmapClient::log_in(server, SENDER).expect("a session");
+    wait_within(Duration::from_secs(600), "the index", || client.call("Mailbox/get", json!({})).ok());
+}
+
+fn whole_thread(client: &JmapClient) -> Outcome {
+    client.call("Thread/get", json!({})).map(drop)
 }
 
 fn many_comparators(client: &JmapClient) -> Outcome {

@@ -6,6 +6,7 @@ mod idle_memory;
 mod jmap;
 mod jmap_composing;
 mod jmap_endpoints;
+mod jmap_index;
 mod jmap_push;
 mod jmap_reading;
 mod search_index;

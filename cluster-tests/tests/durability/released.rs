@@ -5,8 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 use sterna_cluster_tests::{needs, require};
@@ -69,6 +70,29 @@ fn released_single_server_opens_unchanged() {
     require!(needs::program("python3"));
     for version in versions("local") {
         assert_opens(&version, "local", |_| String::new());
+    }
+}
+
+/// `jmap.json` holds what JMAP reported of a sample before Threads were stored. With `STERNA_WRITE_SAMPLE` and such
+/// a server in `STERNA_BIN`, this test writes that file.
+#[test]
+fn released_jmap_ids_and_states_stay_valid() {
+    for version in versions("jmap") {
+        let (_folder, mut server, _) = unpack(&version, "local", |_| String::new());
+        server.run();
+        let client = JmapClient::log_in(&server, "ann").expect("a session");
+        let properties = ["threadId", "blobId", "mailboxIds", "keywords"];
+        let mut emails = client.call("Email/get", json!({"properties": properties})).expect("Emails");
+        emails["list"].as_array_mut().expect("a list").sort_by_key(|email| email["id"].to_string());
+        let path = version.join("jmap.json");
+        if std::env::var_os("STERNA_WRITE_SAMPLE").is_some() {
+            fs::write(&path, format!("{emails}\n")).expect("written");
+        }
+        let former: Value = serde_json::from_slice(&fs::read(path).expect("a sample")).expect("JSON");
+        assert_eq!(emails["list"], former["list"], "{}", version.display());
+        let new = client.import(b"Subject: New\r\n\r\nText\r\n").expect("stored");
+        let changes = client.call("Email/changes", json!({"sinceState": former["state"]})).expect("changes");
+        assert_eq!([&changes["created"], &changes["updated"]], [&json!([new["id"]]), &json!([])]);
     }
 }
 

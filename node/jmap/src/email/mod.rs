@@ -1,9 +1,7 @@
 //! The methods for Emails, Threads and search snippets (RFC 8621 §3 to §5).
 //!
-//! In reading order: `properties`, `get`, `parse`, `changes`; `rows`, `filter`, `sort`, `query`, `snippet`; `builder`,
-//! `new_email`, `set`, `import`.
 //! In reading order: `filter`, `matcher`, `sort`, `results`, `query`; `changes`, `query_changes`; `properties`,
-//! `get`, `thread`, `snippet`; `builder`, `new_email`, `set`, `import`.
+//! `get`, `parse`, `thread`, `snippet`; `builder`, `new_email`, `set`, `import`.
 
 pub(crate) mod builder;
 pub(crate) mod changes;

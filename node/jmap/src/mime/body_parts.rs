@@ -5,10 +5,9 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use serde_json::{Map, Value};
 use sterna_gateway_message::header::HEADER_OCTETS;
-use sterna_gateway_message::parameter;
-use sterna_gateway_message::{Kind, Part, Structure, encoded_word, references};
+use sterna_gateway_message::{Kind, Part, Structure, references};
 use sterna_node_mailbox::body_lists::lower;
-pub(crate) use sterna_node_mailbox::body_lists::{body_lists, has_attachment, name};
+pub(crate) use sterna_node_mailbox::body_lists::{BodyLists, body_lists, has_attachment, name};
 
 use super::header_forms::{self, HeaderProperty};
 use crate::protocol::error::{MethodError, MethodResult};
@@ -160,8 +159,6 @@ fn charset(part: &Part<'_>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use sterna_gateway_message::Summary;
-
-    use sterna_node_mailbox::body_lists::BodyLists;
 
     use super::*;
 
