@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
-use crate::request::arguments;
+use crate::request::{Request, arguments};
 
 /// Maximum number of objects that one call returns (`maxObjectsInGet`). The same limit applies to the number
 /// of changes that `/changes` returns.
@@ -74,6 +74,13 @@ impl GetArguments {
         match requested.find(|name| !properties.contains(&name.as_str())) {
             Some(unknown) => Err(MethodError::invalid(format!("unknown property {unknown}"))),
             None => Ok(()),
+        }
+    }
+
+    /// Replaces the creation ids in `ids` by the ids of the created objects.
+    pub(crate) fn resolve(&mut self, request: &Request<'_>) {
+        for id in self.ids.iter_mut().flatten() {
+            *id = request.resolve(id).unwrap_or(id).to_owned();
         }
     }
 

@@ -67,6 +67,7 @@ impl<'c> Request<'c> {
     pub(crate) fn blobs(&self) -> BlobReader<'_> {
         BlobReader {
             context: self.context.mailboxes(),
+            directory: &self.context.services.directory,
             viewer: self.viewer(),
             created: &self.created,
             budget: &self.budget,

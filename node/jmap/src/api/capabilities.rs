@@ -10,6 +10,7 @@ use sterna_storage_types::calendar::Day;
 use crate::context::{JMAP_CONCURRENT_REQUESTS, JMAP_CONCURRENT_UPLOADS};
 use crate::email::sort::SORT_OPTIONS;
 use crate::methods::blob::{DIGESTS, JMAP_DATA_SOURCES, TYPE_NAMES};
+use crate::methods::sieve_get;
 use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
 use crate::protocol::collation::Collation;
 pub(crate) use crate::request::MAIL;
@@ -25,11 +26,12 @@ pub(crate) const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
 pub(crate) const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
 pub(crate) const QUOTA: &str = "urn:ietf:params:jmap:quota";
 pub(crate) const BLOB: &str = "urn:ietf:params:jmap:blob";
+pub(crate) const SIEVE: &str = "urn:ietf:params:jmap:sieve";
 const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 pub(crate) const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
 /// Capabilities that clients can name in `using`.
-pub(crate) const ALL: [&str; 8] = [CORE, MAIL, SUBMISSION, VACATION, QUOTA, BLOB, WEBSOCKET, VAPID];
+pub(crate) const ALL: [&str; 9] = [CORE, MAIL, SUBMISSION, VACATION, SIEVE, QUOTA, BLOB, WEBSOCKET, VAPID];
 
 /// Longest name of a mailbox, in octets. The store also limits the length of the full path, so a deeply
 /// nested mailbox may need a shorter name.
@@ -51,6 +53,7 @@ pub(crate) fn server(message_octets: u64, base: &str) -> Value {
         MAIL: {},
         SUBMISSION: {},
         VACATION: {},
+        SIEVE: {"implementation": "Sterna"},
         QUOTA: {},
         BLOB: {},
         WEBSOCKET: {"url": format!("{}/jmap/ws", base.replacen("http", "ws", 1)), "supportsPush": true},
@@ -80,6 +83,7 @@ pub(crate) fn account(message_octets: u64) -> Value {
             },
         },
         VACATION: {},
+        SIEVE: sieve_get::capability(),
         QUOTA: {},
         BLOB: {
             "maxSizeBlobSet": message_octets,

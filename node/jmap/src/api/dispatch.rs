@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 
-use super::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SUBMISSION, VACATION};
+use super::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SIEVE, SUBMISSION, VACATION};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::rights::Right;
@@ -60,6 +60,12 @@ const METHODS: &[Method] = methods! {
     "EmailSubmission/set"           SUBMISSION  Send       methods::submission::set;
     "VacationResponse/get"          VACATION    Read       methods::vacation::get;
     "VacationResponse/set"          VACATION    Change     methods::vacation::set;
+    "SieveScript/get"               SIEVE       Read       methods::sieve_get::get;
+    "SieveScript/changes"           SIEVE       Read       methods::sieve_get::changes;
+    "SieveScript/query"             SIEVE       Read       methods::sieve_get::query;
+    "SieveScript/queryChanges"      SIEVE       Read       methods::sieve_get::query_changes;
+    "SieveScript/set"               SIEVE       Change     methods::sieve_set::set;
+    "SieveScript/validate"          SIEVE       Read       methods::sieve_set::validate;
     "Quota/get"                     QUOTA       Read       methods::quota::get;
     "Quota/changes"                 QUOTA       Read       methods::quota::changes;
     "Quota/query"                   QUOTA       Read       methods::quota::query;
@@ -146,8 +152,8 @@ pub(super) mod tests {
     fn rights_of_methods_follow_their_names() {
         for (at, Method { name, right, .. }) in METHODS.iter().enumerate() {
             let (kind, verb) = name.split_once('/').expect("a type and a verb");
-            let reads =
-                ["echo", "get", "changes", "query", "queryChanges", "parse", "lookup"].contains(&verb);
+            let reads = ["echo", "get", "changes", "query", "queryChanges", "parse", "lookup", "validate"]
+                .contains(&verb);
             assert_eq!(right.allows_changes(), !reads, "{name}");
             let has_no_account = ["Core", "PushSubscription"].contains(&kind);
             let other = right.check(sterna_storage_types::AccountId(1), Some("A2"));

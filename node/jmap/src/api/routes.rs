@@ -419,8 +419,10 @@ async fn download(
     let mailboxes = context.mailboxes();
     let viewer = Viewer::owner(account.id);
     let blob = &blob;
+    let directory = &context.services.directory;
     let open = |budget: RequestBudget| async move {
-        let blobs = BlobReader { context: mailboxes, viewer, created: &HashMap::new(), budget: &budget };
+        let blobs =
+            BlobReader { context: mailboxes, directory, viewer, created: &HashMap::new(), budget: &budget };
         let file = blobs.open(blob).await;
         budget.trim().await;
         file

@@ -122,9 +122,7 @@ impl Identities {
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let mut given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
-    for id in given.ids.iter_mut().flatten() {
-        *id = request.resolve(id).unwrap_or(id).to_owned();
-    }
+    given.resolve(request);
     let identities = Identities::of(request).await?;
     let state = LIST.publish(request, &identities.hashes()).await;
     let objects = identities.list.iter().map(Identity::object).collect();

@@ -1,15 +1,20 @@
 //! The methods for the other data types.
 //!
 //! In reading order: `mailbox_get`, `mailbox_set`, `blob`, `list_query`, `derived_list`, `identity`,
-//! `submission_envelope`, `submission_get`, `submission`, `vacation`, `quota`.
+//! `submission_envelope`, `submission_get`, `submission`, `console_script`, `scripts`,
+//! `vacation`, `sieve_get`, `sieve_set`, `quota`.
 
 pub(crate) mod blob;
+mod console_script;
 mod derived_list;
 pub(crate) mod identity;
 mod list_query;
 pub(crate) mod mailbox_get;
 pub(crate) mod mailbox_set;
 pub(crate) mod quota;
+pub(crate) mod scripts;
+pub(crate) mod sieve_get;
+pub(crate) mod sieve_set;
 pub(crate) mod submission;
 mod submission_envelope;
 pub(crate) mod submission_get;

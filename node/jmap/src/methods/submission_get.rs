@@ -149,9 +149,7 @@ pub(super) async fn object(request: &Request<'_>, id: QueueId) -> MethodResult<O
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let mut given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
-    for id in given.ids.iter_mut().flatten() {
-        *id = request.resolve(id).unwrap_or(id).to_owned();
-    }
+    given.resolve(request);
     let (position, listed) = match &given.ids {
         None => list(request).await?,
         Some(ids) => {

@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | message | `B`, then the digits of its Email id |
 //! | upload | `U`, then the mailbox id and the UID under which the store retains the upload |
+//! | Sieve script | `V`, then the digits of its id and of the hash of its text |
 //! | part of a message | the message's identifier, then `_` and a part number for each level of nesting |
 //!
 //! An identifier is looked up only in the caller's account. It reaches the messages that `Email/get` shows,
@@ -15,15 +16,18 @@ use std::fmt;
 use std::str::FromStr;
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
 use sterna_gateway_message::{Part, Summary};
 use sterna_gateway_net::budget::Budget;
+use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 use sterna_node_mailbox::body_stream;
 use sterna_node_mailbox::context::MailboxContext;
 use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
 use sterna_storage_stores::bodies::BodyWriter;
+use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, Directory, ScriptId};
 use sterna_storage_stores::mailstore::{MailStore, MailboxName, MessageMetadata, MessageReader, NewMessage};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, ModSeq, Result, Timestamp, Uid};
 
@@ -50,11 +54,19 @@ pub(crate) struct BlobId {
 pub(crate) enum BlobSource {
     Message(EmailId),
     Upload(MailboxId, Uid),
+    /// A Sieve script: its id, then the hash of its text. It has no parts.
+    Script([u8; 16]),
 }
 
 impl BlobId {
     pub(crate) fn message(id: EmailId) -> Self {
         Self { source: BlobSource::Message(id), parts: Vec::new() }
+    }
+
+    pub(crate) fn script(id: ScriptId, text: &str) -> Self {
+        let mut name = *blake3::hash(text.as_bytes()).as_bytes().first_chunk::<16>().expect("32 octets");
+        name[..id.len()].copy_from_slice(&id);
+        Self { source: BlobSource::Script(name), parts: Vec::new() }
     }
 
     fn upload(mailbox: MailboxId, uid: Uid) -> Self {
@@ -72,6 +84,7 @@ impl fmt::Display for BlobId {
         match self.source {
             BlobSource::Message(id) => write!(f, "B{}", id.digits())?,
             BlobSource::Upload(mailbox, uid) => write!(f, "U{}-{uid}", mailbox.0)?,
+            BlobSource::Script(name) => write!(f, "V{}", HEXLOWER.encode_display(&name))?,
         }
         self.parts.iter().try_for_each(|part| write!(f, "_{part}"))
     }
@@ -85,6 +98,8 @@ impl FromStr for BlobId {
         let source = parts.next().unwrap_or_default();
         let source = if let Some(digits) = source.strip_prefix('B') {
             BlobSource::Message(EmailId::from_digits(digits).ok_or(())?)
+        } else if let Some(digits) = source.strip_prefix('V') {
+            BlobSource::Script(HEXLOWER.decode(digits.as_bytes()).map_err(drop)?.try_into().map_err(drop)?)
         } else {
             let (mailbox, uid) = source.strip_prefix('U').and_then(|rest| rest.split_once('-')).ok_or(())?;
             let uid = uid.parse().ok().and_then(Uid::new).ok_or(())?;
@@ -109,6 +124,7 @@ pub(crate) enum Blob {
 #[derive(Clone, Copy)]
 pub(crate) struct BlobReader<'c> {
     pub(crate) context: MailboxContext<'c>,
+    pub(crate) directory: &'c Directory,
     pub(crate) viewer: Viewer,
     /// Maps each creation id to the identifier of the object that the request has created under that id.
     pub(crate) created: &'c HashMap<String, String>,
@@ -150,6 +166,9 @@ impl BlobReader<'_> {
     /// Opens a file. Returns `None` if it does not exist.
     pub(crate) async fn open(&self, id: &BlobId) -> MethodResult<Option<Blob>> {
         self.budget.pause().await;
+        if let BlobSource::Script(_) = id.source {
+            return self.script(id).await;
+        }
         let Some(record) = self.record(id).await? else { return Ok(None) };
         let reader = self.context.store.read(&record).await?;
         let Some((first, inner)) = id.parts.split_first() else {
@@ -178,9 +197,21 @@ impl BlobReader<'_> {
         Ok(Some(blob))
     }
 
+    /// Opens a Sieve script of the user, as long as its text is unchanged.
+    async fn script(&self, id: &BlobId) -> MethodResult<Option<Blob>> {
+        let mut held = self.budget.hold(2 * ACCOUNT_SCRIPTS * SIEVE_SCRIPT_OCTETS).await?;
+        let mut scripts = self.directory.script_set(self.viewer.user).await?.scripts.into_values();
+        let Some(script) = scripts.find(|script| BlobId::script(script.id, &script.text) == *id) else {
+            return Ok(None);
+        };
+        held.shrink_to(script.text.len());
+        Ok(Some(Blob::Loaded(held.attach(script.text.into_bytes()))))
+    }
+
     /// Returns the metadata of the message or upload that contains the file, or `None` if there is none.
     pub(crate) async fn record(&self, id: &BlobId) -> MethodResult<Option<MessageMetadata>> {
         match id.source {
+            BlobSource::Script(_) => Ok(None),
             BlobSource::Message(email) => {
                 let mut finder = EmailFinder::new(self.context.store, self.viewer, self.budget.clone());
                 Ok(finder.find(&[email]).await?.pop().flatten().map(|email| email.record))

@@ -46,7 +46,9 @@ function editor(address, { note, rules, include }) {
     const rows = [...element.querySelectorAll('fieldset')].map(values);
     const complete = rows.filter((one) => one.contains && one.folder);
     if (active && !text) throw new Error(t('The note needs a text.'));
-    const script = write({ note: { active, from, until, subject, text }, rules: complete, include });
+    // The HTML that a mail program has set stays until the text is changed here.
+    const { html, isTextGenerated } = text.replace(/\r/g, '') === note.text.replace(/\r/g, '') ? note : EMPTY.note;
+    const script = write({ note: { active, from, until, subject, text, html, isTextGenerated }, rules: complete, include });
     await put(path(['accounts', address, 'scripts', SCRIPT]), { text: script });
     changed(t('Saved.'), await put(path(['accounts', address, 'active-script']), { name: SCRIPT }));
   };

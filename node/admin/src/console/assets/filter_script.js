@@ -5,6 +5,7 @@
 /** Name of the script. */
 export const SCRIPT = 'Sterna console';
 const HEAD = '# sterna-console ';
+const BOUNDARY = '=_sterna-note';
 
 /** The settings of a new script. */
 export const EMPTY = { note: { active: false, subject: '', text: '', from: '', until: '' }, rules: [], include: null };
@@ -21,6 +22,13 @@ function zone(day) {
   return `${minutes < 0 ? '-' : '+'}${pad(Math.floor(Math.abs(minutes) / 60))}${pad(Math.abs(minutes) % 60)}`;
 }
 
+/** Returns the last arguments of the command `vacation`: the text, with the HTML if the note has that. */
+function reason({ text, html }) {
+  if (!html) return quote(text);
+  const part = (kind, body) => `--${BOUNDARY}\nContent-Type: text/${kind}; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n${body}\n`;
+  return `:mime ${quote(`Content-Type: multipart/alternative; boundary="${BOUNDARY}"\n\n${part('plain', text)}${part('html', html)}--${BOUNDARY}--\n`)}`;
+}
+
 /** Writes the script. The note is sent from its first to its last day, both included. */
 export function write({ note, rules, include }) {
   const lines = [HEAD + JSON.stringify({ note, rules, include }), 'require ["fileinto", "mailbox", "vacation", "date", "relational", "include"];'];
@@ -28,7 +36,7 @@ export function write({ note, rules, include }) {
     const limit = (day, relation) => day && `currentdate :zone "${zone(day)}" :value "${relation}" "date" "${day}"`;
     const days = [limit(note.from, 'ge'), limit(note.until, 'le')].filter(Boolean);
     const subject = note.subject ? `:subject ${quote(note.subject)} ` : '';
-    lines.push(`if allof (${['true', ...days].join(', ')}) {`, `    vacation ${subject}${quote(note.text)};`, '}');
+    lines.push(`if allof (${['true', ...days].join(', ')}) {`, `    vacation ${subject}${reason(note)};`, '}');
   }
   for (const { field, contains, folder } of rules) {
     const test = field === 'subject' ? `header :contains "subject" ${quote(contains)}` : `address :contains ${quote(field)} ${quote(contains)}`;
