@@ -2,6 +2,8 @@
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
+use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::mailstore::MailStore;
 
 use crate::objects::{ChangesArguments, GetArguments, Window};
 use crate::protocol::error::{MethodError, MethodResult};
@@ -25,25 +27,32 @@ const PROPERTIES: [&str; 10] = [
 ];
 
 /// Returns the account's Quota object. The list is empty if the account has no quota.
-async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>> {
-    // A client that does not know the quota's only type gets no quota (RFC 9425 §4.1).
-    let Some(limit) = request.account.quota_octets.filter(|_| request.uses(MAIL)) else {
-        return Ok(Vec::new());
-    };
-    let usage = request.store().usage(request.id()).await?;
+async fn quota_of(store: &MailStore, account: &Account) -> MethodResult<Vec<Map<String, Value>>> {
+    let Some(limit) = account.quota_octets else { return Ok(Vec::new()) };
+    let usage = store.usage(account.id).await?;
     let quota = json!({
         "id": "Q0",
         "resourceType": "octets",
         "used": usage.octets,
         "hardLimit": limit,
         "scope": "account",
-        "name": request.account.address.to_string(),
+        "name": account.address.to_string(),
         "types": ["Email"],
         "warnLimit": null,
         "softLimit": null,
         "description": null,
     });
     Ok(quota.as_object().cloned().into_iter().collect())
+}
+
+/// Returns the objects for a request. A client that does not know the quota's only type gets none (RFC 9425 §4.1).
+async fn objects(request: &Request<'_>) -> MethodResult<Vec<Map<String, Value>>> {
+    if request.uses(MAIL) { quota_of(request.store(), &request.account).await } else { Ok(Vec::new()) }
+}
+
+/// Returns the state string.
+pub(crate) async fn state(store: &MailStore, account: &Account) -> MethodResult<String> {
+    Ok(state_of(&quota_of(store, account).await?))
 }
 
 /// The state if the account has no quota.

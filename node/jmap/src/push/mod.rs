@@ -1,9 +1,10 @@
 //! Tells clients that an account has changed (RFC 8620 §7).
 //!
-//! In reading order: `states`, `events` (for open connections); `subscription`, `notifier` and `worker` (for
+//! In reading order: `states`, `feed`, `events` (for open connections); `subscription`, `notifier` and `worker` (for
 //! push services).
 
 pub(crate) mod events;
+pub(crate) mod feed;
 pub(crate) mod notifier;
 pub(crate) mod states;
 pub(crate) mod subscription;

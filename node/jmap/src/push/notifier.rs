@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use sterna_gateway_login::session_validity;
+use sterna_gateway_net::budget::Budget;
 use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_stores::directory::{Account, Directory, MaybeStale};
@@ -15,9 +16,10 @@ use sterna_storage_types::{AccountId, Backoff, Credential, Error, Result, Timest
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::events::JMAP_PUSH_CHECK_INTERVAL;
-use super::states::States;
+use super::feed::{Feed, JMAP_PUSH_CHECK_INTERVAL, WatchLimit};
+use super::states::{AccountChange, States, state_change};
 use super::subscription::credential_mark;
+use crate::protocol::request_budget::RequestBudget;
 use crate::store::state::of_content;
 use crate::web_push::{PLAINTEXT_OCTETS, PushClient, PushError};
 
@@ -27,6 +29,8 @@ pub(crate) const PUSH_DELAY: Duration = Duration::from_secs(1);
 const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
 /// Maximum delay between retries of a push message.
 const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
+/// Maximum accounts in one push message. With their states as hashes, they always fit.
+const PUSH_MESSAGE_ACCOUNTS: usize = 10;
 
 /// State that all notifiers of a node share.
 pub(crate) struct NotifierContext {
@@ -35,28 +39,31 @@ pub(crate) struct NotifierContext {
     pub(crate) client: PushClient,
     /// Limits the number of accounts that are read at the same time.
     pub(crate) reads: Semaphore,
-    /// Limits the number of accounts that are watched.
-    pub(crate) watched: Arc<Semaphore>,
+    pub(crate) budget: Budget,
+    pub(crate) watches: WatchLimit,
 }
 
 /// Notifies the subscriptions of an account.
 pub(crate) struct Notifier {
     context: Arc<NotifierContext>,
     account: AccountId,
+    /// Permit for the watch of the subscriptions.
     watch_permit: Option<OwnedSemaphorePermit>,
+    /// `None` while no subscription gets pushes.
+    feed: Option<Feed>,
     /// Subscriptions whose last push has failed, with the time of the next attempt.
     retries: HashMap<[u8; 16], (Backoff, Instant)>,
 }
 
 impl Notifier {
     pub(crate) fn new(context: Arc<NotifierContext>, account: AccountId) -> Self {
-        Self { context, account, watch_permit: None, retries: HashMap::new() }
+        Self { context, account, watch_permit: None, feed: None, retries: HashMap::new() }
     }
 
     /// Runs until it is cancelled.
     pub(crate) async fn run(mut self) {
         loop {
-            // The watch is set before the states are read, so that no change is missed.
+            // The watch is set before the subscriptions are read, so that no change is missed.
             let began = Instant::now();
             let watch = self.watch().await;
             let mut pause = JMAP_PUSH_CHECK_INTERVAL;
@@ -71,7 +78,7 @@ impl Notifier {
             let retries = self.retries.values().map(|(_, at)| *at).filter(|at| *at > began);
             let due = retries.fold(Instant::now() + pause, Instant::min);
             let watch = watch.ok().flatten();
-            let changed = async {
+            let subscribed = async {
                 match watch {
                     // A watch is served by a voter of the cluster. The watch fails if that voter fails, or if
                     // there are too many watches.
@@ -83,31 +90,34 @@ impl Notifier {
                     None => std::future::pending().await,
                 }
             };
+            let changed = async {
+                match self.feed.as_mut().filter(|_| pause == JMAP_PUSH_CHECK_INTERVAL) {
+                    Some(feed) => feed.changed().await,
+                    None => std::future::pending().await,
+                }
+            };
             tokio::select! {
                 // The delay combines several changes within a short time into one push message.
+                () = subscribed => sleep(PUSH_DELAY).await,
                 () = changed => sleep(PUSH_DELAY).await,
                 () = sleep_until(due) => {}
             }
         }
     }
 
-    /// Returns a watch of the account, or `None` if too many accounts are watched already.
+    /// Returns a watch of the subscriptions, or `None` if there are too many watches already.
     async fn watch(&mut self) -> Result<Option<Watch>> {
         let context = &self.context;
-        self.watch_permit =
-            self.watch_permit.take().or_else(|| context.watched.clone().try_acquire_owned().ok());
+        self.watch_permit = self.watch_permit.take().or_else(|| context.watches.permit());
         if self.watch_permit.is_none() {
             return Ok(None);
         }
         let _permit = context.reads.acquire().await;
-        let watches = [
-            context.store.watch_push_subscriptions(self.account).await?,
-            context.store.watch_account(self.account).await?,
-        ];
-        Ok(Some(Box::pin(async move { futures::future::select_all(watches).await.0 })))
+        context.store.watch_push_subscriptions(self.account).await.map(Some)
     }
 
-    async fn forget_deleted(&self) -> Result<()> {
+    async fn forget_deleted(&mut self) -> Result<()> {
+        self.feed = None;
         match self.context.store.push_subscriptions(self.account).await {
             Err(Error::NotFound(_)) => self.context.store.forget_push_account(self.account).await,
             result => result.map(drop),
@@ -140,10 +150,15 @@ impl Notifier {
                 live.push(one);
             }
         }
-        if live.is_empty() {
+        let Some(account) = account.filter(|_| !live.is_empty()) else {
+            self.feed = None;
             return Ok(());
-        }
-        let states = States::read(&context.store, id).await?;
+        };
+        let new = || Feed::new(context.store.clone(), context.directory.clone(), id, Some(context.watches.clone()));
+        let feed = self.feed.get_or_insert_with(new);
+        let read = |budget: RequestBudget| async move { feed.read(&budget, &account).await };
+        let states = Box::pin(RequestBudget::run(&context.budget, read)).await;
+        let states = states.map_err(|error| Error::Unavailable(format!("{error:?}").into()))?;
         drop(permit);
         for one in &live {
             self.push(one, &states).await?;
@@ -153,7 +168,7 @@ impl Notifier {
 
     /// Returns whether the subscription's credential is no longer valid. `account` is `None` while the
     /// account's domain is disabled.
-    async fn is_revoked(&self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
+    async fn is_revoked(&mut self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
         if account.is_some_and(|account| credential_mark(account, one.credential) != one.credential_mark) {
             return Ok(true);
         }
@@ -171,15 +186,23 @@ impl Notifier {
     }
 
     async fn push(&mut self, one: &PushSubscription, states: &States) -> Result<()> {
-        let Some(change) = states.since(&one.notified, self.account, one.types.as_deref()) else {
+        let changes = states.since(&one.notified, one.types.as_deref());
+        if changes.is_empty() {
             return Ok(());
-        };
+        }
         if self.retries.get(&one.id).is_some_and(|(_, at)| *at > Instant::now())
             || one.expires <= Timestamp::now()
         {
             return Ok(());
         }
-        match self.context.client.send(&one.url, one.keys.as_ref(), message(change)).await {
+        let mut sent = Ok(());
+        for accounts in changes.chunks(PUSH_MESSAGE_ACCOUNTS) {
+            sent = self.context.client.send(&one.url, one.keys.as_ref(), message(accounts)).await;
+            if sent.is_err() {
+                break;
+            }
+        }
+        match sent {
             Ok(()) => {
                 self.retries.remove(&one.id);
                 Duty::Push.count_done(1);
@@ -203,13 +226,13 @@ impl Notifier {
         }
     }
 
-    async fn destroy(&self, one: &PushSubscription, reason: &str) -> Result<()> {
+    async fn destroy(&mut self, one: &PushSubscription, reason: &str) -> Result<()> {
         self.change(|all| all.list.retain(|stored| stored.id != one.id)).await?;
         tracing::info!(account = %self.account, reason, "push subscription destroyed");
         Ok(())
     }
 
-    async fn change(&self, change: impl Fn(&mut PushSubscriptions) + Send + Sync) -> Result<()> {
+    async fn change(&mut self, change: impl Fn(&mut PushSubscriptions) + Send + Sync) -> Result<()> {
         self.context.store.change_push_subscriptions(self.account, change).await
     }
 }
@@ -217,7 +240,8 @@ impl Notifier {
 /// Returns a `StateChange` as text. The state strings grow with the number of mailboxes. If they are too long
 /// for a push service, they are replaced by hashes. The client then sees that the hashes differ from its own
 /// states, and asks for the changes.
-fn message(mut change: Value) -> String {
+fn message(changes: &[AccountChange]) -> String {
+    let mut change = state_change(changes);
     if change.to_string().len() > PLAINTEXT_OCTETS {
         let accounts =
             change["changed"].as_object_mut().into_iter().flat_map(|accounts| accounts.values_mut());
@@ -231,16 +255,20 @@ fn message(mut change: Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::push::states::TYPES;
 
     #[test]
     fn long_states_fit_into_push_message() {
         let text = |state: &str| {
-            let states = States::from_id(&format!("{state}.{state}")).expect("valid");
-            message(states.since(&[], AccountId(1), None).expect("all have changed"))
+            let mut states = States::default();
+            for account in (0..PUSH_MESSAGE_ACCOUNTS as u64).map(|number| AccountId(u64::MAX - number)) {
+                TYPES.into_iter().for_each(|name| states.set(account, name, state.to_owned()));
+            }
+            message(&states.since(&[], None))
         };
         assert!(text("short").contains(r#""Email":"short""#));
         let one = text(&"a".repeat(2000));
         let other = text(&"b".repeat(2000));
-        assert!(one.len() < 200 && one != other, "{one}");
+        assert!(one.len() <= PLAINTEXT_OCTETS && one != other, "{one}");
     }
 }

@@ -13,6 +13,7 @@ use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::{PushSubscription, PushSubscriptions};
 use sterna_storage_types::{Credential, Timestamp};
 
+use super::feed::{Feed, WatchLimit};
 use super::states::States;
 use crate::objects::{GetArguments, SetArguments, SetResults};
 use crate::protocol::dates;
@@ -301,7 +302,12 @@ fn apply(
 
 async fn update(request: &Request<'_>, id: &str, patch: &Value) -> Result<Value, SetError> {
     let id = find(request, id).await?;
-    let states = States::read(request.store(), request.id()).await?;
+    let directory = request.context.services.directory.clone();
+    let mut feed = Feed::new(request.store().clone(), directory, request.id(), Some(WatchLimit::new(0)));
+    let states = match patch.get("verificationCode") {
+        Some(_) => Box::pin(feed.read(&request.budget, &request.user)).await?,
+        None => States::default(),
+    };
     let now = Timestamp::now();
     let change = |all: &mut PushSubscriptions| {
         apply(
@@ -366,7 +372,8 @@ mod tests {
     #[test]
     fn patches_apply_whole_and_limit_expiry() {
         let mut one = subscription();
-        let states = States::from_id("a.b").expect("valid");
+        let mut states = States::default();
+        states.set(sterna_storage_types::AccountId(1), "Email", "a".to_owned());
         assert_eq!(one.expires, NOW.plus(PUSH_LIFETIME));
         let code = one.verification_code.clone();
         let soon = dates::utc(NOW.plus(HOUR));

@@ -17,14 +17,15 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::events::JMAP_PUSH_DELAY;
+use super::feed::WatchLimit;
 use super::notifier::{Notifier, NotifierContext, PUSH_DELAY};
 use crate::web_push::PushClient;
 
 /// Maximum number of accounts whose states are read for push at the same time.
 const PUSH_CONCURRENT_READS: usize = 16;
-/// Maximum number of accounts that are watched for push. Each account needs watches on four keys. Further
-/// accounts with push subscriptions are only polled, every `JMAP_PUSH_CHECK_INTERVAL`.
-const PUSH_WATCHED_ACCOUNTS: usize = 5_000;
+/// Maximum number of watches for push. A user needs three, and one for each shared account. What gets no watch is only
+/// polled, every `JMAP_PUSH_CHECK_INTERVAL`.
+const PUSH_WATCHES: usize = 20_000;
 /// Page size for listing the accounts that have push subscriptions. Each page takes one transaction.
 const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 
@@ -34,7 +35,6 @@ const PUSH_LIST_INTERVAL: Duration = Duration::from_secs(5);
 /// Sends the push messages of this node's shards.
 pub struct PushWorker {
     context: Arc<NotifierContext>,
-    budget: Budget,
     shards: Shards,
     notifiers: HashMap<AccountId, AbortOnDropHandle<()>>,
     /// The revision of the account list and the shards from which the notifiers were started.
@@ -51,9 +51,9 @@ impl PushWorker {
         shards: Shards,
     ) -> Self {
         let reads = Semaphore::new(PUSH_CONCURRENT_READS);
-        let watched = Arc::new(Semaphore::new(PUSH_WATCHED_ACCOUNTS));
-        let context = Arc::new(NotifierContext { store, directory, client, reads, watched });
-        Self { context, budget, shards, notifiers: HashMap::new(), started: None }
+        let watches = WatchLimit::new(PUSH_WATCHES);
+        let context = Arc::new(NotifierContext { store, directory, client, reads, budget, watches });
+        Self { context, shards, notifiers: HashMap::new(), started: None }
     }
 
     /// Runs until the server shuts down.
@@ -103,7 +103,7 @@ impl PushWorker {
             for account in accounts {
                 let start = || {
                     let notifier = Notifier::new(self.context.clone(), account);
-                    tokio::spawn(self.budget.metered(Payer::Account(account), notifier.run()))
+                    tokio::spawn(self.context.budget.metered(Payer::Account(account), notifier.run()))
                 };
                 self.notifiers.entry(account).or_insert_with(|| AbortOnDropHandle::new(start()));
             }

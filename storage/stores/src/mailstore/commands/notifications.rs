@@ -1,5 +1,6 @@
 //! Watches for changes of mailboxes that are not open.
 
+use bytes::Bytes;
 use futures::future::select_all;
 use sterna_storage_kv::{DataFormat, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result};
@@ -33,6 +34,11 @@ impl MailStore {
     /// change, or when another account's list begins to name it. It may complete spuriously.
     pub async fn watch_names(&self, account: AccountId) -> Result<Watch> {
         self.inner.db.begin().watch(&keys::names_revision(account)).await
+    }
+
+    /// Returns the value that [`Self::watch_names`] watches.
+    pub async fn names_revision(&self, account: AccountId) -> Result<Option<Bytes>> {
+        self.inner.db.begin().get_snapshot(&keys::names_revision(account)).await
     }
 
     /// Returns a future that completes when a mailbox is newly shared with the whole domain or with one of
