@@ -14,7 +14,7 @@ use crate::server::{PASSWORD, Service, TestServer, address};
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 /// The capabilities that each request names.
-const USING: &[&str] = &["core", "mail", "submission", "vacationresponse", "quota", "blob"];
+const USING: &[&str] = &["core", "mail", "submission", "vacationresponse", "sieve", "quota", "blob"];
 
 /// The client of one account.
 #[derive(Debug, Clone)]

@@ -1,6 +1,7 @@
 //! Steps that several tests share.
 
 pub(crate) mod incoming;
+pub(crate) mod jmap_objects;
 pub(crate) mod keys;
 pub(crate) mod load;
 pub(crate) mod mail;

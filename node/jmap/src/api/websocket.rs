@@ -30,7 +30,8 @@ use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, Reques
 use crate::context::JmapContext;
 use crate::protocol::error::MethodError;
 use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget};
-use crate::push::events::{self, JMAP_PUSH_CHECK_INTERVAL, PushEvent, PushOptions};
+use crate::push::events::{self, PushEvent, PushOptions};
+use crate::push::feed::JMAP_PUSH_CHECK_INTERVAL;
 
 /// Maximum size of a client's message on a WebSocket, in octets. The limit is lower than over HTTP, because
 /// the buffer that receives the message is not counted in the node's budget.

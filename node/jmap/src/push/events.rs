@@ -66,7 +66,8 @@ pub(crate) async fn events(
         .types
         .map(|wanted| TYPES.into_iter().map(str::to_owned).filter(|name| wanted.contains(name)).collect());
     let last_event = Instant::now();
-    let feed = Feed::new(context.services.store.clone(), context.services.directory.clone(), account.id, None);
+    let feed =
+        Feed::new(context.services.store.clone(), context.services.directory.clone(), account.id, None);
     let mut watcher = Watcher { context, account, options, feed, known, last_event, is_over: false };
     let missed = watcher.changed().await?;
     let later = stream::unfold(watcher, |mut watcher| async move {

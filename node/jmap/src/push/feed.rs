@@ -85,7 +85,12 @@ pub(crate) struct Feed {
 
 impl Feed {
     /// Creates a feed that has read nothing yet. Without a `limit`, it always gets its watches.
-    pub(crate) fn new(store: MailStore, directory: Directory, user: AccountId, limit: Option<WatchLimit>) -> Self {
+    pub(crate) fn new(
+        store: MailStore,
+        directory: Directory,
+        user: AccountId,
+        limit: Option<WatchLimit>,
+    ) -> Self {
         Self {
             directory_changes: directory.subscribe_to(user),
             store,
@@ -198,7 +203,8 @@ impl Feed {
         }
         let revision = self.store.names_revision(self.user).await?;
         if revision != std::mem::replace(&mut self.names_revision, revision.clone()) {
-            self.watches.retain(|subject, _| !matches!(subject, Subject::Account(account) if *account != self.user));
+            self.watches
+                .retain(|subject, _| !matches!(subject, Subject::Account(account) if *account != self.user));
         }
         Ok(())
     }
@@ -223,7 +229,8 @@ impl Feed {
         self.identity_sources.1.remove(&owner);
         let read = async {
             let account = self.directory.account(owner).await?.ok_or(Error::NotFound("account".into()))?;
-            if account.shared && self.store.rights(self.user, owner, &MailboxName::inbox()).await?.contains(Rights::POST)
+            if account.shared
+                && self.store.rights(self.user, owner, &MailboxName::inbox()).await?.contains(Rights::POST)
             {
                 self.identity_sources.1.insert(owner);
             }
@@ -259,8 +266,11 @@ impl Feed {
         if let Some(retry_at) = self.retry_at {
             return sleep_until(retry_at).await;
         }
-        let watches: Vec<_> =
-            self.watches.iter_mut().map(|(subject, (watch, _))| watch.map(|result| (*subject, result))).collect();
+        let watches: Vec<_> = self
+            .watches
+            .iter_mut()
+            .map(|(subject, (watch, _))| watch.map(|result| (*subject, result)))
+            .collect();
         let fired = async {
             if watches.is_empty() { std::future::pending().await } else { select_all(watches).await.0 }
         };

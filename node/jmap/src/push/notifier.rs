@@ -154,7 +154,8 @@ impl Notifier {
             self.feed = None;
             return Ok(());
         };
-        let new = || Feed::new(context.store.clone(), context.directory.clone(), id, Some(context.watches.clone()));
+        let new =
+            || Feed::new(context.store.clone(), context.directory.clone(), id, Some(context.watches.clone()));
         let feed = self.feed.get_or_insert_with(new);
         let read = |budget: RequestBudget| async move { feed.read(&budget, &account).await };
         let states = Box::pin(RequestBudget::run(&context.budget, read)).await;

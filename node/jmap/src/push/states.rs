@@ -56,7 +56,9 @@ impl States {
     /// Returns a hash of each state with its type and account.
     pub(crate) fn hashes(&self) -> Vec<u64> {
         let accounts = self.0.iter();
-        accounts.flat_map(|(account, types)| types.iter().map(|(name, state)| hash(*account, name, state))).collect()
+        accounts
+            .flat_map(|(account, types)| types.iter().map(|(name, state)| hash(*account, name, state)))
+            .collect()
     }
 
     /// Returns the states of the types in `types` whose hashes are not among `known`.
@@ -68,7 +70,8 @@ impl States {
                 types.is_none_or(|types| types.iter().any(|one| one == **name))
                     && !known.contains(&hash(*account, name, state))
             });
-            let changed: Map<String, Value> = changed.map(|(name, state)| ((*name).to_owned(), json!(state))).collect();
+            let changed: Map<String, Value> =
+                changed.map(|(name, state)| ((*name).to_owned(), json!(state))).collect();
             changes.extend((!changed.is_empty()).then_some((*account, changed)));
         }
         changes
@@ -77,13 +80,15 @@ impl States {
 
 /// Returns a `StateChange`.
 pub(crate) fn state_change(changes: &[AccountChange]) -> Value {
-    let changed: Value = changes.iter().map(|(account, types)| (ids::account(*account), types.clone())).collect();
+    let changed: Value =
+        changes.iter().map(|(account, types)| (ids::account(*account), types.clone())).collect();
     json!({"@type": "StateChange", "changed": changed})
 }
 
 /// Returns the id of an event, from the result of [`States::hashes`].
 pub(crate) fn event_id(hashes: &[u64]) -> String {
-    let octets = hashes.iter().flat_map(|hash| hash.to_be_bytes().into_iter().skip(size_of::<u64>() - HASH_OCTETS));
+    let octets =
+        hashes.iter().flat_map(|hash| hash.to_be_bytes().into_iter().skip(size_of::<u64>() - HASH_OCTETS));
     URL_SAFE_NO_PAD.encode(octets.collect::<Vec<u8>>())
 }
 
