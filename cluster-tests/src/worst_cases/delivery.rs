@@ -47,6 +47,14 @@ pub const CASES: &[WorstCase] = &[
         },
     },
     WorstCase {
+        name: "SMTP: 4 MB of text that is converted for a footer",
+        prepare: |server| drop(server.cli(&["domain", "set", DOMAIN, "--footer", &"ü".repeat(2000)])),
+        send: |server| {
+            static TEXT: LazyLock<String> = LazyLock::new(|| format!("{:998}\r\n", "x").repeat(4000));
+            submit_text(server, &outsiders("x", 1), &TEXT)
+        },
+    },
+    WorstCase {
         name: "SMTP: script with 10 redirects to 500 targets each",
         prepare: redirects_to_aliases,
         send: |server| submit(server, &[address(SENDER)]),

@@ -158,7 +158,7 @@ fn console_releases_recalls_and_restores() {
     assert_eq!(counts(&server, "ann"), [0, 0]);
     inspect(&browser, "recall");
     browser.click("Restore");
-    browser.await_text("Copies delivered: 1");
+    browser.await_text("No message is recalled.");
     assert_eq!(counts(&server, "ann"), [1, 0]);
     change_settings(&server, &browser);
 }

@@ -1,6 +1,6 @@
 //! `sterna recall` removes a message from all mailboxes, and restores it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{env, fs};
 
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ fn count(token: &ApiCaller, account: &str) -> u64 {
 
 /// Creates the group `all` with these members, which are new accounts.
 fn create_group(token: &ApiCaller, members: &[String]) {
-    token.ok("POST", "/groups", &json!({ "address": address("all") }));
+    token.ok("POST", "/groups", &json!({ "address": address("all"), "owners": [address("ann")] }));
     token.ok("PATCH", &format!("/groups/{}", address("all")), &json!({ "senders": "anyone" }));
     for some in members.chunks(250) {
         let accounts: Vec<Value> = some.iter().map(|member| json!({ "address": member })).collect();
@@ -77,9 +77,7 @@ fn message_is_recalled_everywhere_and_restored() {
     trace_with(&server, &id, "accepted");
     assert_eq!(json(&server, &["recall", "--message-id", "<1@phish.test>", "--dry-run"]), expected);
     assert_eq!(count(&token, &ann), 3);
-    let begun = Instant::now();
     assert_eq!(json(&server, &["recall", "--sender", "phish.test", "--reason", "case 7"]), expected);
-    println!("recalled {recipients} copies in {:?}", begun.elapsed());
     assert_eq!([of_members(&token), count(&token, &ann), count(&token, &cid)], [0, 1, 0]);
     assert!(command(&mut reader, "NOOP").contains(&"* 1 EXPUNGE".to_owned()));
     assert_eq!(json(&server, &["recall", &id])["copies"], 0);
@@ -97,9 +95,7 @@ fn message_is_recalled_everywhere_and_restored() {
     server.run();
     let listed = json(&server, &["recall", "--list"]);
     assert_eq!([&listed[0]["id"], &listed[0]["from"], &listed[0]["reason"]], [&id[..], PHISHER, "case 7"]);
-    let begun = Instant::now();
     assert_eq!(json(&server, &["recall", "--restore", &id]), expected);
-    println!("restored {recipients} copies in {:?}", begun.elapsed());
     assert_eq!([of_members(&token), count(&token, &ann), count(&token, &bob)], [members.len() as u64, 3, 0]);
     for folder in ["Work", "Trash"] {
         let flags = flags(&server, "ann", folder).concat();

@@ -10,14 +10,16 @@ use crate::support::incoming::{checking_server, json, send};
 use crate::support::mail;
 
 const FOOTER: &str = "-- \nMüller & <Söhne> 公司";
-/// An address in another domain. Bob gets its mail.
+/// A group in another domain. Bob is its member.
 const CUSTOMER: &str = "customer@other.test";
 
 fn start(names: &NameServer) -> TestServer {
     let server = checking_server(names, &["ann", "bob"], "");
     let token = ApiCaller::token(&server);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));
-    token.ok("POST", "/aliases", &json!({ "address": CUSTOMER, "targets": [address("bob")] }));
+    token.ok("POST", "/groups", &json!({ "address": CUSTOMER, "owners": [address("bob")] }));
+    token.ok("PATCH", &format!("/groups/{CUSTOMER}"), &json!({ "senders": "anyone" }));
+    token.ok("PATCH", &format!("/groups/{CUSTOMER}/members"), &json!({ "add": [address("bob")] }));
     server.cli(&["domain", "set", DOMAIN, "--footer", FOOTER]);
     server
 }

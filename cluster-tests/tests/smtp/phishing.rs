@@ -197,7 +197,7 @@ fn sender_cannot_forge_or_suppress_outside_mark() {
     // Another domain's group does not launder the message, and Bob's script sees the field.
     let token = ApiCaller::token(&server);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));
-    token.ok("POST", "/groups", &json!({ "address": "all@other.test" }));
+    token.ok("POST", "/groups", &json!({ "address": "all@other.test", "owners": [address("ann")] }));
     token.ok("PATCH", "/groups/all@other.test", &json!({ "senders": "anyone" }));
     token.ok("PATCH", "/groups/all@other.test/members", &json!({ "add": [address("bob")] }));
     let script = "require \"imap4flags\"; if exists \"X-External-Sender\" { setflag \"outside\"; }";

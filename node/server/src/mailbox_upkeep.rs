@@ -155,7 +155,7 @@ async fn look_after(
         }
     }
     if expired > 0 {
-        tracing::info!(domain = %domain.name, messages = expired, "old messages in Junk and Trash deleted");
+        tracing::info!(domain = %domain.name, messages = expired, "old messages in Junk, Trash or folders with an age limit deleted");
     }
     if let Some((account, error)) = first_failure {
         tracing::warn!(%account, %error, failed, "mailbox upkeep skipped accounts, will retry tomorrow");

@@ -57,11 +57,11 @@ pub struct CopyTarget {
 }
 
 /// A copy that shares the body of `message`, with flags and a save date of its own.
-pub(in crate::mailstore) struct SharedCopy<'a> {
-    pub(in crate::mailstore) message: &'a StoredMessage,
-    pub(in crate::mailstore) summary: &'a Bytes,
-    pub(in crate::mailstore) flags: &'a Flags,
-    pub(in crate::mailstore) save_date: Timestamp,
+pub(super) struct SharedCopy<'a> {
+    pub(super) message: &'a StoredMessage,
+    pub(super) summary: &'a Bytes,
+    pub(super) flags: &'a Flags,
+    pub(super) save_date: Timestamp,
 }
 
 impl MailStore {
@@ -139,7 +139,7 @@ impl MailStore {
     }
 
     /// Adds a message that shares the body of another one.
-    pub(in crate::mailstore) async fn copy_one(
+    pub(super) async fn copy_one(
         &self,
         tx: &mut Transaction,
         edit: &mut MailboxEdit,

@@ -15,7 +15,7 @@ use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
 use crate::mailstore::search_index::schedule::schedule_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
-use crate::mailstore::withheld::arrival::read_recall_ahead;
+use crate::mailstore::withheld::arrival::{read_recall_ahead, record_arrival};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{
     BodySource, Delivered, Delivery, MailStore, MailboxName, MailboxTarget, NewMessage, Quota, SpecialUse,
@@ -186,7 +186,12 @@ impl MailStore {
                 results.push(Err(error));
                 continue;
             }
-            let uid = self.insert_delivery(tx, &mut edit, domain, delivery, now).await?;
+            let uid = match record_arrival(tx, domain, delivery).await? {
+                Some(withholding) => {
+                    self.insert_withheld(tx, &mut edit, &delivery.message, withholding).await?
+                }
+                None => self.insert_message(tx, &mut edit, &delivery.message, now).await?,
+            };
             filed_octets += size;
             let delivered =
                 Delivered { mailbox: mailbox.mailbox, uid_validity: edit.counters.uid_validity, uid };

@@ -45,46 +45,44 @@ pub(in crate::mailstore) fn read_recall_ahead(
     tx.read_ahead(|| queued.map(|one| keys::message(domain, WithheldKind::Recalled as u8, one.id)));
 }
 
-impl MailStore {
-    /// Stores the copy of a delivery under the next UID. It is withheld if the message is recalled in the
-    /// domain, or goes into quarantine.
-    pub(in crate::mailstore) async fn insert_delivery(
-        &self,
-        tx: &mut Transaction,
-        edit: &mut MailboxEdit,
-        domain: DomainId,
-        delivery: &Delivery,
-        now: Timestamp,
-    ) -> Result<Uid> {
-        let message = &delivery.message;
-        let Some(arrival) = &delivery.arrival else {
-            return self.insert_message(tx, edit, message, now).await;
-        };
-        tx.set(keys::body(arrival.id, domain, message.body.id()), Bytes::new());
-        if let Some(quarantine) = &arrival.quarantine {
-            let record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
-            record.write(tx, domain, WithheldKind::Quarantined, arrival.id);
-            return self.insert_withheld(tx, edit, message, WithheldMark::Quarantined, record.expires).await;
-        }
-        // Either this read sees a recall, or the recall finds the reference that this transaction adds.
-        if arrival.is_queued
-            && let Some(recall) =
-                WithheldMessage::read(tx, domain, WithheldKind::Recalled, arrival.id).await?
-        {
-            return self.insert_withheld(tx, edit, message, WithheldMark::Recalled, recall.expires).await;
-        }
-        self.insert_message(tx, edit, message, now).await
-    }
+/// Why a new copy is withheld, and until when.
+pub(in crate::mailstore) struct Withholding {
+    mark: WithheldMark,
+    expires: Timestamp,
+}
 
-    /// Stores a copy that no mailbox shows, and that is purged after `expires`.
-    async fn insert_withheld(
+/// Records the body of a delivery. Returns a withholding if the copy goes into quarantine, or if its message is
+/// recalled in the domain.
+pub(in crate::mailstore) async fn record_arrival(
+    tx: &mut Transaction,
+    domain: DomainId,
+    delivery: &Delivery,
+) -> Result<Option<Withholding>> {
+    let Some(arrival) = &delivery.arrival else { return Ok(None) };
+    tx.set(keys::body(arrival.id, domain, delivery.message.body.id()), Bytes::new());
+    if let Some(quarantine) = &arrival.quarantine {
+        let record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
+        record.write(tx, domain, WithheldKind::Quarantined, arrival.id);
+        return Ok(Some(Withholding { mark: WithheldMark::Quarantined, expires: record.expires }));
+    }
+    if !arrival.is_queued {
+        return Ok(None);
+    }
+    // Either this read sees a recall, or the recall finds the reference that this transaction adds.
+    let recall = WithheldMessage::read(tx, domain, WithheldKind::Recalled, arrival.id).await?;
+    Ok(recall.map(|recall| Withholding { mark: WithheldMark::Recalled, expires: recall.expires }))
+}
+
+impl MailStore {
+    /// Stores a copy under the next UID that no mailbox shows, and that is purged when it has expired.
+    pub(in crate::mailstore) async fn insert_withheld(
         &self,
         tx: &mut Transaction,
         edit: &mut MailboxEdit,
         message: &NewMessage,
-        mark: WithheldMark,
-        expires: Timestamp,
+        withholding: Withholding,
     ) -> Result<Uid> {
+        let Withholding { mark, expires } = withholding;
         let mailbox = edit.mailbox;
         let flags = edit.encode_flags(tx, &message.flags).await?;
         // Uploads are the records without a MODSEQ, and their owner can read them.

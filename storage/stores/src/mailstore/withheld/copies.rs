@@ -46,10 +46,10 @@ impl AddAssign for CopyCounts {
 }
 
 /// Some copies in one mailbox.
-pub(super) struct CopyBatch {
-    pub(super) mailbox: MailboxKey,
+pub(in crate::mailstore) struct CopyBatch {
+    pub(in crate::mailstore) mailbox: MailboxKey,
     /// Ascending.
-    pub(super) uids: Vec<Uid>,
+    pub(in crate::mailstore) uids: Vec<Uid>,
 }
 
 fn batches(owners: &[Owner]) -> Vec<CopyBatch> {
@@ -66,7 +66,10 @@ fn batches(owners: &[Owner]) -> Vec<CopyBatch> {
 
 impl CopyBatch {
     /// Reads those of the copies that are expunged. The commit conflicts with their purge.
-    pub(super) async fn expunged(&self, tx: &mut Transaction) -> Result<Vec<(Uid, ExpungedMessage)>> {
+    pub(in crate::mailstore) async fn expunged(
+        &self,
+        tx: &mut Transaction,
+    ) -> Result<Vec<(Uid, ExpungedMessage)>> {
         let wanted: Vec<_> = self.uids.iter().map(|uid| keys::expunged(self.mailbox, uid.get())).collect();
         let values = tx.get_many(&wanted, false).await?;
         let found = self.uids.iter().zip(values).filter_map(|(uid, value)| Some((*uid, value?)));
@@ -77,7 +80,7 @@ impl CopyBatch {
 impl MailStore {
     /// Calls `change` for the owners of one kind, in the accounts that `filter` selects. `change` returns the
     /// number of changed copies. A failure in one mailbox is counted, and does not hold up the others.
-    pub(super) async fn change_copies<'a>(
+    pub(in crate::mailstore) async fn change_copies<'a>(
         &'a self,
         body: DeliveredBody,
         kind: u8,

@@ -25,7 +25,7 @@ pub enum WithheldKind {
 }
 
 impl WithheldKind {
-    pub(super) fn of(mark: WithheldMark) -> Self {
+    pub(in crate::mailstore) fn of(mark: WithheldMark) -> Self {
         match mark {
             WithheldMark::Recalled | WithheldMark::RecalledAfterDeletion => Self::Recalled,
             WithheldMark::Quarantined => Self::Quarantined,
@@ -49,18 +49,24 @@ impl Record for WithheldMessage {
 }
 
 impl WithheldMessage {
-    pub(super) fn new(now: Timestamp, retention: Duration, reason: &str) -> Self {
+    pub(in crate::mailstore) fn new(now: Timestamp, retention: Duration, reason: &str) -> Self {
         Self { since: now, expires: now.plus(retention), reason: reason.to_owned() }
     }
 
-    pub(super) fn write(&self, tx: &mut Transaction, domain: DomainId, kind: WithheldKind, id: QueueId) {
+    pub(in crate::mailstore) fn write(
+        &self,
+        tx: &mut Transaction,
+        domain: DomainId,
+        kind: WithheldKind,
+        id: QueueId,
+    ) {
         let key = keys::message(domain, kind as u8, id);
         tx.set(keys::expiry(self.expires.day(), &key), bytes::Bytes::new());
         tx.set(key, self.encode());
     }
 
     /// Reads a record, unless it has expired. The commit conflicts with a change of the record.
-    pub(super) async fn read(
+    pub(in crate::mailstore) async fn read(
         tx: &mut Transaction,
         domain: DomainId,
         kind: WithheldKind,
@@ -124,7 +130,7 @@ impl MailStore {
     }
 
     /// Deletes the records that have expired before the day of `now`.
-    pub(super) async fn delete_expired_withheld(&self, now: Timestamp) -> Result<()> {
+    pub(in crate::mailstore) async fn delete_expired_withheld(&self, now: Timestamp) -> Result<()> {
         loop {
             let delete = async |tx: &mut Transaction| {
                 let options = RangeOptions { limit: Some(WITHHELD_EXPIRY_BATCH), ..RangeOptions::SNAPSHOT };

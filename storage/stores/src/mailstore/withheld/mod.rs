@@ -3,11 +3,9 @@
 //! under a legal hold. Copies are found through the references to the message's bodies.
 //!
 //! Reading order: `keys`, `listing` (the withheld messages of a domain), `arrival` (the bodies of a received
-//! message), `copies` (visits all copies), `recall`, `release`.
+//! message), `copies` (visits all copies). The operations are `commands::recall` and `commands::release`.
 
 pub(in crate::mailstore) mod arrival;
 pub(in crate::mailstore) mod copies;
 mod keys;
 pub(in crate::mailstore) mod listing;
-mod recall;
-mod release;

@@ -4,14 +4,14 @@ use futures::FutureExt as _;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{Error, MailboxKey, Result, Timestamp};
 
-use super::arrival::DeliveredBody;
-use super::copies::{CopyBatch, CopyCounts, CopyFilter};
-use super::listing::WithheldKind;
+use super::copy_move::SharedCopy;
 use crate::bodies::Owner;
-use crate::mailstore::commands::copy_move::SharedCopy;
 use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, encode_summary};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
+use crate::mailstore::withheld::arrival::DeliveredBody;
+use crate::mailstore::withheld::copies::{CopyBatch, CopyCounts, CopyFilter};
+use crate::mailstore::withheld::listing::WithheldKind;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{MailStore, MailboxName, keys};
 

@@ -4,12 +4,12 @@ use futures::FutureExt as _;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet};
 
-use super::arrival::DeliveredBody;
-use super::copies::{CopyBatch, CopyCounts, CopyFilter};
-use super::listing::{WithheldKind, WithheldMessage};
 use crate::bodies::Owner;
 use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
+use crate::mailstore::withheld::arrival::DeliveredBody;
+use crate::mailstore::withheld::copies::{CopyBatch, CopyCounts, CopyFilter};
+use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
