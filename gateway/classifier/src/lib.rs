@@ -1,0 +1,19 @@
+//! Tells junk from good mail by its content: a linear model over hashed sequences of characters. Does no I/O
+//! (`docs/develop/decisions/0033`).
+//!
+//! Reading order: `html`, `content` (what is read of a message), `features`, `model`, `training`, `committee`.
+
+mod committee;
+mod content;
+mod features;
+mod html;
+mod model;
+#[cfg(test)]
+mod tests;
+mod training;
+
+pub use committee::{Committee, EXAMPLE_GROUPS, Opinion, group_accounts};
+pub use content::{CLASSIFIED_OCTETS, Content};
+pub use features::Features;
+pub use model::Model;
+pub use training::{CLASS_EXAMPLES, Class, Counts, Example, MIN_GOOD_EXAMPLES, MIN_JUNK_EXAMPLES, train};

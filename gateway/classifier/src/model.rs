@@ -1,0 +1,84 @@
+//! A trained model: one weight for each feature, and a threshold.
+
+use std::collections::HashSet;
+
+use super::content::Content;
+use super::features::{FEATURES, Features, each_feature, feature_value};
+
+/// Maximum length of a word in an explanation, in characters.
+const WORD_CHARACTERS: usize = 16;
+
+/// A linear model. Its stored form has 64 KiB, however much it has learned.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Model {
+    weights: Vec<i8>,
+    /// The weight that 1 in `weights` stands for.
+    unit: f32,
+    threshold: f32,
+}
+
+impl Model {
+    /// Rounds the weights to one octet each.
+    pub(crate) fn new(weights: &[f32], threshold: f32) -> Self {
+        let unit = weights.iter().fold(f32::EPSILON, |most, weight| most.max(weight.abs())) / 127.0;
+        Self { weights: weights.iter().map(|weight| (weight / unit).round() as i8).collect(), unit, threshold }
+    }
+
+    /// Returns how far a message is above the threshold. It is junk if the result is positive. Typical junk and
+    /// typical good mail are about 2 apart.
+    pub fn margin(&self, features: &Features) -> f32 {
+        let sum = |features: &[u16]| -> i32 {
+            features.iter().map(|feature| i32::from(self.weights[usize::from(*feature)])).sum()
+        };
+        let score: f32 = features.valued().map(|(features, value)| sum(features) as f32 * value).sum();
+        score * self.unit - self.threshold
+    }
+
+    /// Returns the words of a message, each with what it adds to the margin. A feature counts for the word in
+    /// which it first occurs.
+    pub(crate) fn word_weights<'c>(&self, content: &'c Content) -> Vec<(&'c str, f32)> {
+        let features = content.features();
+        let mut words = Vec::new();
+        for (section, text) in content.sections.iter().enumerate() {
+            let value = feature_value(section, features.sections[section].len()) * self.unit;
+            let mut weights = vec![0.0; text.len()];
+            let mut seen = HashSet::new();
+            each_feature(section, text, |offset, feature| {
+                if seen.insert(feature) {
+                    weights[offset] = f32::from(self.weights[usize::from(feature)]) * value;
+                }
+            });
+            let mut start = 0;
+            while start < text.len() {
+                let length = word_length(&text[start..]);
+                words.push((text[start..start + length].trim(), weights[start..start + length].iter().sum()));
+                start += length;
+            }
+        }
+        words
+    }
+
+    /// Returns the stored form.
+    pub fn encode(&self) -> Vec<u8> {
+        let numbers = [self.unit, self.threshold].into_iter().flat_map(f32::to_be_bytes);
+        numbers.chain(self.weights.iter().map(|weight| weight.cast_unsigned())).collect()
+    }
+
+    /// Reads the stored form. Returns `None` if it is damaged.
+    pub fn decode(octets: &[u8]) -> Option<Self> {
+        let (unit, rest) = octets.split_first_chunk()?;
+        let (threshold, weights) = rest.split_first_chunk()?;
+        let unit = f32::from_be_bytes(*unit);
+        let threshold = f32::from_be_bytes(*threshold);
+        let is_sound = weights.len() == FEATURES && unit.is_finite() && threshold.is_finite();
+        is_sound.then(|| Self { weights: weights.iter().map(|octet| octet.cast_signed()).collect(), unit, threshold })
+    }
+}
+
+/// Returns the length of the first word with the space in front of it, in octets. Text without spaces is cut
+/// into pieces.
+fn word_length(text: &str) -> usize {
+    let mut characters = text.char_indices().enumerate().skip(1);
+    let end = characters.find(|(count, (_, character))| *character == ' ' || *count > WORD_CHARACTERS);
+    end.map_or(text.len(), |(_, (offset, _))| offset)
+}

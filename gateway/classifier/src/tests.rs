@@ -1,0 +1,169 @@
+//! Tests with generated mail.
+
+use std::sync::Arc;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+
+use super::*;
+
+const OFFICE: &str = "meeting agenda minutes budget review draft thanks tomorrow project schedule report lunch";
+const OFFERS: &str = "winner casino bonus cheap pills lottery prize claim jackpot miracle discount bitcoin";
+const CHINESE_OFFICE: &str = "会议 议程 记录 预算 审核 草稿 谢谢 明天 项目 日程 报告 午饭";
+const CHINESE_OFFERS: &str = "中奖 赌场 红包 便宜 代开 发票 彩票 领取 优惠 贷款 免费 赚钱";
+
+fn text(vocabulary: &str, seed: u64) -> String {
+    let mut random = StdRng::seed_from_u64(seed);
+    let words: Vec<&str> = vocabulary.split(' ').collect();
+    let chosen: Vec<&str> = (0..30).filter_map(|_| words.choose(&mut random).copied()).collect();
+    chosen.join(if vocabulary.is_ascii() { " " } else { "" })
+}
+
+fn content(media_type: &str, body: &str) -> Content {
+    Content::of(format!("Subject: x\r\nContent-Type: {media_type}; charset=utf-8\r\n\r\n{body}").as_bytes())
+}
+
+fn features(vocabulary: &str, seed: u64) -> Features {
+    content("text/plain", &text(vocabulary, seed)).features()
+}
+
+fn examples(vocabulary: &str, class: Class, count: usize) -> Vec<Example> {
+    let example = |seed| Example { features: features(vocabulary, seed), class, sender: seed, day: 1000 };
+    (0..count as u64).map(example).collect()
+}
+
+fn model(good: &str, junk: &str) -> Arc<Model> {
+    Arc::new(train(&[examples(good, Class::Good, 200), examples(junk, Class::Junk, 50)].concat()).unwrap())
+}
+
+#[test]
+fn learns_scripts_with_and_without_spaces() {
+    for (good, junk) in [(OFFICE, OFFERS), (CHINESE_OFFICE, CHINESE_OFFERS)] {
+        let model = model(good, junk);
+        for seed in 1000..1020 {
+            assert!(model.margin(&features(junk, seed)) > 0.0, "{junk}");
+            assert!(model.margin(&features(good, seed)) < 0.0, "{good}");
+        }
+        assert!(model.margin(&features("Привет как дела увидимся завтра", 1)) < 0.0, "unknown mail is good");
+    }
+}
+
+#[test]
+fn too_few_examples_give_no_model() {
+    for (good, class, junk) in [(199, Class::Good, 50), (200, Class::Good, 49), (200, Class::Sent, 50)] {
+        assert!(train(&[examples(OFFICE, class, good), examples(OFFERS, Class::Junk, junk)].concat()).is_none());
+    }
+}
+
+#[test]
+fn held_out_mail_raises_the_threshold() {
+    // One good sender writes like junk. Once learned, its mail scores low by its mark, which other senders lack.
+    let mut odd = examples(&format!("{OFFERS} zqzqzq xjxjxj"), Class::Good, 10);
+    odd.iter_mut().for_each(|example| example.sender = 0);
+    let all = [examples(OFFICE, Class::Good, 200), examples(OFFERS, Class::Junk, 50), odd].concat();
+    let empty = Features::default();
+    let threshold = |model: &Model| -model.margin(&empty);
+    assert!(threshold(&train(&all).unwrap()) > threshold(&model(OFFICE, OFFERS)) + 0.3);
+}
+
+#[test]
+fn newer_examples_outweigh_older_ones() {
+    let margin = |good_day, junk_day| {
+        let at = |class, day| examples(OFFERS, class, 50).into_iter().map(move |one| Example { day, ..one });
+        let mut all = examples(OFFICE, Class::Good, 200);
+        all.extend(at(Class::Sent, good_day).chain(at(Class::Junk, junk_day)));
+        train(&all).unwrap().margin(&features(OFFERS, 1000))
+    };
+    assert!(margin(0, 1000) > 0.0);
+    assert!(margin(1000, 0) < 0.0);
+}
+
+#[test]
+fn one_poisoned_model_changes_no_verdict() {
+    let honest = model(OFFICE, OFFERS);
+    let poisoned = model(OFFERS, OFFICE);
+    let is_junk = |domain: &[&Arc<Model>], vocabulary| {
+        let committee = Committee { domain: domain.iter().copied().cloned().collect(), own: None };
+        committee.judge(&features(vocabulary, 1000)).map(|opinion| opinion.margin > 0.0)
+    };
+    assert_eq!(is_junk(&[&poisoned, &honest, &honest], OFFICE), Some(false));
+    assert_eq!(is_junk(&[&poisoned, &honest, &honest], OFFERS), Some(true));
+    assert_eq!(is_junk(&[&poisoned, &honest], OFFICE), Some(false));
+    assert_eq!(is_junk(&[&poisoned], OFFICE), None);
+}
+
+#[test]
+fn groups_need_enough_examples_each() {
+    let groups = |accounts: &[(usize, usize)]| {
+        group_accounts(&accounts.iter().map(|&(good, junk)| Counts { good, junk }).collect::<Vec<_>>())
+    };
+    assert!(groups(&[(2000, 2000)]).is_empty());
+    assert!(groups(&[(2000, 2000), (2000, 0)]).is_empty());
+    assert_eq!(groups(&[(200, 60), (200, 50)]), [[0], [1]]);
+    assert_eq!(groups(&[(200, 90), (100, 30), (100, 30)]), [vec![0], vec![1, 2]]);
+    assert_eq!(groups(&[(20, 5); 30]).iter().map(Vec::len).collect::<Vec<_>>(), [10, 10, 10]);
+}
+
+#[test]
+fn explanation_names_the_weightiest_words() {
+    let content = content("text/plain", "hello there casino jackpot and the agenda");
+    let committee = Committee { own: Some(model(OFFICE, OFFERS)), domain: Vec::new() };
+    let mut words = committee.judge(&content.features()).unwrap().weightiest(&content, 3);
+    words.sort_by(|one, other| one.0.cmp(&other.0));
+    let signs: Vec<_> = words.iter().map(|(word, weight)| (word.as_str(), *weight > 0.0)).collect();
+    assert_eq!(signs, [("agenda", false), ("casino", true), ("jackpot", true)]);
+}
+
+#[test]
+fn hidden_text_is_not_read() {
+    for hidden in [
+        "<div style='display: none'><b style=display:block>agenda</b></div>",
+        "<p hidden>agenda</p>",
+        "<span style=\"color:red; FONT-SIZE:0px\">agenda</span>",
+        "<span style='opacity:0.0 !important'>agenda</span>",
+        "<font color=#FFFFFE>agenda</font>",
+        "<td bgcolor=#123><i style='color:rgb(17, 34, 51)'>agenda</i></td>",
+        "<!-- > agenda --><style>agenda</style>",
+    ] {
+        assert_eq!(content("text/html", &format!("ca<b></b>si\u{200b}no {hidden} prize")).sections[1], "casino prize ");
+    }
+    for shown in ["<td bgcolor=black><font color=white>", "<div style=font-size:0><p style=font-size:1em>"] {
+        assert_eq!(content("text/html", &format!("{shown}1 < 2 é")).sections[1], "1 < 2 é ");
+    }
+    let parts = "--b\r\n\r\nagenda\r\n--b\r\nContent-Type: text/html\r\n\r\ncasino\r\n--b--\r\n";
+    assert_eq!(content("multipart/alternative; boundary=b", parts).sections[1], "casino ");
+}
+
+#[test]
+fn huge_messages_have_bounded_features() {
+    let mut random = StdRng::seed_from_u64(1);
+    let words: String = (0..1 << 20).map(|_| char::from(random.random_range(b'`'..=b'z'))).collect();
+    for (media_type, body) in [
+        ("text/plain", words.replace('`', " ").repeat(50)),
+        ("multipart/mixed; boundary=b", "--b\r\n\r\nx\r\n".repeat(1_000_000)),
+        ("text/html", "<b style='é<".repeat(100_000)),
+        ("text/html", "<b>é</i>".repeat(100_000)),
+    ] {
+        let features = content(media_type, &body).features();
+        assert!(features.encode().len() < 10_000, "{media_type}");
+        assert_eq!(Features::decode(&features.encode()), Some(features));
+    }
+}
+
+#[test]
+fn damaged_forms_are_refused() {
+    let model = model(OFFICE, OFFERS);
+    let mut octets = model.encode();
+    assert_eq!(Model::decode(&octets).as_ref(), Some(&*model));
+    assert_eq!(Model::decode(&octets[1..]), None);
+    octets[..4].copy_from_slice(&f32::NAN.to_be_bytes());
+    assert_eq!(Model::decode(&octets), None);
+    let octets = features(OFFICE, 1).encode();
+    assert!((0..octets.len()).all(|length| Features::decode(&octets[..length]).is_none()));
+}
+
+#[test]
+fn stored_features_keep_their_meaning() {
+    assert_eq!(Content::of("\r\nJunk 发票".as_bytes()).features().sections[1], [11656, 45432, 50603, 57185, 61380, 62157]);
+}
