@@ -51,6 +51,8 @@ impl DataFormat {
     pub const ACCOUNT_MOVES: Self = Self(8);
     /// Domains can receive the mail of their subdomains.
     pub const SUBDOMAINS: Self = Self(8);
+    /// Accounts and domains have records of the spam filter, which must be deleted with them.
+    pub const SPAM_LEARNING: Self = Self(9);
     /// Accounts have an index of their Emails and Threads, which deferred tasks keep current.
     pub const EMAIL_INDEX: Self = Self(9);
     /// An expunged message can be marked as recalled or in quarantine, which a legal hold must respect.

@@ -9,3 +9,4 @@ pub mod metrics;
 mod object_keys;
 pub mod queue;
 pub mod submissions;
+pub mod spam;

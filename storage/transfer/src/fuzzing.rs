@@ -37,6 +37,7 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::IDENTITY_CHECKS,
         sterna_storage_stores::submissions::fuzzing::CHECKS,
         mailstore::fuzzing::EMAIL_CHECKS,
+        sterna_storage_stores::spam::fuzzing::CHECKS,
     ]
     .concat()
 }

@@ -35,11 +35,13 @@ pub enum Duty {
     Expiry = 7,
     /// Makes the scheduled backups.
     Backup = 8,
+    /// Trains the spam filter.
+    SpamLearning = 9,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -49,6 +51,7 @@ impl Duty {
         Self::Push,
         Self::Expiry,
         Self::Backup,
+        Self::SpamLearning,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -66,6 +69,7 @@ impl Duty {
             Self::Push => "push",
             Self::Expiry => "expiry",
             Self::Backup => "backup",
+            Self::SpamLearning => "spam_learning",
         }
     }
 

@@ -1,0 +1,16 @@
+//! Fuzz checks of the spam filter's stored forms.
+
+use sterna_storage_kv::fuzzing::{Check, record};
+
+use super::records::{ContactsRecord, Contributors, IndexRecord, KeysRecord, MovesRecord, Reputation, SenderLists};
+
+/// Checks of this module's decoders.
+pub const CHECKS: &[Check] = &[
+    record::<IndexRecord>,
+    record::<MovesRecord>,
+    record::<Contributors>,
+    record::<Reputation>,
+    record::<ContactsRecord>,
+    record::<KeysRecord>,
+    record::<SenderLists>,
+];

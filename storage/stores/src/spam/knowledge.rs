@@ -1,0 +1,160 @@
+//! What is needed to judge a message: models, reputation, contacts and lists of senders.
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, Secret};
+
+use super::keys::{self, CONTACTS, LISTS, MODEL, REPUTATION};
+use super::records::{ContactsRecord, Learner, Mark, Owner, Reputation, SenderLists};
+use super::store::SpamStore;
+
+/// Maximum entries in an account's lists of allowed and blocked senders together.
+pub const SENDER_LIST_ENTRIES: usize = 1000;
+/// Maximum size of these lists, in octets.
+const SENDER_LIST_OCTETS: usize = 64 * 1024;
+/// Number of records over which an account's contacts are spread, so that a sent message rewrites little.
+const CONTACT_RECORDS: u8 = 16;
+/// Maximum marks in one of these records. The one that was used longest ago is dropped.
+const RECORD_CONTACTS: usize = 512;
+
+/// What an account or a domain has learned.
+#[derive(Default)]
+pub struct Knowledge {
+    /// The encoded models.
+    pub models: Vec<Secret<Vec<u8>>>,
+    /// The reputation of senders.
+    pub reputation: Reputation,
+    /// The addresses that the account has written to, and the messages that it has sent, ascending.
+    pub contacts: Vec<Mark>,
+    /// The account's lists.
+    pub lists: SenderLists,
+    /// Whether a record is left out because it cannot be read.
+    pub is_damaged: bool,
+}
+
+impl Knowledge {
+    fn add(&mut self, kind: u8, octets: Secret<Vec<u8>>) -> Result<()> {
+        match kind {
+            MODEL => self.models.push(octets),
+            REPUTATION => self.reputation = Reputation::decode(octets.expose())?,
+            CONTACTS => self.contacts.extend(ContactsRecord::decode(octets.expose())?.marks),
+            LISTS => self.lists = SenderLists::decode(octets.expose())?,
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+impl SpamStore {
+    /// Reads an owner's knowledge from this node's replica, if it has one. That needs no other node.
+    pub async fn knowledge(&self, owner: Owner) -> Result<Knowledge> {
+        match self.read_knowledge(&self.sealer.nearest(), owner).await {
+            Err(_) if self.config.local_replica().is_some() => self.current_knowledge(owner).await,
+            read => read,
+        }
+    }
+
+    /// Like [`Self::knowledge`], but sees every change that was made before the call.
+    pub async fn current_knowledge(&self, owner: Owner) -> Result<Knowledge> {
+        self.read_knowledge(&self.config, owner).await
+    }
+
+    async fn read_knowledge(&self, config: &Database, owner: Owner) -> Result<Knowledge> {
+        let pairs = config.begin().range(keys::all_knowledge(owner), RangeOptions::SNAPSHOT).collect().await?;
+        let mut knowledge = Knowledge::default();
+        for (key, value) in pairs {
+            let octets = self.sealer.open(config, &key, &value).await?;
+            let kind = key[key.len() - 2];
+            knowledge.is_damaged |= octets.is_none_or(|octets| knowledge.add(kind, octets).is_err());
+        }
+        knowledge.contacts.sort_unstable();
+        Ok(knowledge)
+    }
+
+    /// Replaces the models and the reputation of an owner in `domain`.
+    pub async fn publish(&self, owner: Owner, domain: DomainId, models: &[Vec<u8>], reputation: &Reputation) -> Result<()> {
+        let sealing = self.sealer.for_writing(domain).await?;
+        let publish = async |tx: &mut Transaction| {
+            tx.clear_range(keys::knowledge_of_kind(owner, MODEL));
+            for (number, model) in (0..=u8::MAX).zip(models) {
+                let key = keys::knowledge(owner, MODEL, number);
+                tx.set(key.clone(), sealing.seal(&key, model));
+            }
+            sealing.set(tx, keys::knowledge(owner, REPUTATION, 0), reputation);
+            Ok(())
+        };
+        self.config.run_idempotent(publish).await
+    }
+
+    /// Remembers addresses that an account has written to and messages that it has sent, the newest last.
+    pub async fn add_contacts(&self, learner: Learner, marks: &[Mark]) -> Result<()> {
+        let sealing = self.sealer.for_writing(learner.domain).await?;
+        let number = |mark: &Mark| mark.0[0] % CONTACT_RECORDS;
+        let key = |number| keys::knowledge(Owner::Account(learner.account), CONTACTS, number);
+        let changed: Vec<u8> = (0..CONTACT_RECORDS).filter(|one| marks.iter().any(|mark| number(mark) == *one)).collect();
+        let add = async |tx: &mut Transaction| {
+            tx.read_ahead(|| changed.iter().copied().map(key));
+            for one in &changed {
+                let mut record: ContactsRecord = self.sealer.get(tx, &key(*one)).await?;
+                for mark in marks.iter().filter(|mark| number(mark) == *one) {
+                    record.marks.retain(|known| known != mark);
+                    record.marks.push(*mark);
+                }
+                record.marks.drain(..record.marks.len().saturating_sub(RECORD_CONTACTS));
+                sealing.set(tx, key(*one), &record);
+            }
+            Ok(())
+        };
+        self.config.run_idempotent(add).await
+    }
+
+    /// Returns an account's lists of senders.
+    pub async fn sender_lists(&self, account: AccountId) -> Result<SenderLists> {
+        self.sealer.get(&mut self.config.begin(), &keys::knowledge(Owner::Account(account), LISTS, 0)).await
+    }
+
+    /// Allows (`Some(true)`), blocks or removes senders, and returns the new lists. Fails with `TooLarge` above
+    /// the limits.
+    pub async fn change_sender_lists(&self, learner: Learner, changes: &[(String, Option<bool>)]) -> Result<SenderLists> {
+        let sealing = self.sealer.for_writing(learner.domain).await?;
+        let key = keys::knowledge(Owner::Account(learner.account), LISTS, 0);
+        let change = async |tx: &mut Transaction| {
+            let mut lists: SenderLists = self.sealer.get(tx, &key).await?;
+            for (sender, is_allowed) in changes {
+                match is_allowed {
+                    Some(is_allowed) => lists.senders.insert(sender.clone(), *is_allowed),
+                    None => lists.senders.remove(sender),
+                };
+            }
+            if lists.senders.len() > SENDER_LIST_ENTRIES || lists.encode().len() > SENDER_LIST_OCTETS {
+                let limit = format!("lists of senders: at most {SENDER_LIST_ENTRIES} entries and {SENDER_LIST_OCTETS} octets");
+                return Err(Error::TooLarge(limit.into()));
+            }
+            sealing.set(tx, key.clone(), &lists);
+            Ok(lists)
+        };
+        self.config.run_idempotent(change).await
+    }
+
+    /// Deletes what an owner has learned. An account keeps its lists of senders.
+    pub async fn forget(&self, owner: Owner) -> Result<()> {
+        self.delete_examples(owner).await?;
+        let forget = async |tx: &mut Transaction| {
+            for kind in [CONTACTS, MODEL, REPUTATION] {
+                tx.clear_range(keys::knowledge_of_kind(owner, kind));
+            }
+            Ok(())
+        };
+        self.config.run_idempotent(forget).await
+    }
+
+    /// Deletes all records of a deleted account or domain, and the keys of a domain.
+    pub async fn delete(&self, owner: Owner) -> Result<()> {
+        self.delete_examples(owner).await?;
+        self.config.clear_range_in_batches(keys::all_knowledge(owner)).await?;
+        match owner {
+            Owner::Account(_) => Ok(()),
+            Owner::Domain(domain) => self.sealer.erase(domain).await,
+        }
+    }
+}

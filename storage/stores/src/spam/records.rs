@@ -1,0 +1,139 @@
+//! The stored records of the spam filter.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, DomainId, MailboxId, Uid};
+
+/// The account or domain that something was learned for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Owner {
+    /// An account.
+    Account(AccountId),
+    /// A domain.
+    Domain(DomainId),
+}
+
+/// An account, with the domain whose key encrypts its records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Learner {
+    /// The account.
+    pub account: AccountId,
+    /// Its domain.
+    pub domain: DomainId,
+}
+
+/// A hash that stands for an address, a domain, a network or a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Mark(pub [u8; 8]);
+
+impl Mark {
+    /// Returns the mark of a value. `kind` keeps the marks of different kinds of values apart.
+    pub fn of(kind: &str, value: &[u8]) -> Self {
+        let mut mark = [0; 8];
+        blake3::Hasher::new().update(kind.as_bytes()).update(&[0]).update(value).finalize_xof().fill(&mut mark);
+        Self(mark)
+    }
+}
+
+/// What a message is an example of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExampleClass {
+    /// Good mail that was received.
+    Good = 0,
+    /// Junk.
+    Junk = 1,
+    /// Mail that the account has sent.
+    Sent = 2,
+}
+
+impl ExampleClass {
+    /// All classes, in the order of their numbers.
+    pub const ALL: [Self; 3] = [Self::Good, Self::Junk, Self::Sent];
+}
+
+/// What is known about an example, apart from its features.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExampleEntry {
+    /// Identifies the message by its content.
+    pub id: Mark,
+    /// Whether a person has moved the message. Otherwise it was found in a mailbox, or sent.
+    pub is_moved: bool,
+    /// When it was moved or else received, in seconds since 1970.
+    pub time_s: u32,
+    /// A hash of the domain in From, whether or not it is authenticated.
+    pub author: u8,
+    /// The sender's authenticated address, authenticated domain and network.
+    pub senders: [Option<Mark>; 3],
+}
+
+/// An account's examples of one class, the newest first.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct IndexRecord {
+    pub(super) entries: Vec<ExampleEntry>,
+}
+
+/// A message that a person has moved into or out of Junk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovedMessage {
+    /// The mailbox to which it was moved.
+    pub mailbox: MailboxId,
+    /// Its UID there.
+    pub uid: Uid,
+    /// Whether that mailbox is Junk.
+    pub is_junk: bool,
+}
+
+/// The moved messages that an account has not learned yet, the oldest first.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct MovesRecord {
+    pub(super) messages: Vec<MovedMessage>,
+}
+
+/// The accounts from which a domain has learned.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contributors {
+    /// The accounts, those with the latest examples first.
+    pub accounts: Vec<AccountId>,
+    /// Their examples of each class at the last training.
+    pub examples: [u32; 3],
+}
+
+/// The senders whose mail was clearly good or clearly junk.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reputation {
+    /// Each sender, ascending, and whether its mail was junk.
+    pub senders: Vec<(Mark, bool)>,
+}
+
+/// A part of the addresses that an account has written to and of the messages that it has sent, the oldest first.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct ContactsRecord {
+    pub(super) marks: Vec<Mark>,
+}
+
+/// The senders that a user allows or blocks.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SenderLists {
+    /// Maps an address or a domain to whether it is allowed.
+    pub senders: BTreeMap<String, bool>,
+}
+
+/// The keys of a domain.
+#[derive(Serialize, Deserialize)]
+pub(super) struct KeysRecord {
+    /// Number of the rotation whose cluster key has encrypted `sealed`.
+    pub(super) rotations: u16,
+    /// Keys of 32 octets each, the newest first.
+    pub(super) sealed: Vec<u8>,
+}
+
+macro_rules! first_version {
+    ($($record:ty),*) => {
+        $(impl Record for $record {
+            const VERSION: u8 = 1;
+        })*
+    };
+}
+first_version!(IndexRecord, MovesRecord, Contributors, Reputation, ContactsRecord, SenderLists, KeysRecord);

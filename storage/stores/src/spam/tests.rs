@@ -1,0 +1,134 @@
+//! Tests of the spam filter's store.
+
+use bytes::Bytes;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
+use sterna_storage_types::{AccountId, ClusterKey, DomainId, Error, MailboxId, Uid};
+
+use super::ExampleClass::{Good, Junk};
+use super::*;
+
+const ANN: Learner = Learner { account: AccountId(2), domain: DomainId(1) };
+const OWNER: Owner = Owner::Account(ANN.account);
+const SECRET: &[u8] = b"derived from mail";
+
+fn new_store(cluster_key: &ClusterKey) -> SpamStore {
+    let database = Database::new(MemoryEngine::new());
+    SpamStore::new(database.clone(), database, cluster_key.clone())
+}
+
+fn example(class: ExampleClass, number: u8, is_moved: bool) -> NewExample {
+    let entry = ExampleEntry { id: Mark([number; 8]), is_moved, time_s: number.into(), author: 0, senders: [None; 3] };
+    NewExample { class, entry, features: SECRET.to_vec() }
+}
+
+async fn pairs(store: &SpamStore) -> Vec<(Bytes, Bytes)> {
+    let all = KeyRange::new(vec![0], vec![subspace::ENGINE]);
+    let mut pairs = store.mail.begin().range(all, RangeOptions::SNAPSHOT).collect().await.unwrap();
+    pairs.retain(|(key, _)| [subspace::SPAM, subspace::DIRECTORY].contains(&key[0]));
+    pairs
+}
+
+async fn fill(store: &SpamStore) {
+    store.add_examples(ANN, &[example(Junk, 1, true)], [9; 3]).await.unwrap();
+    store.add_contacts(ANN, &[Mark(*b"derived ")]).await.unwrap();
+    store.change_sender_lists(ANN, &[("derived from mail".into(), Some(true))]).await.unwrap();
+    for owner in [OWNER, Owner::Domain(ANN.domain)] {
+        store.publish(owner, ANN.domain, &[SECRET.to_vec()], &Reputation::default()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn moves_relabel_and_oldest_examples_are_dropped() {
+    let store = new_store(&ClusterKey::random());
+    let found = [1, 2, 3, 4].map(|number| example(Good, number, false));
+    store.add_examples(ANN, &found, [3; 3]).await.unwrap();
+    store.add_examples(ANN, &[example(Junk, 3, true), example(Good, 3, false)], [3; 3]).await.unwrap();
+    let index = store.index(ANN.account).await.unwrap();
+    let numbers = |class| index.of(class).iter().map(|entry| entry.time_s).collect::<Vec<_>>();
+    assert_eq!([numbers(Good), numbers(Junk)], [vec![4, 2], vec![3]]);
+    let features = store.features(&found.map(|one| (ANN.account, one.entry.id))).await.unwrap();
+    assert_eq!(features.iter().map(Option::is_some).collect::<Vec<_>>(), [false, true, true, true]);
+}
+
+#[tokio::test]
+async fn task_written_again_stays_and_moves_are_bounded() {
+    let store = new_store(&ClusterKey::random());
+    let moved = |uid| MovedMessage { mailbox: MailboxId(1), uid: Uid::new(uid).unwrap(), is_junk: true };
+    store.add_moves(ANN, &[moved(1)]).await.unwrap();
+    let tasks = store.tasks(None).await.unwrap();
+    store.add_moves(ANN, &(2..=100_000).map(moved).collect::<Vec<_>>()).await.unwrap();
+    store.finish(&tasks).await.unwrap();
+    let moves = store.moves(ANN.account).await.unwrap();
+    assert_eq!((moves.len(), moves.last()), (PENDING_MOVES, Some(&moved(100_000))));
+    store.remove_moves(ANN.account, &moves).await.unwrap();
+    let tasks = store.tasks(None).await.unwrap();
+    assert_eq!(tasks.len(), 1);
+    store.finish(&tasks).await.unwrap();
+    assert_eq!(pairs(&store).await, []);
+}
+
+#[tokio::test]
+async fn records_are_encrypted_and_deleted_with_owner() {
+    let store = new_store(&ClusterKey::random());
+    fill(&store).await;
+    assert!(pairs(&store).await.iter().all(|(_, value)| memchr::memmem::find(value, b"derived ").is_none()));
+    store.forget(OWNER).await.unwrap();
+    let left = store.knowledge(OWNER).await.unwrap();
+    assert_eq!((left.models.len(), left.contacts.len(), left.lists.senders.len()), (0, 0, 1));
+    fill(&store).await;
+    store.finish(&store.tasks(None).await.unwrap()).await.unwrap();
+    store.delete(OWNER).await.unwrap();
+    let tasks = store.tasks(None).await.unwrap();
+    assert_eq!(tasks.iter().map(|task| task.kind).collect::<Vec<_>>(), [TaskKind::Domain]);
+    store.finish(&tasks).await.unwrap();
+    store.delete(Owner::Domain(ANN.domain)).await.unwrap();
+    assert_eq!(pairs(&store).await, []);
+}
+
+#[tokio::test]
+async fn rotation_keeps_records_and_retires_the_key() {
+    let old_key = ClusterKey::random();
+    let store = new_store(&old_key);
+    fill(&store).await;
+    let old_keys = store.sealer.for_writing(ANN.domain).await.unwrap();
+    let new_key = old_key.rotated().unwrap();
+    let rotated = || SpamStore::new(store.mail.clone(), store.config.clone(), new_key.clone());
+    rotated().renew_keys().await.unwrap();
+    assert_eq!(rotated().knowledge(OWNER).await.unwrap().models[0].expose(), SECRET);
+    let key = keys::domain_keys(ANN.domain);
+    let value = store.config.begin().get(&key).await.unwrap().unwrap();
+    let sealed = records::KeysRecord::decode(&value).unwrap().sealed;
+    assert!(old_key.open(&key, &sealed).is_none());
+    assert_eq!(new_key.open(&key, &sealed).unwrap().expose().len(), 64, "the domain has a second key");
+    assert!(rotated().sealer.open(&store.config, b"k", &old_keys.seal(b"k", SECRET)).await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn damaged_records_are_left_out_and_replaced() {
+    let store = new_store(&ClusterKey::random());
+    fill(&store).await;
+    let mut tx = store.config.begin();
+    tx.set(keys::knowledge(OWNER, keys::MODEL, 0), &b"damaged model"[..]);
+    tx.set(keys::index(ANN.account, Junk), &b"x"[..]);
+    tx.commit().await.unwrap();
+    let knowledge = store.knowledge(OWNER).await.unwrap();
+    assert!(knowledge.is_damaged && knowledge.models.is_empty() && knowledge.contacts.len() == 1);
+    fill(&store).await;
+    assert!(!store.knowledge(OWNER).await.unwrap().is_damaged);
+    assert_eq!(store.index(ANN.account).await.unwrap().of(Junk).len(), 1);
+}
+
+#[tokio::test]
+async fn lists_and_contacts_are_bounded() {
+    let store = new_store(&ClusterKey::random());
+    let senders: Vec<_> = (0..=SENDER_LIST_ENTRIES).map(|number| (number.to_string(), Some(false))).collect();
+    store.change_sender_lists(ANN, &senders[1..]).await.unwrap();
+    assert!(matches!(store.change_sender_lists(ANN, &senders[..1]).await, Err(Error::TooLarge(_))));
+    let marks: Vec<_> = (0..10_000_u32).map(|number| Mark::of("test", &number.to_be_bytes())).collect();
+    store.add_contacts(ANN, &marks).await.unwrap();
+    let contacts = store.knowledge(OWNER).await.unwrap().contacts;
+    assert_eq!(contacts.len(), 8192);
+    assert!(contacts.contains(&marks[9999]) && !contacts.contains(&marks[0]));
+}
