@@ -10,6 +10,7 @@ use super::facts::{Addressees, Facts, ReverseName};
 use super::policy::{FailureAction, ListedAction, MalwareAction, PolicyConfig, UnforwardedAction};
 use super::rules::MatchedRule;
 use super::signatures::ArcResult;
+use super::spam::Advice;
 use super::spf::SpfResult;
 use super::verdict::{Action, Verdict, VirusScan};
 use crate::filters::{Scan, ScanResult};
@@ -39,6 +40,8 @@ pub enum Subject {
     Client,
     /// The signal concerns the message's content.
     Content,
+    /// The built-in spam filter has learned the signal. It is never the second reason for a refusal.
+    Learned,
     /// The client is on an allow list. The signal's score is subtracted.
     AllowList,
     /// The message matches a rule of the recipient's domain.
@@ -58,8 +61,24 @@ pub struct Judgement {
 
 /// Decides what happens to a message. `rule` is the first of the domain's rules that the message matches.
 pub fn decide_with_rule(facts: &Facts, policy: &PolicyConfig, rule: Option<MatchedRule>) -> Judgement {
-    let mut judgement = decide(facts, policy);
-    if let Some(rule) = rule {
+    decide_with_advice(facts, policy, rule, &Advice::default())
+}
+
+/// Like [`decide_with_rule`], for a recipient with this advice from the built-in spam filter. A user's lists choose
+/// only between INBOX and Junk, and a rule that junks comes before the allowed senders.
+pub fn decide_with_advice(
+    facts: &Facts,
+    policy: &PolicyConfig,
+    rule: Option<MatchedRule>,
+    advice: &Advice,
+) -> Judgement {
+    let mut judgement = weigh(facts, policy, advice);
+    let listed = |is_allowed, action| {
+        let code = advice.list_code().filter(|_| advice.is_allowed == Some(is_allowed))?;
+        Some(MatchedRule { action, code: code.to_owned() })
+    };
+    let allowed = listed(true, RuleAction::Accept).filter(|_| judgement.verdict.action != Action::Refuse);
+    for rule in [allowed, rule, listed(false, RuleAction::Junk)].into_iter().flatten() {
         apply_rule(&mut judgement, rule, facts);
     }
     let is_refused = facts.addressees == Addressees::WithoutMailbox
@@ -95,15 +114,23 @@ fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
     signals.insert(0, Signal { code: rule.code, score_tenths, subject: Subject::Rule });
 }
 
-/// Judges a message by its spam score and the settings, without the domain's rules.
-fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
+/// Judges a message by its spam score and the settings, without the domain's rules and the user's lists.
+fn weigh(facts: &Facts, policy: &PolicyConfig, advice: &Advice) -> Judgement {
     let mut signals = Vec::new();
     // Sender signals count only if neither this server nor a trusted ARC sealer has authenticated the author.
     if !is_author_confirmed(facts, policy) {
         signals.extend(sender_signals(facts, policy));
     }
     signals.extend(client_signals(facts, policy));
-    signals.extend(facts.scans.iter().filter_map(|scan| content_signal(scan, policy)));
+    // Mail that the recipient expects is never spam by its content, but may still have malware.
+    let counts = |scan: &&Scan| advice.acquaintance.is_none() || !matches!(scan.result, ScanResult::Spam(_));
+    signals.extend(facts.scans.iter().filter(counts).filter_map(|scan| content_signal(scan, policy)));
+    let learned = |(code, score_tenths): (&str, u32)| Signal {
+        code: code.to_owned(),
+        score_tenths,
+        subject: Subject::Learned,
+    };
+    signals.extend(advice.scores(policy.junk_score_tenths()).into_iter().map(learned));
     signals.sort_by_key(|signal| Reverse(signal.score_tenths));
     let mut score_tenths: u32 = signals.iter().map(|signal| signal.score_tenths).sum();
     for list in facts.allowances.iter().filter(|_| virus_scan(facts) != VirusScan::Infected) {
@@ -139,7 +166,9 @@ fn action<'a>(
         return (Action::Refuse, find(&|signal| signal.code.starts_with("dnsbl-")));
     }
     let refusable = find(&|signal| signal.subject == Subject::Sender { is_refusable: true });
-    let second = find(&|signal| signal.score_tenths > 0 && !matches!(signal.subject, Subject::Sender { .. }));
+    let second = find(&|signal| {
+        signal.score_tenths > 0 && !matches!(signal.subject, Subject::Sender { .. } | Subject::Learned)
+    });
     if refusable.is_some() && second.is_some() && allowance.is_none() {
         return (Action::Refuse, refusable);
     }
@@ -642,5 +671,36 @@ mod tests {
         assert!(confirmed(Facts { spf: spf(SpfResult::Pass, false), ..plain() }));
         assert!(!confirmed(Facts { spf: spf(SpfResult::Pass, true), ..plain() }));
         assert!(confirmed(Facts { dmarc: dmarc(DmarcResult::Pass, Policy::None), ..plain() }));
+    }
+
+    fn decide(facts: &Facts, policy: &PolicyConfig) -> Judgement {
+        weigh(facts, policy, &Advice::default())
+    }
+
+    #[test]
+    fn advice_chooses_only_between_inbox_and_junk() {
+        let policy = PolicyConfig { dmarc_fail: FailureAction::Refuse, ..PolicyConfig::default() };
+        let junk = Advice { margin: Some(1.0), ..Advice::default() };
+        let known = Advice { acquaintance: Some(crate::spam::Acquaintance::Contact), ..junk };
+        let allowed = Advice { is_allowed: Some(true), ..junk };
+        let blocked = Advice { is_allowed: Some(false), ..known };
+        let scanned = |filter, result| Facts { scans: vec![Scan { filter, result }], ..plain() };
+        let infected = || scanned("clamd", ScanResult::Infected("Eicar".into()));
+        let forged = Facts { dmarc: dmarc(DmarcResult::Fail, Policy::Reject), ..plain() };
+        for (facts, rule, advice, expected) in [
+            (plain(), None, junk, (Action::Junk, "classifier")),
+            (forged, None, junk, (Action::Junk, "dmarc-fail")),
+            (scanned("rspamd", ScanResult::Spam(90)), None, known, (Action::Accept, "known-sender")),
+            (scanned("rspamd", ScanResult::Spam(90)), None, allowed, (Action::Accept, "allowed-sender")),
+            (infected(), None, known, (Action::Refuse, "malware")),
+            (infected(), None, allowed, (Action::Refuse, "malware")),
+            (plain(), Some(RuleAction::Junk), allowed, (Action::Junk, "rule")),
+            (plain(), Some(RuleAction::Accept), junk, (Action::Accept, "rule")),
+            (plain(), Some(RuleAction::Accept), blocked, (Action::Junk, "blocked-sender")),
+        ] {
+            let rule = rule.map(|action| MatchedRule { action, code: "rule".to_owned() });
+            let verdict = decide_with_advice(&facts, &policy, rule, &advice).verdict;
+            assert_eq!((verdict.action, verdict.reason.as_str()), expected);
+        }
     }
 }

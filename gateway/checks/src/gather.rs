@@ -10,7 +10,7 @@ use sterna_gateway_net::NegotiatedTls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{MailDomain, ReversePath, SmtpAddress};
 use sterna_storage_types::spans::span;
-use sterna_storage_types::{DomainId, DomainName, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, DomainName, Timestamp};
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument;
 
@@ -52,6 +52,9 @@ pub struct MessageToCheck<'a> {
     pub recipients: &'a [SmtpAddress],
     /// The local domains of the recipients, without duplicates.
     pub domains: &'a [DomainId],
+    /// The accounts among the recipients, ascending and without duplicates. An entry without an account stands for
+    /// the groups and other addresses of its domain.
+    pub accounts: &'a [(DomainId, Option<AccountId>)],
     /// What the recipients have in common.
     pub addressees: Addressees,
     /// What the message is used for.

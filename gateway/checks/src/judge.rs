@@ -5,17 +5,19 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_gateway_message::offload;
+use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_kv::Database;
 use sterna_storage_stores::directory::{Directory, Domain};
-use sterna_storage_types::{DomainId, DomainName};
+use sterna_storage_stores::spam::SpamStore;
+use sterna_storage_types::{AccountId, DomainId, DomainName};
 
 use super::blocklist::Blocklists;
 use super::decision::{
-    Judgement, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed, is_sender_confirmed,
+    Judgement, decide_with_advice, decide_with_rule, fails_dmarc_elsewhere, is_author_confirmed,
+    is_sender_confirmed,
 };
 use super::domain_verdicts::combine;
 use super::facts::{Facts, ReverseName};
@@ -24,8 +26,9 @@ use super::observation::{Observation, observe};
 use super::phishing::{self, Inspector, Sign};
 use super::policy::{DomainPolicy, Greylisting, PolicyConfig};
 use super::rules::{MatchedRule, RuleView, Senders};
-use super::verdict::{Action, DomainVerdict, Verdict, VirusScan};
-use super::{greylist, header_fields, spam_fields};
+use super::spam::{Advice, Advisor, Sender};
+use super::verdict::{AccountVerdict, Action, DomainVerdict, Verdict, VirusScan};
+use super::{account_verdicts, greylist, header_fields, spam_fields};
 use crate::filters::{Filters, FiltersConfig};
 use crate::gather::AUTHOR_DOMAINS;
 
@@ -44,15 +47,20 @@ pub struct Judge {
     policy: PolicyConfig,
     /// Host names of this server. The first one is used in the header fields that the server adds.
     names: Vec<DomainName>,
+    advisor: Option<Advisor>,
 }
 
 /// A judged message.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Judged {
     /// The verdict.
     pub verdict: Verdict,
     /// The verdict of each recipient domain whose verdict differs from `verdict`.
     pub domain_verdicts: Vec<DomainVerdict>,
+    /// The verdicts of the accounts whose verdict differs from that of their domain.
+    pub account_verdicts: Vec<AccountVerdict>,
+    /// The words that weigh most, with their weights, if the classifier has counted against the message.
+    pub features: Vec<(String, f32)>,
     /// Header fields for the message, each with its CRLF.
     pub header: String,
     /// The client's PTR name, if that name resolves back to the client's address.
@@ -75,6 +83,12 @@ impl Judged {
         own.map_or(&self.verdict, |own| &own.verdict).action == Action::Junk
     }
 
+    /// Returns whether the message is junk for an account in this domain.
+    pub fn is_junk_for(&self, account: AccountId, domain: DomainId) -> bool {
+        let own = self.account_verdicts.iter().find(|one| one.accounts.contains(&account));
+        own.map_or_else(|| self.is_junk(domain), |own| own.verdict.action == Action::Junk)
+    }
+
     /// Returns the result for a message that a milter has put into quarantine: all recipients get it as junk.
     pub fn quarantined(judged: Option<Self>) -> Self {
         let verdict = Verdict {
@@ -90,12 +104,14 @@ impl Judged {
                 let score_tenths = judged.verdict.score_tenths.max(verdict.score_tenths);
                 let verdict = Verdict { action: Action::Junk, reason, score_tenths, ..judged.verdict };
                 let header = spam_fields::quarantined(&judged.header, &verdict);
-                Self { verdict, header, domain_verdicts: Vec::new(), ..judged }
+                Self { verdict, header, domain_verdicts: Vec::new(), account_verdicts: Vec::new(), ..judged }
             }
             None => Self {
                 header: spam_fields::quarantined("", &verdict),
                 verdict,
                 domain_verdicts: Vec::new(),
+                account_verdicts: Vec::new(),
+                features: Vec::new(),
                 client_name: None,
                 is_author_confirmed: false,
                 fails_dmarc_elsewhere: false,
@@ -120,7 +136,13 @@ impl Judge {
         let allow_lists = Blocklists::new(&policy.dnswl);
         let sources = Arc::new(Sources { resolver, blocklists, allow_lists, filters: Filters::new(filters) });
         let inspector = Arc::new(Inspector::new(&policy.dbl));
-        Self { sources, inspector, directory, policy, names }
+        Self { sources, inspector, directory, policy, names, advisor: None }
+    }
+
+    /// Makes the judge apply the users' lists, and what the built-in spam filter has learned.
+    #[must_use]
+    pub fn with_spam_filter(self, store: SpamStore) -> Self {
+        Self { advisor: Some(Advisor::new(store, self.policy.learning)), ..self }
     }
 
     /// Periodically retests the DNS lists that were switched off after an error. Runs until shutdown starts.
@@ -193,7 +215,9 @@ impl Judge {
         }
         let inspect = Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message));
         let (facts, signs) = tokio::join!(gather(&self.sources, message, &authors, &own_domains), inspect);
-        let (judgement, domain_verdicts) = self.decide_for(&facts, &signs, message).await;
+        let (advice, features) = Box::pin(self.consult(&facts, message)).await;
+        let (judgement, domain_verdicts, account_verdicts) =
+            self.decide_for(&facts, &signs, message, &advice).await;
         let header = header_fields::fields(
             self.names.first().map_or("localhost", DomainName::as_str),
             &facts,
@@ -210,6 +234,8 @@ impl Judge {
         Judged {
             verdict,
             domain_verdicts,
+            account_verdicts,
+            features,
             header,
             client_name,
             is_author_confirmed,
@@ -219,26 +245,63 @@ impl Judge {
         }
     }
 
-    /// Judges the message by the policy and the rules of each recipient domain.
+    /// Returns the spam filter's advice for each of the message's `accounts`, and the words that weigh most.
+    async fn consult(&self, facts: &Facts, message: MessageToCheck<'_>) -> (Vec<Advice>, Vec<(String, f32)>) {
+        let Some(advisor) = &self.advisor else { return Default::default() };
+        let sender = Sender {
+            is_authenticated: is_author_confirmed(facts, &self.policy),
+            envelope: message.sender.as_ref().and_then(SmtpAddress::address),
+            client: Some(message.client),
+            ..Sender::claimed(&message.octets[..header::length(message.octets)])
+        };
+        let consultation = advisor.consult(message.octets, sender);
+        (consultation.advise(message.accounts).await, consultation.junk_features())
+    }
+
+    /// Judges the message by the policy and the rules of each recipient domain, and by the advice for each account.
     async fn decide_for(
         &self,
         facts: &Facts,
         signs: &[Sign],
         message: MessageToCheck<'_>,
-    ) -> (Judgement, Vec<DomainVerdict>) {
+        advice: &[Advice],
+    ) -> (Judgement, Vec<DomainVerdict>, Vec<AccountVerdict>) {
         let mut domains = Vec::with_capacity(message.domains.len());
         for id in message.domains {
             // If the directory is unavailable, the server-wide settings apply.
             domains.push(self.directory.domain_by_id(*id).await.ok().flatten());
         }
         let mut rules = matched_rules(&domains, facts, message).await.into_iter();
+        // Mail that the recipient expects is never junk by its content.
+        let signs_of_sender: Vec<Sign> =
+            signs.iter().filter(|sign| sign.is_impersonation()).cloned().collect();
+        let mut of_accounts = Vec::new();
         let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
-            let policy = domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy);
-            let judgement = decide_with_rule(facts, &self.policy.of_domain(&policy), rules.next().flatten());
-            (*id, phishing::apply(signs, *id, judgement))
+            let policy = self
+                .policy
+                .of_domain(&domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy));
+            let rule = rules.next().flatten();
+            let decide = |advice: &Advice| {
+                let signs = if advice.acquaintance.is_some() { &signs_of_sender[..] } else { signs };
+                phishing::apply(signs, *id, decide_with_advice(facts, &policy, rule.clone(), advice))
+            };
+            let recipients = message.accounts.iter().zip(advice).filter(|((domain, _), _)| domain == id);
+            let judged: Vec<_> =
+                recipients.map(|((_, account), advice)| (*account, decide(advice))).collect();
+            // One account's verdict must not reach others, unless all agree with it.
+            let usual = match judged.first() {
+                Some((None, first)) => first.clone(),
+                Some((_, first)) if judged.iter().all(|(_, one)| one == first) => first.clone(),
+                _ => decide(&Advice::default()),
+            };
+            let accounts = judged.into_iter().filter_map(|(account, one)| Some((account?, one))).collect();
+            account_verdicts::add(&mut of_accounts, &usual, accounts);
+            (*id, usual)
         };
         let judged = message.domains.iter().zip(&domains).map(decide).collect();
-        combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()))
+        let (judgement, of_domains) =
+            combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()));
+        (judgement, of_domains, of_accounts)
     }
 
     /// Removes header fields that falsely claim to contain this server's check results, and renames the

@@ -2,8 +2,9 @@
 //!
 //! Reading order: [`judge`], `gather` (all lookups), [`facts`], [`rules`] (the rules of a domain),
 //! [`decision`], [`verdict`]. The individual checks are in [`spf`], [`signatures`] (DKIM, ARC) and [`dmarc`].
-//! [`filters`] has the clients of the programs that scan mail.
+//! [`filters`] has the clients of the programs that scan mail, and [`spam`] the built-in filter.
 
+mod account_verdicts;
 pub mod blocklist;
 pub mod decision;
 pub mod dmarc;
@@ -23,6 +24,7 @@ pub mod phishing;
 pub mod policy;
 pub mod rules;
 pub mod signatures;
+pub mod spam;
 pub mod spam_fields;
 pub mod spf;
 mod tag_list;
@@ -36,4 +38,4 @@ pub use gather::MessageToCheck;
 pub use judge::{Judge, Judged};
 pub use observation::{Disposition, Observation, ObservedMessage};
 pub use policy::{FailureAction, ListedAction, PolicyConfig};
-pub use verdict::{Action, DomainVerdict, Verdict, VirusScan};
+pub use verdict::{AccountVerdict, Action, DomainVerdict, Verdict, VirusScan};

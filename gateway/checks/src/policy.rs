@@ -13,6 +13,8 @@ use super::blocklist::BlocklistConfig;
 pub struct PolicyConfig {
     /// Whether mail is checked at all.
     pub enabled: bool,
+    /// Whether the built-in spam filter learns from users and judges mail.
+    pub learning: bool,
     /// Networks that are exempt from the checks.
     pub unchecked_networks: Vec<Network>,
     /// Action for mail that fails DMARC, if the domain in From has a policy of quarantine or reject.
@@ -93,6 +95,7 @@ impl Default for PolicyConfig {
         let local = ["127.0.0.0/8", "::1", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"];
         Self {
             enabled: true,
+            learning: true,
             unchecked_networks: local.map(|network| network.parse().expect("a valid network")).into(),
             dmarc_fail: FailureAction::Junk,
             own_domain_unauthenticated: FailureAction::Junk,
@@ -112,6 +115,11 @@ impl Default for PolicyConfig {
 }
 
 impl PolicyConfig {
+    /// Returns whether the built-in spam filter learns.
+    pub fn learns(&self) -> bool {
+        self.enabled && self.learning
+    }
+
     /// Returns the score at or above which mail is junk, in tenths.
     pub fn junk_score_tenths(&self) -> u32 {
         (self.junk_score * 10.0).round().clamp(10.0, 1_000.0) as u32

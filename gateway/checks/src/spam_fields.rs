@@ -30,6 +30,14 @@ pub(super) fn spam_status(judgement: &Judgement) -> String {
     format!("X-Spam-Status: {is_junk}, score={score} required={required}\r\n\ttests={signals}\r\n{flag}")
 }
 
+/// Returns the codes and scores in the first X-Spam-Status field of a header, on one line.
+pub fn reasons(message: &[u8]) -> Option<String> {
+    let field =
+        header::fields(&message[..header::length(message)]).find(|field| field.is("X-Spam-Status"))?;
+    let text = String::from_utf8_lossy(field.value);
+    Some(text.split_once("tests=")?.1.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
 fn tenths(tenths: u32) -> String {
     format!("{}.{}", tenths / 10, tenths % 10)
 }

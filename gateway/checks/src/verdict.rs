@@ -2,7 +2,7 @@
 //! so fields and variants must never be added, reordered or removed.
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::DomainId;
+use sterna_storage_types::{AccountId, DomainId};
 
 /// The result of the checks on arrival.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +28,17 @@ pub struct DomainVerdict {
     /// The verdict for recipients in that domain.
     pub verdict: Verdict,
     /// The X-Spam-Status and X-Spam-Flag fields for the copies in this domain, with the final CRLF.
+    pub spam_status: String,
+}
+
+/// The verdict for accounts whose lists, contacts or model lead to another one than their domain's.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountVerdict {
+    /// The accounts.
+    pub accounts: Vec<AccountId>,
+    /// The verdict for them.
+    pub verdict: Verdict,
+    /// The X-Spam-Status and X-Spam-Flag fields for their copies, with the final CRLF.
     pub spam_status: String,
 }
 

@@ -22,7 +22,8 @@ pub fn group_accounts(accounts: &[Counts]) -> Vec<Vec<usize>> {
         let mut groups = vec![(Counts::default(), Vec::new()); size];
         for at in &order {
             let Counts { good, junk } = accounts[*at];
-            let need = |counts: &Counts| (counts.are_enough(), if junk > 0 { counts.junk } else { counts.good });
+            let need =
+                |counts: &Counts| (counts.are_enough(), if junk > 0 { counts.junk } else { counts.good });
             if let Some((counts, members)) = groups.iter_mut().min_by_key(|(counts, _)| need(counts)) {
                 *counts = Counts { good: counts.good + good, junk: counts.junk + junk };
                 members.push(*at);
@@ -64,8 +65,13 @@ impl Committee {
         let mut votes: Vec<_> = self.domain.iter().map(|model| (model.margin(features), model)).collect();
         votes.sort_by(|one, other| other.0.total_cmp(&one.0));
         let own = self.own.as_ref().map(|model| (model.margin(features), model));
-        let (margins, deciding): (Vec<f32>, Vec<_>) =
-            votes.get(1).copied().into_iter().chain(own).map(|(margin, model)| (margin, model.clone())).unzip();
+        let (margins, deciding): (Vec<f32>, Vec<_>) = votes
+            .get(1)
+            .copied()
+            .into_iter()
+            .chain(own)
+            .map(|(margin, model)| (margin, model.clone()))
+            .unzip();
         let margin = margins.iter().sum::<f32>() / margins.len() as f32;
         (!deciding.is_empty()).then_some(Opinion { margin, deciding })
     }
@@ -78,7 +84,8 @@ impl Opinion {
         for (word, weight) in self.deciding.iter().flat_map(|model| model.word_weights(content)) {
             *words.entry(word).or_default() += weight / self.deciding.len() as f32;
         }
-        let mut words: Vec<_> = words.into_iter().filter(|(word, weight)| !word.is_empty() && *weight != 0.0).collect();
+        let mut words: Vec<_> =
+            words.into_iter().filter(|(word, weight)| !word.is_empty() && *weight != 0.0).collect();
         words.sort_by(|one, other| other.1.abs().total_cmp(&one.1.abs()));
         let printable = |word: &str| word.replace(char::is_control, "\u{fffd}");
         words.into_iter().take(count).map(|(word, weight)| (printable(word), weight)).collect()

@@ -92,7 +92,9 @@ impl Body {
                 // Mail programs show the last alternative with text (RFC 2046 §5.1.4).
                 let is_shown = |at: &usize| {
                     let part = &parts[*at];
-                    part.kind == Kind::Multipart || part.is_type("text", "html") || part.is_type("text", "plain")
+                    part.kind == Kind::Multipart
+                        || part.is_type("text", "html")
+                        || part.is_type("text", "plain")
                 };
                 unseen.extend(structure.children(index).filter(is_shown).last().map(|last| index + 1..last));
             }

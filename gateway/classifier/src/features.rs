@@ -60,7 +60,10 @@ impl Features {
 
     /// Returns each section's features with their common value.
     pub(crate) fn valued(&self) -> impl Iterator<Item = (&[u16], f32)> {
-        self.sections.iter().enumerate().map(|(at, features)| (&features[..], feature_value(at, features.len())))
+        self.sections
+            .iter()
+            .enumerate()
+            .map(|(at, features)| (&features[..], feature_value(at, features.len())))
     }
 
     /// Returns the stored form: for each section its length, then the gaps between its features. A number

@@ -100,7 +100,9 @@ fn color(value: &str) -> Option<u32> {
         _ if digits.len() == 6 => u32::from_str_radix(digits, 16).ok()?,
         _ => {
             let parts = value.strip_prefix("rgb(")?.strip_suffix(')')?.split(',');
-            parts.take(3).try_fold(0, |color, part| Some((color << 8) | u32::from(part.trim().parse::<u8>().ok()?)))?
+            parts
+                .take(3)
+                .try_fold(0, |color, part| Some((color << 8) | u32::from(part.trim().parse::<u8>().ok()?)))?
         }
     };
     Some(exact | 0x07_0707)
@@ -152,7 +154,9 @@ pub(crate) fn read(html: &str) -> Page {
 fn markup_length(text: &str) -> usize {
     let end = match text.as_bytes() {
         [b'<', b'!', b'-', b'-', ..] => "-->",
-        [b'<', b'/' | b'!' | b'?' | b'a'..=b'z', ..] => return text.find('>').map_or(text.len(), |at| at + 1),
+        [b'<', b'/' | b'!' | b'?' | b'a'..=b'z', ..] => {
+            return text.find('>').map_or(text.len(), |at| at + 1);
+        }
         _ => return 0,
     };
     text.find(end).map_or(text.len(), |at| at + end.len())

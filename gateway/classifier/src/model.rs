@@ -21,7 +21,11 @@ impl Model {
     /// Rounds the weights to one octet each.
     pub(crate) fn new(weights: &[f32], threshold: f32) -> Self {
         let unit = weights.iter().fold(f32::EPSILON, |most, weight| most.max(weight.abs())) / 127.0;
-        Self { weights: weights.iter().map(|weight| (weight / unit).round() as i8).collect(), unit, threshold }
+        Self {
+            weights: weights.iter().map(|weight| (weight / unit).round() as i8).collect(),
+            unit,
+            threshold,
+        }
     }
 
     /// Returns how far a message is above the threshold. It is junk if the result is positive. Typical junk and
@@ -71,7 +75,11 @@ impl Model {
         let unit = f32::from_be_bytes(*unit);
         let threshold = f32::from_be_bytes(*threshold);
         let is_sound = weights.len() == FEATURES && unit.is_finite() && threshold.is_finite();
-        is_sound.then(|| Self { weights: weights.iter().map(|octet| octet.cast_signed()).collect(), unit, threshold })
+        is_sound.then(|| Self {
+            weights: weights.iter().map(|octet| octet.cast_signed()).collect(),
+            unit,
+            threshold,
+        })
     }
 }
 

@@ -8,7 +8,8 @@ use rand::{Rng, SeedableRng};
 
 use super::*;
 
-const OFFICE: &str = "meeting agenda minutes budget review draft thanks tomorrow project schedule report lunch";
+const OFFICE: &str =
+    "meeting agenda minutes budget review draft thanks tomorrow project schedule report lunch";
 const OFFERS: &str = "winner casino bonus cheap pills lottery prize claim jackpot miracle discount bitcoin";
 const CHINESE_OFFICE: &str = "会议 议程 记录 预算 审核 草稿 谢谢 明天 项目 日程 报告 午饭";
 const CHINESE_OFFERS: &str = "中奖 赌场 红包 便宜 代开 发票 彩票 领取 优惠 贷款 免费 赚钱";
@@ -52,7 +53,9 @@ fn learns_scripts_with_and_without_spaces() {
 #[test]
 fn too_few_examples_give_no_model() {
     for (good, class, junk) in [(199, Class::Good, 50), (200, Class::Good, 49), (200, Class::Sent, 50)] {
-        assert!(train(&[examples(OFFICE, class, good), examples(OFFERS, Class::Junk, junk)].concat()).is_none());
+        assert!(
+            train(&[examples(OFFICE, class, good), examples(OFFERS, Class::Junk, junk)].concat()).is_none()
+        );
     }
 }
 
@@ -126,7 +129,10 @@ fn hidden_text_is_not_read() {
         "<td bgcolor=#123><i style='color:rgb(17, 34, 51)'>agenda</i></td>",
         "<!-- > agenda --><style>agenda</style>",
     ] {
-        assert_eq!(content("text/html", &format!("ca<b></b>si\u{200b}no {hidden} prize")).sections[1], "casino prize ");
+        assert_eq!(
+            content("text/html", &format!("ca<b></b>si\u{200b}no {hidden} prize")).sections[1],
+            "casino prize "
+        );
     }
     for shown in ["<td bgcolor=black><font color=white>", "<div style=font-size:0><p style=font-size:1em>"] {
         assert_eq!(content("text/html", &format!("{shown}1 < 2 é")).sections[1], "1 < 2 é ");
@@ -165,5 +171,8 @@ fn damaged_forms_are_refused() {
 
 #[test]
 fn stored_features_keep_their_meaning() {
-    assert_eq!(Content::of("\r\nJunk 发票".as_bytes()).features().sections[1], [11656, 45432, 50603, 57185, 61380, 62157]);
+    assert_eq!(
+        Content::of("\r\nJunk 发票".as_bytes()).features().sections[1],
+        [11656, 45432, 50603, 57185, 61380, 62157]
+    );
 }

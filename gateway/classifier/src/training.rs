@@ -112,7 +112,8 @@ fn fit(examples: &[&Example]) -> Vec<f32> {
     let describe = |example: &&Example| {
         let slack = 0.5 / ERROR_COST * ((newest - example.day) as f32 / HALF_LIFE_DAYS).min(4.0).exp2();
         let sum = |features: &[u16]| features.iter().map(|one| scales[usize::from(*one)]).sum::<f32>();
-        let norm: f32 = example.features.valued().map(|(features, value)| sum(features) * value * value).sum();
+        let norm: f32 =
+            example.features.valued().map(|(features, value)| sum(features) * value * value).sum();
         Dual { alpha: 0.0, slack, norm }
     };
     let mut duals: Vec<Dual> = examples.iter().map(describe).collect();

@@ -129,6 +129,7 @@ impl TestServer {
         });
         let signers = Arc::new(dkim::SignerCache::default());
         let submission = Arc::new(Submission {
+            intake: None,
             outgoing_filter: None,
             milters: Milters::default(),
             authenticator,

@@ -37,6 +37,7 @@ mod session;
 mod settings;
 mod share;
 pub mod shown_id;
+mod spam;
 pub mod text_schemas;
 mod trace;
 mod typed_address;
@@ -99,6 +100,9 @@ pub use second_factor::{
 pub use session::{AdministratorView, IdentityView, LoginView, RoleView, SessionView};
 pub use settings::{SettingsChange, SettingsView};
 pub use share::{ShareChange, ShareView, SharesRepaired};
+pub use spam::{
+    ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView, WeightView,
+};
 pub use trace::{TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};

@@ -76,6 +76,7 @@ impl KeyRotation {
         let domains = stores.bodies.renew_domain_keys().await?;
         let mut secrets = stores.directory.reseal().await?;
         secrets += stores.certificates.reseal().await?;
+        stores.spam.renew_keys().await?;
         secrets += Roster::new(stores.directory_db.clone(), file.key.clone()).reseal().await?;
         // The bucket comes last, so that its outage leaves nothing else undone.
         stores.bodies.copy_domain_keys(&domains).await?;

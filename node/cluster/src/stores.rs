@@ -11,6 +11,7 @@ use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_stores::spam::SpamStore;
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
 use sterna_storage_types::{ClusterKey, Error};
@@ -39,6 +40,8 @@ pub struct Stores {
     pub directory: Directory,
     /// TLS certificates that are ordered through ACME.
     pub certificates: CertificateStore,
+    /// What the spam filter has learned.
+    pub spam: SpamStore,
     /// The key that all these stores share.
     pub cluster_key: ClusterKey,
     /// Present if `metadata.move_to` is set.
@@ -76,6 +79,7 @@ impl Stores {
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
         mail.use_groups_of(directory.clone());
         Ok(Self {
+            spam: SpamStore::new(database.clone(), config_database.clone(), cluster_key.clone()),
             mail_db: database,
             directory_db: config_database,
             bodies,
@@ -109,6 +113,7 @@ impl Stores {
         mail.use_groups_of(directory.clone());
         let directory_db = database.clone();
         Self {
+            spam: SpamStore::new(database.clone(), database.clone(), key.clone()),
             directory_db,
             mail_db: database,
             bodies,

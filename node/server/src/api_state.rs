@@ -45,6 +45,8 @@ pub(super) fn api_state(
         reports: ReportStore::new(context.stores.mail_db.clone()),
         audit: config.audit.is_on().then(|| TraceStore::audit(context.stores.mail_db.clone())),
         recorder: context.trace.clone(),
+        spam: context.stores.spam.clone(),
+        policy: config.policy.clone(),
         bodies: context.stores.bodies.clone(),
         backups: context.backups.clone(),
         merge,

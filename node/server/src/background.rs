@@ -1,9 +1,12 @@
 //! The background work that a node takes part in.
 
+use sterna_gateway_checks::spam::Teacher;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine};
-use sterna_storage_kv::Lease;
 use sterna_storage_kv::shards::{Duty, WorkSharing};
+use sterna_storage_kv::{Lease, in_background};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 use crate::context::NodeContext;
 
@@ -12,6 +15,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
     let takes_part = |duty: &Duty| match duty {
         _ if is_backup => false,
         Duty::Indexing => config.search.index,
+        Duty::SpamLearning => config.policy.learns(),
         Duty::Push => context.push.is_some(),
         Duty::Backup => {
             config.backup.location().is_some()
@@ -25,6 +29,21 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
     }
     let node_id = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
     WorkSharing::among_nodes(context.stores.mail_db.clone(), node_id, &duties)
+}
+
+/// Starts the tasks with which the spam filter learns, unless it is off.
+pub(crate) fn spawn_learning(
+    context: &NodeContext,
+    sharing: &WorkSharing,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) {
+    let Some(intake) = context.intake.clone() else { return };
+    tasks.spawn(intake.run(stop.clone()));
+    let Stores { spam: store, mail, directory, .. } = context.stores.clone();
+    let teacher = Teacher { store, mail, directory, budget: context.budget.clone() };
+    let learning = in_background(teacher.run(sharing.shards(Duty::SpamLearning)));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(learning));
 }
 
 /// Returns the leases under which releases up to eec89f5c do this work.

@@ -27,6 +27,7 @@ use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_stores::spam::SpamStore;
 use sterna_storage_types::Error;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -42,6 +43,8 @@ use super::services::{self, OpenedEarly};
 const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a backup region writes changes of the directory to the files of its replica.
 const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval at which it writes the replica in any case. The spam filter's records change no version.
+const REPLICA_REFRESH_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// Interval for removing expired results of idempotent operations, and old entries of the message trace.
 pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -98,7 +101,9 @@ impl BackupRegion {
         let answering = cluster.answer_with(mx.clone());
         let quotas = QuotaSource::Primary(primary);
         let recipients = RecipientResolver::new(directory.clone(), quotas, config.host_name());
-        let judge = services::judge(config, directory.clone())?;
+        let cluster_key = cluster.registrar().cluster_key().clone();
+        let spam = SpamStore::new(cluster.mail_database(), cluster.config_database(), cluster_key);
+        let judge = services::judge(config, directory.clone())?.with_spam_filter(spam);
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let rates = RateLimits::new(&config.policy.messages_per_hour);
         // No data for reports is recorded here, because the store for such data is in the primary region.
@@ -232,11 +237,13 @@ async fn watch_isolation(mx: BackupMx, readiness: Readiness) {
 /// unavailable.
 async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
     let mut persisted = (None, None);
+    let mut due = Instant::now() + REPLICA_REFRESH_INTERVAL;
     loop {
         let version = (directory.replica_version().await, cluster.replicated_topology().await.ok());
-        if let Some(group) = cluster.config_group().filter(|_| version != persisted) {
+        if let Some(group) = cluster.config_group().filter(|_| version != persisted || due < Instant::now()) {
             group.persist_replica();
             persisted = version;
+            due = Instant::now() + REPLICA_REFRESH_INTERVAL;
         }
         tokio::time::sleep(REPLICA_PERSIST_INTERVAL).await;
     }

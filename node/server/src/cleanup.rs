@@ -16,6 +16,7 @@ use sterna_storage_stores::auxiliary::observations::ObservationStore;
 use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
 use sterna_storage_stores::auxiliary::trace::{PERIOD_HOURS, Retention, TraceStore};
+use sterna_storage_stores::spam::Owner;
 use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -178,6 +179,7 @@ async fn remove_accounts(stores: &Stores) -> Result<()> {
                 Err(error) => return Err(error),
             }
             stores.queue.forget_sent(account.id).await?;
+            stores.spam.delete(Owner::Account(account.id)).await?;
             stores.directory.forget_deleted_account(account.id).await?;
             tracing::info!(account = %account.address, "removing the mail of a deleted account");
         }
@@ -196,6 +198,7 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
     let expired: HashSet<_> = deleted.iter().map(|(domain, _)| *domain).collect();
     for (domain, _) in deleted {
         if !stores.directory.is_key_used_elsewhere(domain, &expired).await? {
+            stores.spam.delete(Owner::Domain(domain)).await?;
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;
             tracing::info!(%domain, "encryption key of a deleted domain destroyed");

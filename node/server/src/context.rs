@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sterna_gateway_checks::spam::Intake;
 use sterna_gateway_delivery::deliver::Deliverer;
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
@@ -64,6 +65,8 @@ pub struct NodeContext {
     pub observer: Observer,
     /// Posts to push services; `None` if web push is disabled.
     pub push: Option<PushClient>,
+    /// Takes what the spam filter learns from users; `None` if it does not learn.
+    pub intake: Option<Intake>,
 }
 
 impl NodeContext {

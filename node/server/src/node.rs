@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::FutureExt;
+use sterna_gateway_checks::spam::Intake;
 use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
@@ -275,7 +276,9 @@ impl NodeStart<'_> {
         let parts =
             DelivererParts { database, bodies, mail, queue, drain: drain.clone(), trace: trace.clone() };
         let push = config.push.enabled.then(|| push_client(config, &stores)).transpose()?;
+        let intake = || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone());
         Ok(NodeContext {
+            intake: config.policy.learns().then(intake),
             deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits()),
             stores,
             authenticator,
@@ -405,6 +408,7 @@ impl Workers {
             );
         }
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
+        background::spawn_learning(context, &sharing, &tasks, &stop);
         let moving = background::take_part_in_move(context.clone(), is_backup);
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
         let kept = cleanup::Retentions {

@@ -8,5 +8,5 @@ pub mod mailstore;
 pub mod metrics;
 mod object_keys;
 pub mod queue;
-pub mod submissions;
 pub mod spam;
+pub mod submissions;

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 
 use super::config::{FilterAddress, LearningConfig};
 use super::exchange::{RequestEnd, exchange, invalid};
+use crate::spam::{Intake, is_moved_as_junk};
 
 /// Maximum size of a message that spamd scans, in octets. SpamAssassin's own client also skips larger
 /// messages, because scanning them takes minutes.
@@ -45,10 +46,11 @@ enum Class {
     Ham,
 }
 
-/// Handle that reports moved messages to [`Lessons`]. Cheap to clone.
-#[derive(Debug, Clone)]
+/// Handle that reports moved messages to the built-in spam filter and to [`Lessons`]. Cheap to clone.
+#[derive(Clone)]
 pub struct FilterTrainer {
-    moves: mpsc::Sender<Moved>,
+    built_in: Option<Intake>,
+    moves: Option<mpsc::Sender<Moved>>,
 }
 
 /// Reads moved messages and sends them to the filters.
@@ -59,19 +61,30 @@ pub struct Lessons {
 }
 
 impl FilterTrainer {
-    /// Creates the handle, and the task that trains the filters. Returns `None` if no filter is configured
-    /// for training.
-    pub fn new(config: &LearningConfig, mail: MailStore) -> Option<(Self, Lessons)> {
+    /// Creates the handle. Also returns the task that trains other programs, if any is configured.
+    pub fn new(
+        config: &LearningConfig,
+        mail: MailStore,
+        built_in: Option<Intake>,
+    ) -> (Self, Option<Lessons>) {
         if *config == LearningConfig::default() {
-            return None;
+            return (Self { built_in, moves: None }, None);
         }
         let (sender, moves) = mpsc::channel(LEARNING_MOVES);
-        Some((Self { moves: sender }, Lessons { moves, mail, config: Arc::new(config.clone()) }))
+        (
+            Self { built_in, moves: Some(sender) },
+            Some(Lessons { moves, mail, config: Arc::new(config.clone()) }),
+        )
     }
 
-    /// Queues a move for training. If the queue is full, the move is dropped.
+    /// Queues a move for training. If a queue is full, the move is dropped.
     pub fn moved(&self, moved: Moved) {
-        let _ = self.moves.try_send(moved);
+        if let Some(intake) = &self.built_in {
+            intake.moved(moved.account, moved.from, moved.to, &moved.uids);
+        }
+        if let Some(moves) = &self.moves {
+            let _ = moves.try_send(moved);
+        }
     }
 }
 
@@ -116,12 +129,7 @@ impl Lessons {
 /// Classifies a moved message by the special uses of its source and target mailboxes. A move from Junk to
 /// Trash does not classify the message as ham.
 fn class_of(from: Option<SpecialUse>, to: Option<SpecialUse>) -> Option<Class> {
-    match (from, to) {
-        (Some(SpecialUse::Junk), Some(SpecialUse::Junk | SpecialUse::Trash)) => None,
-        (Some(SpecialUse::Junk), _) => Some(Class::Ham),
-        (_, Some(SpecialUse::Junk)) => Some(Class::Spam),
-        _ => None,
-    }
+    is_moved_as_junk(from, to).map(|is_junk| if is_junk { Class::Spam } else { Class::Ham })
 }
 
 fn report(filter: &str, learned: std::result::Result<io::Result<()>, tokio::time::error::Elapsed>) {

@@ -29,6 +29,11 @@ impl Sign {
     pub(super) fn new(domain: DomainId, (code, score_tenths): (&str, u32), evidence: String) -> Self {
         Self { domain: Some(domain), code: code.to_owned(), score_tenths, evidence }
     }
+
+    /// Returns whether the sender poses as a colleague or as the domain.
+    pub(crate) fn is_impersonation(&self) -> bool {
+        [COLLEAGUE_NAME.0, LOOKALIKE_DOMAIN.0].contains(&self.code.as_str())
+    }
 }
 
 /// Adds the signs that count for a domain to its judgement, unless a rule of the domain accepts the sender.

@@ -28,7 +28,8 @@ fn run<'m>(folder: &Path, mode: &str, messages: impl Iterator<Item = &'m Message
         fs::write(folder.join(&name), lines)?;
         command.arg(name);
     }
-    let output = command.output().map_err(|error| io::Error::other(format!("cannot run bogofilter: {error}")))?;
+    let output =
+        command.output().map_err(|error| io::Error::other(format!("cannot run bogofilter: {error}")))?;
     // The statuses below 3 are verdicts.
     match output.status.code() {
         Some(0..3) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),

@@ -45,7 +45,10 @@ impl Message {
     fn new(file: &[u8], is_junk: bool) -> Self {
         let separator = file.iter().position(|octet| *octet == b'\n').filter(|_| file.starts_with(b"From "));
         let file = &file[separator.map_or(0, |end| end + 1)..];
-        let lines: Vec<_> = file.split(|octet| *octet == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line)).collect();
+        let lines: Vec<_> = file
+            .split(|octet| *octet == b'\n')
+            .map(|line| line.strip_suffix(b"\r").unwrap_or(line))
+            .collect();
         let file = lines.join(&b"\r\n"[..]);
         let (section, body) = file.split_at(header::length(&file));
         let time = |name| {

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_gateway_checks::{Action, DomainVerdict, Verdict, spam_fields};
+use sterna_gateway_checks::{AccountVerdict, Action, DomainVerdict, Verdict, spam_fields};
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
@@ -116,6 +116,9 @@ pub struct Envelope {
     /// The stored submission that shows the sender how the delivery goes.
     #[serde(default)]
     pub submission: Option<Box<TrackedSubmission>>,
+    /// The verdicts of accounts that differ from their domain's. An earlier release applies the domain's.
+    #[serde(default)]
+    pub account_verdicts: Vec<AccountVerdict>,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -275,6 +278,7 @@ impl Envelope {
             return_path: None,
             holds_on_failure: false,
             domain_verdicts: Vec::new(),
+            account_verdicts: Vec::new(),
             forwards: Vec::new(),
             sent_copy: None,
             fails_dmarc_elsewhere: false,
@@ -393,6 +397,30 @@ impl Envelope {
     fn judged_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
         spam_fields::replaced(&self.added_header, &own.spam_status)
+    }
+
+    /// Returns the verdict that an account has in place of its domain's.
+    pub fn account_verdict(&self, account: AccountId) -> Option<&AccountVerdict> {
+        self.account_verdicts.iter().find(|one| one.accounts.contains(&account))
+    }
+
+    /// Like [`Self::verdict_for`], for an account in the domain.
+    pub fn verdict_of(&self, account: AccountId, domain: DomainId) -> Option<&Verdict> {
+        self.account_verdict(account).map(|own| &own.verdict).or_else(|| self.verdict_for(domain))
+    }
+
+    /// Like [`Self::is_junk`], for an account in the domain.
+    pub fn is_junk_for(&self, account: AccountId, domain: DomainId) -> bool {
+        self.verdict_of(account, domain).is_some_and(|verdict| verdict.action == Action::Junk)
+    }
+
+    /// Like [`Self::added_header_in`], for an account in the domain.
+    pub fn added_header_for(&self, account: AccountId, domain: DomainId) -> Cow<'_, str> {
+        let header = self.added_header_in(domain);
+        match self.account_verdict(account) {
+            Some(own) => spam_fields::replaced(&header, &own.spam_status).into_owned().into(),
+            None => header,
+        }
     }
 
     /// Returns the header changes with which a script has redirected the message to this recipient.
@@ -571,6 +599,7 @@ mod tests {
             sender_tls: SenderTls::Unspecified,
             journal: None,
             routes: None,
+            account_verdicts: Vec::new(),
             unfiltered: Vec::new(),
             redirect_edits: Vec::new(),
             marks: Vec::new(),

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use sterna_gateway_checks::phishing::is_impersonation;
+use sterna_gateway_checks::spam_fields;
 use sterna_gateway_message::offload;
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
@@ -183,7 +184,7 @@ impl LocalDelivery {
     ) -> Result<()> {
         let redirected = envelope.edits_for(copy.recipient).map(|edits| edits.filing(copy.account));
         let Some(filing) = envelope.filing(copy.account).or(redirected.as_ref()) else {
-            let (target, reason) = usual_mailbox(envelope, copy.domain);
+            let (target, reason) = usual_mailbox(envelope, &copy);
             let place = Place { operation, target, flags: Flags::default(), reason };
             return self.store(envelope, message, &copy, place).await;
         };
@@ -203,7 +204,7 @@ impl LocalDelivery {
                     (MailboxTarget::Mailbox(mailbox), "copy of sent mail")
                 }
                 Some(mailbox) => (MailboxTarget::Mailbox(mailbox), MAIL_FILTER),
-                None => usual_mailbox(envelope, copy.domain),
+                None => usual_mailbox(envelope, &copy),
             };
             let place = Place { operation, target, flags: filed.stored_flags(), reason };
             if filed.edits == 0 {
@@ -213,7 +214,7 @@ impl LocalDelivery {
             let store_edited = async {
                 let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect();
                 let domain = envelope.header_domain(copy.recipient, copy.domain);
-                let edited = edited(&envelope.added_header_in(domain), message, edits).await?;
+                let edited = edited(&envelope.added_header_for(copy.account, domain), message, edits).await?;
                 self.store_or_keep(envelope, &edited, &copy, place).await
             };
             copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;
@@ -284,6 +285,9 @@ impl LocalDelivery {
         let delivered = committing(Box::pin(self.mail.deliver(delivery))).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();
         let step = steps::step(name).with("recipient", recipient).with("reason", reason);
+        let own = envelope.account_verdict(copy.account);
+        let step =
+            step.with_some("reasons", own.and_then(|own| spam_fields::reasons(own.spam_status.as_bytes())));
         // The trace stores the mailbox's id, because the mailbox may be renamed later. The name is looked up
         // when the trace is shown.
         let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
@@ -294,8 +298,8 @@ impl LocalDelivery {
 
 /// Returns the default mailbox, and the reason that the message trace shows for this choice. The default
 /// mailbox is used unless a script names another mailbox.
-fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'static str) {
-    match envelope.is_junk(domain) {
+fn usual_mailbox(envelope: &Envelope, copy: &LocalCopy) -> (MailboxTarget, &'static str) {
+    match envelope.is_junk_for(copy.account, copy.domain) {
         true => (MailboxTarget::SpecialUse(SpecialUse::Junk), "judged as junk"),
         false => (MailboxTarget::Inbox, "default"),
     }
@@ -303,8 +307,11 @@ fn usual_mailbox(envelope: &Envelope, domain: DomainId) -> (MailboxTarget, &'sta
 
 /// Returns the quarantine into which a copy goes, if any.
 fn quarantine(envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
-    let retention = envelope.marks_in(copy.domain)?.quarantine().filter(|_| envelope.is_junk(copy.domain))?;
-    Some(Quarantine { reason: envelope.verdict_for(copy.domain)?.reason.clone(), retention })
+    let retention = envelope
+        .marks_in(copy.domain)?
+        .quarantine()
+        .filter(|_| envelope.is_junk_for(copy.account, copy.domain))?;
+    Some(Quarantine { reason: envelope.verdict_of(copy.account, copy.domain)?.reason.clone(), retention })
 }
 
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.
@@ -364,7 +371,7 @@ fn local_header(envelope: &Envelope, position: usize, is_edited: bool) -> String
     // An edited message contains the added header already.
     let added_header = match recipient.target {
         _ if is_edited => "".into(),
-        DeliveryTarget::Local { domain, .. } => envelope.added_header_in(domain),
+        DeliveryTarget::Local { account, domain } => envelope.added_header_for(account, domain),
         DeliveryTarget::Remote => envelope.added_header.as_str().into(),
     };
     match &envelope.sender {

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use sterna_gateway_checks::Verdict;
+use sterna_gateway_checks::{Judged, Verdict, spam_fields};
 use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath, SmtpAddress};
@@ -24,6 +24,8 @@ pub(super) struct MessageTrace {
     details: StepBuilder,
     terms: Vec<Term>,
     is_discarded: bool,
+    reasons: Option<String>,
+    features: Option<String>,
 }
 
 impl MessageTrace {
@@ -57,12 +59,29 @@ impl MessageTrace {
             .with("recipients", logged_recipients(transaction))
             .with_some("message_id", message_id)
             .with("size_octets", message.octets.len().to_string());
-        Self { id: message.id, client: peer.address.ip(), details, terms, is_discarded: false }
+        Self {
+            id: message.id,
+            client: peer.address.ip(),
+            details,
+            terms,
+            is_discarded: false,
+            reasons: None,
+            features: None,
+        }
     }
 
     /// Notes that a milter has discarded the message. The client gets a positive reply.
     pub(super) fn note_discarded(&mut self) {
         self.is_discarded = true;
+    }
+
+    /// Notes all that has counted for the verdict, and the words that weigh most in junk.
+    pub(super) fn note_reasons(&mut self, judged: Option<&Judged>) {
+        let Some(judged) = judged else { return };
+        self.reasons = spam_fields::reasons(judged.header.as_bytes()).filter(|reasons| reasons != "none");
+        let features: Vec<_> =
+            judged.features.iter().map(|(word, weight)| format!("{word} {weight:+.2}")).collect();
+        self.features = (!features.is_empty()).then(|| features.join(", "));
     }
 
     /// Records the result. `verdict` is the verdict of the checks on arrival, if they ran.
@@ -76,7 +95,9 @@ impl MessageTrace {
             details = details
                 .with("verdict", verdict.action.name())
                 .with("reason", verdict.reason.clone())
-                .with("score", score.to_string());
+                .with("score", score.to_string())
+                .with_some("reasons", self.reasons)
+                .with_some("features", self.features);
         }
         let Err(reply) = outcome else {
             return trace.record(TracedSteps { terms: self.terms, ..details.of(self.id) });

@@ -15,7 +15,7 @@ use sterna_gateway_smtp::driver::{self, ServerContext};
 use sterna_gateway_smtp::session::{RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use sterna_gateway_smtp::{Peer, Policy};
 use sterna_storage_stores::directory::is_role;
-use sterna_storage_types::QueueId;
+use sterna_storage_types::{AccountId, DomainId, QueueId};
 
 use super::acceptor::Acceptor;
 use super::group_rules::{self, Submitted};
@@ -146,6 +146,7 @@ impl Policy for MxPolicy {
         if passed == Ok(MilterOutcome::Discarded) {
             traced.note_discarded();
         }
+        traced.note_reasons(message.judged.as_ref());
         let verdict = message.judged.as_ref().map(|judged| judged.verdict.clone());
         // A deferred message is not counted now, because it is counted when the client sends it again.
         if let Some(source) = self.limited_source(peer, &message.transaction)
@@ -313,9 +314,11 @@ impl MxPolicy {
         let recipients = message.transaction.recipient_mailboxes();
         let id = message.id.to_string();
         let domains = recipient_domains(&message.transaction);
+        let accounts = recipient_accounts(&message.transaction);
         let judged = judge.judge(MessageToCheck {
             id: &id,
             domains: &domains,
+            accounts: &accounts,
             service: report_address::service(&message.transaction),
             addressees: addressees(&message.transaction),
             client,
@@ -390,6 +393,22 @@ impl MxPolicy {
             domain: Some(domain),
         }))
     }
+}
+
+/// Returns [`MessageToCheck::accounts`]. Accounts that only forward are among them.
+fn recipient_accounts(transaction: &Transaction<Admission>) -> Vec<(DomainId, Option<AccountId>)> {
+    let mut found = Vec::new();
+    for Admission { wanted, domain } in transaction.recipients.iter().map(|recipient| &recipient.admission) {
+        let before = found.len();
+        let accounts = wanted.accounts.iter().chain(&wanted.external.accounts);
+        found.extend(accounts.map(|account| (account.domain, Some(account.id))));
+        if found.len() == before || !wanted.groups.is_empty() {
+            found.extend(domain.map(|domain| (domain, None)));
+        }
+    }
+    found.sort_unstable();
+    found.dedup();
+    found
 }
 
 fn addressees(transaction: &Transaction<Admission>) -> Addressees {

@@ -223,7 +223,7 @@ impl PendingMessage {
             let Admission { wanted, domain } = &mut recipient.admission;
             let restriction = match domain {
                 _ if wanted.external.addresses.is_empty() => continue,
-                Some(domain) if judged.is_junk(*domain) => Restriction::Junk,
+                Some(domain) if is_junk(judged, wanted, *domain) => Restriction::Junk,
                 _ if judged.fails_dmarc_elsewhere => Restriction::FailsDmarc,
                 _ => continue,
             };
@@ -231,7 +231,8 @@ impl PendingMessage {
         }
         restricted.exempt_clean(self.transaction.recipients.iter_mut().map(|recipient| {
             let Admission { wanted, domain } = &mut recipient.admission;
-            (wanted, domain.is_some_and(|domain| judged.is_junk(domain)))
+            let is_junk = domain.is_some_and(|domain| is_junk(judged, wanted, domain));
+            (wanted, is_junk)
         }));
         restricted
     }
@@ -313,6 +314,8 @@ impl PendingMessage {
         let (body, smtp_utf8) = required_extensions(parameters, sender, &recipients, octets).await?;
         let sender_tls = sender_tls(parameters, octets);
         let fails_dmarc_elsewhere = self.judged.as_ref().is_some_and(|judged| judged.fails_dmarc_elsewhere);
+        let account_verdicts =
+            self.judged.as_mut().map(|judged| std::mem::take(&mut judged.account_verdicts));
         let judged = self.judged.take().map(|judged| (Some(judged.verdict), judged.domain_verdicts));
         let (verdict, domain_verdicts) = judged.unwrap_or_default();
         let origin = Origin {
@@ -334,6 +337,7 @@ impl PendingMessage {
             envelope_id: parameters.envelope_id.clone(),
             verdict,
             domain_verdicts,
+            account_verdicts: account_verdicts.unwrap_or_default(),
             fails_dmarc_elsewhere,
             sender_tls,
             ..Envelope::new(sender.clone(), recipients, body_domain, origin)
@@ -463,6 +467,15 @@ impl Stages<'_> {
                 Err(storage_reply::reply_for(&error))
             }
         }
+    }
+}
+
+/// Returns whether the message is junk for all accounts of a recipient, or for its domain if it has none.
+fn is_junk(judged: &Judged, wanted: &expand::ResolvedRecipient, domain: DomainId) -> bool {
+    let mut accounts = wanted.accounts.iter().chain(&wanted.external.accounts).peekable();
+    match accounts.peek() {
+        Some(_) => accounts.all(|account| judged.is_junk_for(account.id, domain)),
+        None => judged.is_junk(domain),
     }
 }
 

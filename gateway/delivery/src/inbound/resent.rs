@@ -52,6 +52,8 @@ pub(super) async fn judge(
     Ok(Judged {
         verdict: common,
         domain_verdicts,
+        account_verdicts: Vec::new(),
+        features: Vec::new(),
         header: String::new(),
         client_name: None,
         is_author_confirmed: false,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
+use sterna_gateway_checks::spam::Intake;
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge, Proof};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
@@ -72,6 +73,8 @@ pub struct Submission {
     pub recipients_per_day: u32,
     /// The policy for mail that is resent in the name of another domain.
     pub policy: PolicyConfig,
+    /// Lets the spam filter learn from sent mail; `None` if it does not learn.
+    pub intake: Option<Intake>,
 }
 
 /// Serves one connection to port 587 or 465.
@@ -384,7 +387,19 @@ impl SubmissionPolicy {
             Some(hold) => message.options.hold = Some((hold, author.address)),
             None => self.sign(&mut message, author.address.domain()).await,
         }
-        message.accept(&self.shared.recipients, &self.shared.acceptor, peer).await
+        let lesson = self.shared.intake.as_ref().map(|intake| {
+            let recipients = message
+                .transaction
+                .recipients
+                .iter()
+                .filter_map(|one| one.admission.wanted.address.address());
+            (intake, intake.prepare(account.id, &message.octets, recipients))
+        });
+        let id = message.accept(&self.shared.recipients, &self.shared.acceptor, peer).await?;
+        if let Some((intake, sent)) = lesson {
+            intake.sent(sent);
+        }
+        Ok(id)
     }
 
     /// Signs the message with the DKIM keys of the author's domain. `name` is the domain or domain alias in

@@ -62,7 +62,7 @@ impl FollowUp {
         outcome: &Outcome,
     ) -> Vec<Self> {
         let octets = &message.octets;
-        let is_junk = message.envelope.is_junk(received.account.domain);
+        let is_junk = message.envelope.is_junk_for(received.account.id, received.account.domain);
         let remember = outcome.remember.iter().map(|(key, seconds)| Task::Remember(key.clone(), *seconds));
         // `vacation` examines the changed header (RFC 5293 §7).
         let edited = |edits: usize| match &outcome.edits[..edits] {

@@ -174,8 +174,8 @@ impl MailFilter {
         let mailboxes = OnceLock::new();
         let sender = envelope.sender.as_ref().map(ToString::to_string);
         let address = recipient.address.to_string();
-        let verdict = envelope.verdict_for(account.domain);
-        let added_header = envelope.added_header_in(envelope.header_domain(at, account.domain));
+        let verdict = envelope.verdict_of(account.id, account.domain);
+        let added_header = envelope.added_header_for(account.id, envelope.header_domain(at, account.domain));
         let facts = Facts {
             added_header: added_header.as_bytes(),
             message: &message.octets,
@@ -357,9 +357,9 @@ fn may_report(envelope: &Envelope, domain: DomainId) -> bool {
 fn refusal(envelope: &Envelope, rejections: &[(usize, Rejection)]) -> Option<Reply> {
     let (_, first) = rejections.first().filter(|_| rejections.len() == envelope.recipients.len())?;
     let is_reported = |one: &Recipient| {
-        let DeliveryTarget::Local { domain, .. } = one.target else { return false };
+        let DeliveryTarget::Local { account, domain } = one.target else { return false };
         may_report(envelope, domain)
-            && !envelope.is_junk(domain)
+            && !envelope.is_junk_for(account, domain)
             && one.notify.is_none_or(|notify| notify.failure)
     };
     // A report hides the reasons of recipients that the sender has not named.

@@ -161,7 +161,7 @@ impl Plan<'_> {
 
     /// Adds a copy, unless the filing already has one for the same mailbox. Returns that mailbox's copy.
     fn add_copy<'f>(&self, filing: &'f mut Filing, copy: FiledCopy) -> &'f mut FiledCopy {
-        let is_junk = self.message.envelope.is_junk(self.account.domain);
+        let is_junk = self.message.envelope.is_junk_for(self.account.id, self.account.domain);
         let is_usual = |one: &&Mailbox| match is_junk {
             true => one.special_use == Some(SpecialUse::Junk),
             false => one.name.is_inbox(),
@@ -237,7 +237,7 @@ impl Plan<'_> {
             None => false,
         };
         // Junk is never forwarded, because other servers would regard this server as the source of the junk.
-        let is_junk = self.message.envelope.is_junk(self.account.domain);
+        let is_junk = self.message.envelope.is_junk_for(self.account.id, self.account.domain);
         if is_junk {
             let targets = std::iter::once(target.to_string());
             decision.steps.push(forwarding::not_forwarded(&self.recipient.address, targets));

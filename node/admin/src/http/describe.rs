@@ -167,6 +167,7 @@ macro_rules! path_parameters {
 path_parameters! {
     String: String;
     u64: u64;
+    u32: u32;
     Address: AddressText;
     DomainName: DomainText;
 }
@@ -174,6 +175,12 @@ path_parameters! {
 impl<A: PathParameters, B: PathParameters> PathParameters for (A, B) {
     fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema> {
         [A::schemas(generator), B::schemas(generator)].concat()
+    }
+}
+
+impl<A: PathParameters, B: PathParameters, C: PathParameters> PathParameters for (A, B, C) {
+    fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema> {
+        [<(A, B)>::schemas(generator), C::schemas(generator)].concat()
     }
 }
 

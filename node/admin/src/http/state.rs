@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use axum::extract::{FromRef, State};
+use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_gateway_delivery::trace::Trace;
 use sterna_gateway_login::Authenticator;
@@ -22,6 +23,7 @@ use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_stores::queue::Queue;
+use sterna_storage_stores::spam::SpamStore;
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_types::{DomainName, Result, Secret};
 
@@ -55,6 +57,10 @@ pub struct ApiServices {
     pub audit: Option<TraceStore>,
     /// Records what administrators do with queued messages.
     pub recorder: Trace,
+    /// What the spam filter has learned.
+    pub spam: SpamStore,
+    /// The settings for mail from other servers.
+    pub policy: PolicyConfig,
     /// Message bodies.
     pub bodies: BodyStore,
     /// Backups; `None` in a backup region.

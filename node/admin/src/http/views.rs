@@ -12,8 +12,16 @@ use serde_json::{Map, Value};
 use super::caller::Caller;
 
 /// Fields of requests that are never shown or stored.
-pub(super) const SECRETS: [&str; 7] =
-    ["private_key", "code", "password", "password_hash", "temporary_password", "current", "new"];
+pub(super) const SECRETS: [&str; 8] = [
+    "private_key",
+    "code",
+    "password",
+    "password_hash",
+    "temporary_password",
+    "current",
+    "new",
+    "message_base64",
+];
 
 /// Shows the objects of one route.
 #[derive(Clone)]

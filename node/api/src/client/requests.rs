@@ -8,6 +8,7 @@ use sterna_storage_types::{Address, DomainName, QueueId};
 use super::request::Request;
 use super::streams::MessageStream;
 use crate::finding::Finding;
+use crate::spam::{ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView};
 use crate::{
     AcceptanceView, AccountChange, AccountDetails, AccountRename, AccountView, ActiveScriptChange,
     AddressGroupView, AdministratorView, AliasDetails, AliasDomainView, AliasView, ApiTokenView,
@@ -169,6 +170,21 @@ requests! {
         = DELETE "/domains/{name}/scripts/{script}";
     activate_domain_scripts(name: &DomainName) body(DomainScriptsChange) -> Changed<Empty>
         = PATCH "/domains/{name}/active-scripts";
+
+    domain_spam(name: &DomainName) -> SpamStatusView = GET "/domains/{name}/spam";
+    learn_domain_spam(name: &DomainName) -> ProgressLine<SpamStatusView> = POST "/domains/{name}/spam/learn";
+    forget_domain_spam(name: &DomainName) -> Empty = DELETE "/domains/{name}/spam";
+    account_spam(address: &Address) -> SpamStatusView = GET "/accounts/{address}/spam";
+    learn_account_spam(address: &Address) -> ProgressLine<SpamStatusView>
+        = POST "/accounts/{address}/spam/learn";
+    forget_account_spam(address: &Address) -> Empty = DELETE "/accounts/{address}/spam";
+    explain_spam(address: &Address) body(ExplainRequest) -> SpamExplanationView
+        = POST "/accounts/{address}/spam/explain";
+    explain_stored_spam(address: &Address, mailbox: u64, uid: u32) -> SpamExplanationView
+        = GET "/accounts/{address}/mailboxes/{mailbox}/messages/{id}/spam";
+    senders(address: &Address) -> SenderListsView = GET "/accounts/{address}/senders";
+    change_senders(address: &Address) body(SenderListsChange) -> SenderListsView
+        = PATCH "/accounts/{address}/senders";
 
     mailboxes(address: &Address) -> Page<MailboxView> = GET "/accounts/{address}/mailboxes";
     create_mailbox(address: &Address) body(NewMailboxView) -> Empty = POST "/accounts/{address}/mailboxes";

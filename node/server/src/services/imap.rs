@@ -33,11 +33,11 @@ pub(super) fn bind(
     };
     let stores = &context.stores;
     let tls = context.tls.for_protocols(&["imap"]);
-    let trainer =
-        FilterTrainer::new(&config.filters.learning, stores.mail.clone()).map(|(trainer, lessons)| {
-            context.drain.spawn_until_shutdown(lessons.run());
-            trainer
-        });
+    let (trainer, lessons) =
+        FilterTrainer::new(&config.filters.learning, stores.mail.clone(), context.intake.clone());
+    if let Some(lessons) = lessons {
+        context.drain.spawn_until_shutdown(lessons.run());
+    }
     let imap_context = Arc::new(ImapContext {
         store: stores.mail.clone(),
         bodies: stores.bodies.clone(),
@@ -47,7 +47,7 @@ pub(super) fn bind(
         budget: context.budget.clone(),
         drain: context.drain.clone(),
         config: settings,
-        trainer,
+        trainer: Some(trainer),
         recent: RecentMarks::default(),
         columns: imap::ColumnCache::default(),
     });

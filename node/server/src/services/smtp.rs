@@ -46,7 +46,7 @@ pub(super) fn bind(
     let inbound = Arc::new(Mx {
         recipients: recipients.clone(),
         acceptor: context.deliverer.clone().into(),
-        judge: judge(config, stores.directory.clone())?,
+        judge: judge(config, stores.directory.clone())?.with_spam_filter(stores.spam.clone()),
         probing: context.probing.clone(),
         rates: context.rates.clone(),
         observer: context.observer.clone(),
@@ -61,6 +61,7 @@ pub(super) fn bind(
         outgoing_filter: OutgoingFilter::new(&config.filters, &config.host_name()),
         recipients_per_day: smtp.recipients_per_day,
         policy: config.policy.clone(),
+        intake: context.intake.clone(),
     });
     if has_mx {
         add_mx(config, &sessions, inbound.clone(), ports)?;

@@ -24,6 +24,7 @@ use super::report::ReportCommand;
 use super::search::SearchCommand;
 use super::settings::SettingsCommand;
 use super::sieve::SieveCommand;
+use super::spam::SpamCommand;
 use super::trace::TraceArgs;
 use super::withheld::{QuarantineCommand, RecallArgs};
 use crate::cli::moment::Moment;
@@ -142,6 +143,9 @@ pub enum Command {
     /// Make backups in another folder or bucket, and restore mail from them
     #[command(subcommand)]
     Backup(BackupCommand),
+    /// Train the spam filter, explain its verdicts, and allow or block senders
+    #[command(subcommand)]
+    Spam(SpamCommand),
     /// Show or rebuild the index for full-text search
     #[command(subcommand)]
     Search(SearchCommand),

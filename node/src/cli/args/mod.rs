@@ -24,6 +24,7 @@ mod report;
 mod search;
 mod settings;
 mod sieve;
+mod spam;
 mod trace;
 mod withheld;
 
@@ -53,5 +54,6 @@ pub use report::{ReportCommand, ReportSelection};
 pub use search::SearchCommand;
 pub use settings::SettingsCommand;
 pub use sieve::{ScriptOwner, SieveCommand};
+pub use spam::{ExplainArgs, SendersArgs, SpamCommand, SpamOwner};
 pub use trace::TraceArgs;
 pub use withheld::{QuarantineCommand, RecallArgs};

@@ -50,6 +50,7 @@ pub(in crate::http) mod second_factor;
 pub(in crate::http) mod session;
 pub(in crate::http) mod settings;
 pub(in crate::http) mod share;
+pub(in crate::http) mod spam;
 pub(super) mod tokens;
 pub(in crate::http) mod trace;
 mod trace_scope;

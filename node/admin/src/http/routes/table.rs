@@ -1,7 +1,7 @@
 //! Puts the routes of all subjects into one table.
 
 use super::route::{Route, Section, get, post};
-use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server, withheld};
+use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server, spam, withheld};
 use crate::http::access::Access::Anyone;
 use crate::http::api::session;
 use crate::http::auth;
@@ -49,6 +49,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         addresses::aliases(),
         addresses::groups(),
         mail::scripts(),
+        spam::spam_filter(),
         mail::messages(),
         mail::deleted_mail(),
         withheld::recalls(),

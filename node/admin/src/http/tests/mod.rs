@@ -38,7 +38,8 @@ use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_stores::directory::Directory;
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage};
 use sterna_storage_stores::queue::{Queue, QueueConfig};
-use sterna_storage_types::{AccountId, Flags, Secret, Timestamp};
+use sterna_storage_stores::spam::SpamStore;
+use sterna_storage_types::{AccountId, ClusterKey, Flags, Secret, Timestamp};
 
 use super::{ApiServices, ApiState, RegionState, handler};
 use crate::client_setup::ClientSetup;
@@ -103,6 +104,8 @@ impl Server {
             audit: Some(TraceStore::audit(database.clone())),
             doctor: doctor(&database, &name_server),
             recorder: Trace::default(),
+            spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
+            policy: Config::default().policy,
             queue: Queue::open(database, bodies.clone(), QueueConfig::default()).await.expect("opens"),
             bodies,
             backups: None,

@@ -1,0 +1,34 @@
+//! Gives accounts a verdict of their own where their lists, contacts or model make it differ from their domain's.
+
+use sterna_storage_types::AccountId;
+
+use super::decision::Judgement;
+use super::spam_fields::spam_status;
+use super::verdict::{AccountVerdict, Action};
+
+/// Maximum number of different verdicts for the accounts of one message. Further accounts get their domain's.
+const ACCOUNT_VERDICTS: usize = 32;
+
+/// Adds the accounts whose judgement differs from `usual`, that of their domain, to `verdicts`.
+pub(super) fn add(
+    verdicts: &mut Vec<AccountVerdict>,
+    usual: &Judgement,
+    accounts: Vec<(AccountId, Judgement)>,
+) {
+    for (account, mut own) in accounts.into_iter().filter(|(_, own)| own != usual) {
+        // These verdicts count only if the message is accepted for someone.
+        if own.verdict.action != Action::Accept {
+            own.verdict.action = Action::Junk;
+        }
+        let spam_status = spam_status(&own);
+        let same =
+            verdicts.iter().position(|one| one.verdict == own.verdict && one.spam_status == spam_status);
+        match same {
+            Some(at) => verdicts[at].accounts.push(account),
+            None if verdicts.len() < ACCOUNT_VERDICTS => {
+                verdicts.push(AccountVerdict { accounts: vec![account], verdict: own.verdict, spam_status });
+            }
+            None => {}
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! Applies what was learned to a message. A failure gives no advice, and so files nothing into Junk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use sterna_gateway_classifier::{CLASSIFIED_OCTETS, Committee, Content, Features, Model, Opinion};
+use sterna_gateway_message::header;
+use sterna_gateway_net::budget;
+use sterna_storage_stores::spam::{Knowledge, Learner, Owner, SpamStore};
+use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, timeout_at};
+
+use super::advice::{Acquaintance, Advice};
+use super::sender::{Sender, address_mark};
+use super::{lists, reputation};
+
+/// How long a node uses what it has read, and so how late it sees what another node has learned.
+const KNOWLEDGE_LIFETIME: Duration = Duration::from_secs(5);
+/// Size of the cache of knowledge, in octets.
+const KNOWLEDGE_CACHE_OCTETS: u64 = 64 << 20;
+/// How long a message waits for the knowledge of all its recipients.
+const ADVICE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Number of recipients whose knowledge is read at the same time.
+const ADVICE_CONCURRENCY: usize = 16;
+/// Size from which a message is read beside the async workers, in octets. Less takes below a millisecond.
+const LONG_MESSAGE_OCTETS: usize = 64 * 1024;
+/// Number of features in the trace, and in an explanation.
+const TRACED_FEATURES: usize = 5;
+const EXPLAINED_FEATURES: usize = 15;
+
+/// Knowledge with decoded models.
+struct Loaded {
+    knowledge: Knowledge,
+    models: Vec<Arc<Model>>,
+}
+
+impl Loaded {
+    fn new(owner: Owner, mut knowledge: Knowledge) -> Self {
+        let encoded = std::mem::take(&mut knowledge.models);
+        let models: Vec<_> =
+            encoded.iter().filter_map(|model| Model::decode(model.expose())).map(Arc::new).collect();
+        if knowledge.is_damaged || models.len() < encoded.len() {
+            tracing::warn!(
+                ?owner,
+                "spam filter has a damaged record and ignores it, run `sterna spam learn`"
+            );
+        }
+        Self { knowledge, models }
+    }
+
+    /// Estimates the memory, in octets.
+    fn octets(&self) -> u32 {
+        let Knowledge { reputation, contacts, lists, .. } = &self.knowledge;
+        let marks = reputation.senders.len() + contacts.len();
+        (512 + (self.models.len() << 16) + 9 * marks + 100 * lists.senders.len()) as u32
+    }
+}
+
+/// Reads what accounts and domains have learned. Cheap to clone.
+#[derive(Clone)]
+pub struct Advisor {
+    store: SpamStore,
+    /// If not set, only the users' lists count.
+    is_learning: bool,
+    cache: moka::future::Cache<Owner, Arc<Loaded>>,
+}
+
+/// Why the spam filter gives its advice.
+#[derive(Debug, Clone)]
+pub struct Explanation {
+    /// The sender, as the message's header states it.
+    pub sender: Sender,
+    /// The advice.
+    pub advice: Advice,
+    /// The words that weigh most, with their weights. A positive weight speaks for junk.
+    pub features: Vec<(String, f32)>,
+}
+
+impl Advisor {
+    /// Creates an advisor with an empty cache.
+    pub fn new(store: SpamStore, is_learning: bool) -> Self {
+        let cache = moka::future::Cache::builder()
+            .max_capacity(KNOWLEDGE_CACHE_OCTETS)
+            .weigher(|_, loaded: &Arc<Loaded>| loaded.octets())
+            .time_to_live(KNOWLEDGE_LIFETIME)
+            .build();
+        Self { store, is_learning, cache }
+    }
+
+    /// Begins to judge a message.
+    pub fn consult<'c>(&'c self, message: &Bytes, sender: Sender) -> Consultation<'c> {
+        Consultation {
+            advisor: self,
+            head: message.slice(..message.len().min(CLASSIFIED_OCTETS)),
+            sender,
+            deadline: Instant::now() + ADVICE_TIMEOUT,
+            content: OnceCell::new(),
+            junk_opinion: OnceCell::new(),
+        }
+    }
+
+    /// Judges a delivered message by all that is learned now.
+    pub async fn explain(&self, recipient: Learner, message: &Bytes) -> Result<Explanation> {
+        let load =
+            async |owner| Ok::<_, Error>(Loaded::new(owner, self.store.current_knowledge(owner).await?));
+        let own = load(Owner::Account(recipient.account)).await?;
+        let domain = load(Owner::Domain(recipient.domain)).await?;
+        let consultation = self.consult(message, Sender::of_stored(&message[..header::length(message)]));
+        let (advice, opinion) = consultation.weigh(Some(&own), &domain).await;
+        let features = consultation.weightiest(opinion.as_ref(), EXPLAINED_FEATURES);
+        Ok(Explanation { sender: consultation.sender, advice, features })
+    }
+
+    async fn load(&self, owner: Owner) -> Option<Arc<Loaded>> {
+        let read = async { self.store.knowledge(owner).await.map(|read| Arc::new(Loaded::new(owner, read))) };
+        let loaded = self.cache.try_get_with(owner, Box::pin(read)).await;
+        loaded
+            .inspect_err(
+                |error| tracing::warn!(?owner, %error, "cannot read the spam filter, judging without it"),
+            )
+            .ok()
+    }
+}
+
+/// The judging of one message. Its content is read at most once, and only if a recipient has a model.
+pub struct Consultation<'c> {
+    advisor: &'c Advisor,
+    head: Bytes,
+    sender: Sender,
+    deadline: Instant,
+    content: OnceCell<Option<(Content, Features)>>,
+    /// The first opinion that has counted against the message.
+    junk_opinion: OnceCell<Opinion>,
+}
+
+impl Consultation<'_> {
+    /// Returns the advice for each recipient: an account in a domain, or the domain's other addresses.
+    pub async fn advise(&self, recipients: &[(DomainId, Option<AccountId>)]) -> Vec<Advice> {
+        let advise = |(domain, account)| async move {
+            timeout_at(self.deadline, self.advise_one(domain, account))
+                .await
+                .ok()
+                .flatten()
+                .unwrap_or_default()
+        };
+        let all: Vec<_> = recipients.iter().copied().map(advise).collect();
+        stream::iter(all).buffered(ADVICE_CONCURRENCY).collect().await
+    }
+
+    /// Returns the words that weigh most, if the classifier has counted against the message.
+    pub fn junk_features(&self) -> Vec<(String, f32)> {
+        self.weightiest(self.junk_opinion.get(), TRACED_FEATURES)
+    }
+
+    fn weightiest(&self, opinion: Option<&Opinion>, count: usize) -> Vec<(String, f32)> {
+        let content = self.content.get().and_then(Option::as_ref);
+        opinion
+            .zip(content)
+            .map(|(opinion, (content, _))| opinion.weightiest(content, count))
+            .unwrap_or_default()
+    }
+
+    async fn advise_one(&self, domain: DomainId, account: Option<AccountId>) -> Option<Advice> {
+        let domain = self.advisor.load(Owner::Domain(domain)).await?;
+        let own = match account {
+            Some(account) => Some(self.advisor.load(Owner::Account(account)).await?),
+            None => None,
+        };
+        let (advice, opinion) = self.weigh(own.as_deref(), &domain).await;
+        if let Some(opinion) = opinion.filter(|_| advice.scores(1).contains(&("classifier", 1))) {
+            // Only the first opinion is kept.
+            let _ = self.junk_opinion.set(opinion);
+        }
+        Some(advice)
+    }
+
+    async fn weigh(&self, own: Option<&Loaded>, domain: &Loaded) -> (Advice, Option<Opinion>) {
+        let sender = &self.sender;
+        let knowledge = own.map(|own| &own.knowledge);
+        let is_allowed = knowledge.and_then(|own| lists::is_allowed(&own.lists, sender));
+        // A damaged record may be the one that has the sender as a contact.
+        if !self.advisor.is_learning || knowledge.is_some_and(|own| own.is_damaged) {
+            return (Advice { is_allowed, ..Advice::default() }, None);
+        }
+        let is_contact = |mark| knowledge.is_some_and(|own| own.contacts.binary_search(&mark).is_ok());
+        let acquaintance = match sender.authenticated_author().map(address_mark).is_some_and(is_contact) {
+            true => Some(Acquaintance::Contact),
+            false => sender.references.iter().copied().any(is_contact).then_some(Acquaintance::Reply),
+        };
+        let own_reputation = knowledge.map(|own| &own.reputation);
+        let standing = reputation::standing(sender.marks(), own_reputation, &domain.knowledge.reputation);
+        let committee =
+            Committee { domain: domain.models.clone(), own: own.and_then(|own| own.models.first().cloned()) };
+        let opinion = match committee.is_silent() {
+            true => None,
+            false => self.features().await.and_then(|features| committee.judge(features)),
+        };
+        (
+            Advice {
+                is_allowed,
+                acquaintance,
+                standing,
+                margin: opinion.as_ref().map(|opinion| opinion.margin),
+            },
+            opinion,
+        )
+    }
+
+    async fn features(&self) -> Option<&Features> {
+        let read = |head: &[u8]| {
+            let content = Content::of(head);
+            let features = content.features();
+            (content, features)
+        };
+        let content = self.content.get_or_init(|| async {
+            if self.head.len() < LONG_MESSAGE_OCTETS {
+                return std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| read(&self.head))).ok();
+            }
+            // After a timeout the work may outlive the consultation, and must not keep the whole message alive.
+            let head = self.head.to_vec();
+            budget::spawn_compute(move || read(&head)).await.ok()
+        });
+        content.await.as_ref().map(|(_, features)| features)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::{Database, MemoryEngine};
+    use sterna_storage_stores::spam::Reputation;
+    use sterna_storage_types::ClusterKey;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn damaged_model_or_missing_key_gives_no_advice() {
+        let database = Database::new(MemoryEngine::new());
+        let old_key = ClusterKey::random();
+        let store = |key| SpamStore::new(database.clone(), database.clone(), key);
+        let new_store = store(old_key.rotated().unwrap());
+        let ann = Learner { account: AccountId(2), domain: DomainId(1) };
+        let models = [b"damaged".to_vec()];
+        new_store
+            .publish(Owner::Account(ann.account), ann.domain, &models, &Reputation::default())
+            .await
+            .unwrap();
+        new_store.change_sender_lists(ann, &[("far.example".into(), Some(false))]).await.unwrap();
+        let advise = async |store| {
+            let message = Bytes::from_static(b"From: a@far.example\r\n\r\nHello.");
+            let advisor = Advisor::new(store, true);
+            advisor
+                .consult(&message, Sender::claimed(&message))
+                .advise(&[(ann.domain, Some(ann.account))])
+                .await
+        };
+        assert_eq!(advise(new_store).await, [Advice { is_allowed: Some(false), ..Advice::default() }]);
+        // The store waits five seconds for a key of a later rotation.
+        let begun = Instant::now();
+        assert_eq!(advise(store(old_key)).await, [Advice::default()]);
+        assert!(begun.elapsed() < 2 * ADVICE_TIMEOUT);
+    }
+}

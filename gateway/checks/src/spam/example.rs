@@ -1,0 +1,39 @@
+//! Turns a message into an example.
+
+use sterna_gateway_classifier::{CLASS_EXAMPLES, Content};
+use sterna_gateway_message::header;
+use sterna_storage_stores::spam::{ExampleClass, ExampleEntry, Mark, NewExample};
+use sterna_storage_types::Timestamp;
+
+use super::sender::{Sender, domain_mark};
+
+/// Maximum sent messages that an account keeps as examples.
+pub(super) const SENT_EXAMPLES: usize = 100;
+/// Maximum examples of an account, in the order of [`ExampleClass::ALL`].
+pub(super) const LIMITS: [usize; 3] = [CLASS_EXAMPLES, CLASS_EXAMPLES, SENT_EXAMPLES];
+
+/// How a message is learned.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Label {
+    pub(super) class: ExampleClass,
+    pub(super) is_moved: bool,
+    pub(super) time: Timestamp,
+}
+
+/// Returns the example of a message, of which the start is enough.
+pub(super) fn example(message: &[u8], label: Label) -> NewExample {
+    let sender = Sender::of_stored(&message[..header::length(message)]);
+    let features = Content::of(message).features().encode();
+    let entry = ExampleEntry {
+        id: Mark::of("example", &features),
+        is_moved: label.is_moved,
+        time_s: seconds(label.time),
+        author: sender.author.as_ref().map_or(0, |author| domain_mark(author).0[0]),
+        senders: if label.class == ExampleClass::Sent { [None; 3] } else { sender.marks() },
+    };
+    NewExample { class: label.class, entry, features }
+}
+
+pub(super) fn seconds(time: Timestamp) -> u32 {
+    time.as_secs().clamp(0, u32::MAX.into()) as u32
+}

@@ -1,0 +1,178 @@
+//! Collects what users do on this node, and stores it every second. No command waits for it, and a crash loses
+//! at most that second's lessons.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use parking_lot::Mutex;
+use sterna_gateway_message::header;
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
+use sterna_storage_stores::spam::{
+    ExampleClass, Learner, Mark, MovedMessage, NewExample, PENDING_MOVES, SpamStore,
+};
+use sterna_storage_types::{AccountId, Address, MailboxId, Result, Timestamp, Uid};
+use tokio_util::sync::CancellationToken;
+
+use super::example::{LIMITS, Label, example, seconds};
+use super::sender::contact_marks;
+
+/// Interval at which the lessons are stored.
+const INTAKE_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum accounts whose lessons wait on a node. Lessons of further accounts are dropped.
+const INTAKE_ACCOUNTS: usize = 2000;
+/// Maximum contacts of one account that wait.
+const INTAKE_CONTACTS: usize = 1000;
+/// Number of accounts whose lessons are stored at the same time.
+const INTAKE_CONCURRENCY: usize = 8;
+/// Time between two sent messages of an account that a node takes as examples.
+const SENT_EXAMPLE_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// Octets of a sent message that are read. The submission does that work, so it must be short.
+const SENT_OCTETS: usize = 32 * 1024;
+/// How long a node that shuts down tries to store the last lessons.
+const LAST_STORE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns whether a move between mailboxes with these uses says that the message is junk, or that it is good. A
+/// move from Junk to Trash says neither.
+pub(crate) fn is_moved_as_junk(from: Option<SpecialUse>, to: Option<SpecialUse>) -> Option<bool> {
+    match (from, to) {
+        (Some(SpecialUse::Junk), Some(SpecialUse::Junk | SpecialUse::Trash)) => None,
+        (Some(SpecialUse::Junk), _) => Some(false),
+        (_, Some(SpecialUse::Junk)) => Some(true),
+        _ => None,
+    }
+}
+
+/// What one account has done.
+#[derive(Default)]
+struct Batch {
+    /// Source, target and UID in the target.
+    moves: VecDeque<(MailboxId, MailboxId, Uid)>,
+    contacts: Vec<Mark>,
+    sent: Option<NewExample>,
+}
+
+/// What is learned from a message once it has been sent.
+pub struct SentMessage {
+    account: AccountId,
+    contacts: Vec<Mark>,
+    example: Option<NewExample>,
+}
+
+/// Takes the moves and the sent mail of users. Cheap to clone.
+#[derive(Clone)]
+pub struct Intake(Arc<Shared>);
+
+struct Shared {
+    store: SpamStore,
+    mail: MailStore,
+    directory: Directory,
+    batches: Mutex<HashMap<AccountId, Batch>>,
+    recent_senders: moka::sync::Cache<AccountId, ()>,
+}
+
+impl Intake {
+    /// Creates the intake. [`Self::run`] stores what it takes.
+    pub fn new(store: SpamStore, mail: MailStore, directory: Directory) -> Self {
+        let recent_senders =
+            moka::sync::Cache::builder().max_capacity(100_000).time_to_live(SENT_EXAMPLE_INTERVAL).build();
+        Self(Arc::new(Shared { store, mail, directory, batches: Mutex::default(), recent_senders }))
+    }
+
+    fn change(&self, account: AccountId, change: impl FnOnce(&mut Batch)) {
+        let mut batches = self.0.batches.lock();
+        if self.0.store.is_writable() && (batches.len() < INTAKE_ACCOUNTS || batches.contains_key(&account)) {
+            change(batches.entry(account).or_default());
+        }
+    }
+
+    /// Notes that a person has moved or copied messages, which have these UIDs in `to`.
+    pub(crate) fn moved(&self, account: AccountId, from: MailboxId, to: MailboxId, uids: &[Uid]) {
+        let newest = &uids[uids.len().saturating_sub(PENDING_MOVES)..];
+        self.change(account, |Batch { moves, .. }| {
+            moves.extend(newest.iter().map(|uid| (from, to, *uid)));
+            moves.drain(..moves.len().saturating_sub(2 * PENDING_MOVES));
+        });
+    }
+
+    /// Reads a message that an account is about to send.
+    pub fn prepare(
+        &self,
+        account: AccountId,
+        message: &[u8],
+        recipients: impl Iterator<Item = Address>,
+    ) -> SentMessage {
+        let contacts = contact_marks(&message[..header::length(message)], recipients);
+        let is_example = !contacts.is_empty() && !self.0.recent_senders.contains_key(&account);
+        let label = Label { class: ExampleClass::Sent, is_moved: false, time: Timestamp::from_secs(0) };
+        let example = is_example.then(|| example(&message[..message.len().min(SENT_OCTETS)], label));
+        SentMessage { account, contacts, example }
+    }
+
+    /// Notes that the message has been sent.
+    pub fn sent(&self, message: SentMessage) {
+        let SentMessage { account, contacts, example } = message;
+        if example.is_some() {
+            self.0.recent_senders.insert(account, ());
+        }
+        self.change(account, |batch| {
+            batch.contacts.extend(contacts.into_iter().take(INTAKE_CONTACTS - batch.contacts.len()));
+            batch.sent = example.or(batch.sent.take());
+        });
+    }
+
+    /// Stores the lessons at intervals, and once more when `stop` is cancelled.
+    pub async fn run(self, stop: CancellationToken) {
+        let store = async {
+            while !stop.is_cancelled() {
+                stop.run_until_cancelled(tokio::time::sleep(INTAKE_INTERVAL)).await;
+                self.store_all().await;
+            }
+            self.store_all().await;
+        };
+        let give_up = async {
+            stop.cancelled().await;
+            tokio::time::sleep(LAST_STORE_TIMEOUT).await;
+        };
+        tokio::select! {
+            () = Box::pin(store) => {}
+            () = give_up => {}
+        }
+    }
+
+    async fn store_all(&self) {
+        let batches = std::mem::take(&mut *self.0.batches.lock());
+        let stored = stream::iter(batches).map(|(account, batch)| self.store(account, batch));
+        let results: Vec<_> = stored.buffer_unordered(INTAKE_CONCURRENCY).collect().await;
+        if let Some(error) = results.into_iter().find_map(Result::err) {
+            tracing::warn!(%error, "cannot store lessons for the spam filter, lessons dropped");
+        }
+    }
+
+    async fn store(&self, account: AccountId, batch: Batch) -> Result<()> {
+        let Shared { store, mail, directory, .. } = &*self.0;
+        let Some(found) = directory.account(account).await? else { return Ok(()) };
+        let learner = Learner { account, domain: found.domain };
+        if !batch.contacts.is_empty() {
+            store.add_contacts(learner, &batch.contacts).await?;
+        }
+        if let Some(mut sent) = batch.sent {
+            sent.entry.time_s = seconds(store.now().await?);
+            store.add_examples(learner, &[sent], LIMITS).await?;
+        }
+        if batch.moves.is_empty() {
+            return Ok(());
+        }
+        let mailboxes = mail.mailboxes(account).await?;
+        let uses: HashMap<_, _> =
+            mailboxes.into_iter().filter_map(|one| Some((one.id, one.special_use?))).collect();
+        let lesson = |(from, mailbox, uid)| {
+            let is_junk = is_moved_as_junk(uses.get(&from).copied(), uses.get(&mailbox).copied())?;
+            Some(MovedMessage { mailbox, uid, is_junk })
+        };
+        let moved: Vec<_> = batch.moves.into_iter().filter_map(lesson).collect();
+        if moved.is_empty() { Ok(()) } else { store.add_moves(learner, &moved).await }
+    }
+}

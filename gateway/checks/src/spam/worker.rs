@@ -1,0 +1,116 @@
+//! Does the tasks of the spam filter in this node's shards.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use sterna_gateway_net::budget::Payer;
+use sterna_storage_kv::shards::{Duty, Shards};
+use sterna_storage_stores::spam::{Learner, Owner, Task, TaskKind};
+use sterna_storage_types::Result;
+use tokio::time::Instant;
+
+use super::mailboxes::Teacher;
+
+/// Interval at which a node looks for tasks.
+const TASKS_INTERVAL: Duration = Duration::from_secs(2);
+/// Number of tasks that a node does at the same time.
+const TASKS_CONCURRENCY: usize = 4;
+/// A task is not repeated for this multiple of its duration, so an owner gets a tenth of a core for it.
+const REST_FACTOR: u32 = 10;
+/// Limit of that time, and the time before a failed task is retried.
+const LONGEST_REST: Duration = Duration::from_secs(30);
+
+/// The tasks that one run finishes: that of an account, or all of a domain.
+type Job = (TaskKind, Owner);
+
+fn job(task: &Task) -> Job {
+    match task.kind {
+        TaskKind::Domain => (task.kind, Owner::Domain(task.learner.domain)),
+        TaskKind::Moves | TaskKind::Account => (task.kind, Owner::Account(task.learner.account)),
+    }
+}
+
+impl Teacher {
+    /// Does the tasks in `shards`, and never returns.
+    pub async fn run(self, shards: Shards) {
+        let mut resting = HashMap::new();
+        loop {
+            tokio::time::sleep(TASKS_INTERVAL).await;
+            let begun = Instant::now();
+            resting.retain(|_, until| *until > begun);
+            match Box::pin(self.pass(&shards, &mut resting)).await {
+                Ok(true) => shards.caught_up(begun),
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::warn!(%error, "cannot list the tasks of the spam filter, retrying later");
+                    tokio::time::sleep(5 * TASKS_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    /// Does each task once, except those that rest. Returns whether all were done.
+    async fn pass(&self, shards: &Shards, resting: &mut HashMap<Job, Instant>) -> Result<bool> {
+        let mut is_complete = true;
+        let mut after = None;
+        while !shards.owned().is_empty() {
+            let mut tasks = self.store.tasks(after.as_ref()).await?;
+            after = tasks.last().cloned();
+            if after.is_none() {
+                break;
+            }
+            tasks.retain(|task| shards.owned().contains(task.shard()));
+            let mut runs = Vec::new();
+            for tasks in tasks.chunk_by(|one, other| job(one) == job(other)) {
+                match resting.contains_key(&job(&tasks[0])) {
+                    true => is_complete = false,
+                    false => runs.push(self.run_job(tasks)),
+                }
+            }
+            let mut runs = stream::iter(runs).buffer_unordered(TASKS_CONCURRENCY);
+            while let Some((job, duration)) = runs.next().await {
+                is_complete &= duration.is_some();
+                let rest = duration.map_or(LONGEST_REST, |duration| LONGEST_REST.min(duration * REST_FACTOR));
+                resting.insert(job, Instant::now() + rest);
+            }
+        }
+        Ok(is_complete)
+    }
+
+    /// Returns the job and its duration, or `None` if it has failed.
+    async fn run_job(&self, tasks: &[Task]) -> (Job, Option<Duration>) {
+        let begun = Instant::now();
+        let (kind, owner) = job(&tasks[0]);
+        let payer = match owner {
+            Owner::Account(account) => Payer::Account(account),
+            Owner::Domain(domain) => Payer::Domain(domain),
+        };
+        let done = self.budget.metered(payer, Box::pin(self.work(kind, owner, tasks))).await;
+        match &done {
+            Ok(()) => Duty::SpamLearning.count_done(1),
+            Err(error) => tracing::warn!(?kind, ?owner, %error, "spam filter cannot learn, retrying later"),
+        }
+        ((kind, owner), done.is_ok().then(|| begun.elapsed()))
+    }
+
+    async fn work(&self, kind: TaskKind, owner: Owner, tasks: &[Task]) -> Result<()> {
+        match owner {
+            Owner::Domain(domain) => {
+                if self.directory.domain_by_id(domain).await?.is_some() {
+                    let changed: Vec<_> = tasks.iter().map(|task| task.learner.account).collect();
+                    self.train_domain(domain, &changed).await?;
+                }
+            }
+            Owner::Account(account) => {
+                let found = self.directory.account(account).await?;
+                match found.map(|found| Learner { account, domain: found.domain }) {
+                    Some(learner) if kind == TaskKind::Moves => self.learn_moves(learner).await.map(drop)?,
+                    Some(learner) => self.train_account(learner).await?,
+                    None => {}
+                }
+            }
+        }
+        self.store.finish(tasks).await
+    }
+}

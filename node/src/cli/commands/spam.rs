@@ -1,0 +1,145 @@
+//! `sterna spam`
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use anyhow::Context as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use sterna_node_api::client::requests;
+use sterna_node_api::{ExplainRequest, SenderListsChange, WeightView};
+use sterna_storage_types::Address;
+
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::{ExplainArgs, SendersArgs, SpamCommand, SpamOwner};
+use crate::cli::output::{Column, cell};
+
+/// Octets of a file that are sent for an explanation. In base64 they fit into one request.
+const EXPLAINED_OCTETS: u64 = 180 * 1024;
+
+const COLUMNS: &[Column] = &[
+    ("NAME", |item| cell(item, "name")),
+    ("CLASSIFYING", |item| cell(item, "classifying")),
+    ("GOOD", |item| cell(item, "good")),
+    ("JUNK", |item| cell(item, "junk")),
+    ("SENT", |item| cell(item, "sent")),
+    ("ACCOUNTS", |item| cell(item, "accounts")),
+];
+
+const FEATURE_COLUMNS: &[Column<WeightView>] =
+    &[("WEIGHT", |feature| format!("{:+.3}", feature.weight)), ("FEATURE", |feature| feature.name.clone())];
+
+impl ApiCommands {
+    pub(in crate::cli) async fn spam(&self, command: SpamCommand) -> anyhow::Result<()> {
+        let unchanged = SenderListsChange::default();
+        match command {
+            SpamCommand::Learn { owner } => self.spam_status(owner, true).await,
+            SpamCommand::Status { owner } => self.spam_status(owner, false).await,
+            SpamCommand::Forget { owner } => {
+                let request = match &owner {
+                    SpamOwner::Account(address) => requests::forget_account_spam(address),
+                    SpamOwner::Domain(name) => requests::forget_domain_spam(name),
+                };
+                self.changed("What was learned is deleted.", &self.client.send(&request).await?)
+            }
+            SpamCommand::Explain(arguments) => self.explain_spam(arguments).await,
+            SpamCommand::Senders { account } => self.show(&requests::senders(&account)).await,
+            SpamCommand::Allow(SendersArgs { account, senders }) => {
+                self.change_senders(&account, SenderListsChange { allow: senders, ..unchanged }).await
+            }
+            SpamCommand::Block(SendersArgs { account, senders }) => {
+                self.change_senders(&account, SenderListsChange { block: senders, ..unchanged }).await
+            }
+            SpamCommand::Unlist(SendersArgs { account, senders }) => {
+                self.change_senders(&account, SenderListsChange { remove: senders, ..unchanged }).await
+            }
+        }
+    }
+
+    async fn change_senders(&self, account: &Address, change: SenderListsChange) -> anyhow::Result<()> {
+        self.show(&requests::change_senders(account, &change)).await
+    }
+
+    async fn spam_status(&self, owner: Option<SpamOwner>, learns: bool) -> anyhow::Result<()> {
+        let owners: Vec<SpamOwner> = match owner {
+            Some(owner) => vec![owner],
+            None => self.domain_names().await?.into_iter().map(SpamOwner::Domain).collect(),
+        };
+        let mut rows: Vec<Value> = Vec::new();
+        for owner in &owners {
+            let (name, show, learn) = match owner {
+                SpamOwner::Account(address) => (
+                    address.to_string(),
+                    requests::account_spam(address),
+                    requests::learn_account_spam(address),
+                ),
+                SpamOwner::Domain(name) => {
+                    (name.to_string(), requests::domain_spam(name), requests::learn_domain_spam(name))
+                }
+            };
+            let status =
+                if learns { self.follow(&learn, "messages").await? } else { self.client.send(&show).await? };
+            let mut row = serde_json::to_value(&status)?;
+            row["name"] = json!(name);
+            rows.push(row);
+        }
+        self.output.table(&rows, COLUMNS)?;
+        if rows.iter().any(|row| row["classifying"] == false) {
+            self.output.say(
+                "A classifier needs 200 good messages and 50 of junk. A domain needs them twice, from different accounts.",
+            )?;
+        }
+        Ok(())
+    }
+
+    async fn explain_spam(&self, arguments: ExplainArgs) -> anyhow::Result<()> {
+        let ExplainArgs { account, file, uid, mailbox } = arguments;
+        let request = match file {
+            Some(file) => {
+                let message = read_start(&file).with_context(|| format!("reading {}", file.display()))?;
+                requests::explain_spam(&account, &ExplainRequest { message_base64: STANDARD.encode(message) })
+            }
+            None => {
+                let mailboxes = self.client.send(&requests::mailboxes(&account)).await?.parse()?.items;
+                let found = mailboxes.iter().find(|one| one.name == mailbox);
+                let id = found.with_context(|| format!("{account} has no mailbox {mailbox}"))?.id;
+                requests::explain_stored_spam(&account, id, uid.unwrap_or_default())
+            }
+        };
+        let reply = self.client.send(&request).await?;
+        if self.output.json {
+            return Ok(self.output.value(&reply)?);
+        }
+        let view = reply.parse()?;
+        let reasons: Vec<_> =
+            view.reasons.iter().map(|one| format!("{}={:.1}", one.name, one.weight)).collect();
+        let margin =
+            view.margin.map_or_else(|| "too few examples".to_owned(), |margin| format!("{margin:+.3}"));
+        self.output.value(&json!({
+            "junk": view.junk,
+            "reasons": reasons,
+            "authenticated": view.authenticated,
+            "margin": margin,
+            "on_arrival": view.on_arrival,
+        }))?;
+        if !view.features.is_empty() {
+            self.output.say("")?;
+            self.output.table(&view.features, FEATURE_COLUMNS)?;
+        }
+        Ok(())
+    }
+}
+
+/// Reads the start of a message, with CRLF at the line ends as on arrival.
+fn read_start(file: &Path) -> io::Result<Vec<u8>> {
+    let source: Box<dyn Read> =
+        if file == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(file)?) };
+    let mut octets = Vec::new();
+    source.take(EXPLAINED_OCTETS).read_to_end(&mut octets)?;
+    let lines = octets.split(|octet| *octet == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+    let mut message = lines.collect::<Vec<_>>().join(&b"\r\n"[..]);
+    message.truncate(EXPLAINED_OCTETS as usize);
+    Ok(message)
+}
