@@ -20,3 +20,4 @@ mod reports;
 mod script_actions;
 mod signer;
 mod smoke;
+mod spam_learning;

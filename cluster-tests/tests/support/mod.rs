@@ -7,3 +7,4 @@ pub(crate) mod load;
 pub(crate) mod mail;
 pub(crate) mod many_accounts;
 pub(crate) mod moving;
+pub(crate) mod spam;

@@ -64,7 +64,12 @@ impl SpamStore {
 
     /// Stores examples in one transaction, and drops the oldest of each class above its entry in `limits`.
     /// Schedules the training, except for sent mail, which waits for the next one.
-    pub async fn add_examples(&self, learner: Learner, examples: &[NewExample], limits: [usize; 3]) -> Result<()> {
+    pub async fn add_examples(
+        &self,
+        learner: Learner,
+        examples: &[NewExample],
+        limits: [usize; 3],
+    ) -> Result<()> {
         let account = learner.account;
         let sealing = self.sealer.for_writing(learner.domain).await?;
         let add = async |tx: &mut Transaction| {

@@ -2,7 +2,9 @@
 
 use sterna_storage_kv::fuzzing::{Check, record};
 
-use super::records::{ContactsRecord, Contributors, IndexRecord, KeysRecord, MovesRecord, Reputation, SenderLists};
+use super::records::{
+    ContactsRecord, Contributors, IndexRecord, KeysRecord, MovesRecord, Reputation, SenderLists,
+};
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[

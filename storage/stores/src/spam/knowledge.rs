@@ -60,7 +60,8 @@ impl SpamStore {
     }
 
     async fn read_knowledge(&self, config: &Database, owner: Owner) -> Result<Knowledge> {
-        let pairs = config.begin().range(keys::all_knowledge(owner), RangeOptions::SNAPSHOT).collect().await?;
+        let pairs =
+            config.begin().range(keys::all_knowledge(owner), RangeOptions::SNAPSHOT).collect().await?;
         let mut knowledge = Knowledge::default();
         for (key, value) in pairs {
             let octets = self.sealer.open(config, &key, &value).await?;
@@ -72,7 +73,13 @@ impl SpamStore {
     }
 
     /// Replaces the models and the reputation of an owner in `domain`.
-    pub async fn publish(&self, owner: Owner, domain: DomainId, models: &[Vec<u8>], reputation: &Reputation) -> Result<()> {
+    pub async fn publish(
+        &self,
+        owner: Owner,
+        domain: DomainId,
+        models: &[Vec<u8>],
+        reputation: &Reputation,
+    ) -> Result<()> {
         let sealing = self.sealer.for_writing(domain).await?;
         let publish = async |tx: &mut Transaction| {
             tx.clear_range(keys::knowledge_of_kind(owner, MODEL));
@@ -91,7 +98,8 @@ impl SpamStore {
         let sealing = self.sealer.for_writing(learner.domain).await?;
         let number = |mark: &Mark| mark.0[0] % CONTACT_RECORDS;
         let key = |number| keys::knowledge(Owner::Account(learner.account), CONTACTS, number);
-        let changed: Vec<u8> = (0..CONTACT_RECORDS).filter(|one| marks.iter().any(|mark| number(mark) == *one)).collect();
+        let changed: Vec<u8> =
+            (0..CONTACT_RECORDS).filter(|one| marks.iter().any(|mark| number(mark) == *one)).collect();
         let add = async |tx: &mut Transaction| {
             tx.read_ahead(|| changed.iter().copied().map(key));
             for one in &changed {
@@ -115,7 +123,11 @@ impl SpamStore {
 
     /// Allows (`Some(true)`), blocks or removes senders, and returns the new lists. Fails with `TooLarge` above
     /// the limits.
-    pub async fn change_sender_lists(&self, learner: Learner, changes: &[(String, Option<bool>)]) -> Result<SenderLists> {
+    pub async fn change_sender_lists(
+        &self,
+        learner: Learner,
+        changes: &[(String, Option<bool>)],
+    ) -> Result<SenderLists> {
         let sealing = self.sealer.for_writing(learner.domain).await?;
         let key = keys::knowledge(Owner::Account(learner.account), LISTS, 0);
         let change = async |tx: &mut Transaction| {
@@ -127,7 +139,9 @@ impl SpamStore {
                 };
             }
             if lists.senders.len() > SENDER_LIST_ENTRIES || lists.encode().len() > SENDER_LIST_OCTETS {
-                let limit = format!("lists of senders: at most {SENDER_LIST_ENTRIES} entries and {SENDER_LIST_OCTETS} octets");
+                let limit = format!(
+                    "lists of senders: at most {SENDER_LIST_ENTRIES} entries and {SENDER_LIST_OCTETS} octets"
+                );
                 return Err(Error::TooLarge(limit.into()));
             }
             sealing.set(tx, key.clone(), &lists);

@@ -32,7 +32,12 @@ impl Mark {
     /// Returns the mark of a value. `kind` keeps the marks of different kinds of values apart.
     pub fn of(kind: &str, value: &[u8]) -> Self {
         let mut mark = [0; 8];
-        blake3::Hasher::new().update(kind.as_bytes()).update(&[0]).update(value).finalize_xof().fill(&mut mark);
+        blake3::Hasher::new()
+            .update(kind.as_bytes())
+            .update(&[0])
+            .update(value)
+            .finalize_xof()
+            .fill(&mut mark);
         Self(mark)
     }
 }

@@ -59,7 +59,8 @@ pub(super) struct Sealer {
 
 impl Sealer {
     pub(super) fn new(config: Database, cluster_key: ClusterKey) -> Self {
-        let opened = moka::sync::Cache::builder().max_capacity(CACHED_DOMAINS).time_to_live(KEY_LIFETIME).build();
+        let opened =
+            moka::sync::Cache::builder().max_capacity(CACHED_DOMAINS).time_to_live(KEY_LIFETIME).build();
         Self { config, cluster_key, opened }
     }
 
@@ -70,7 +71,8 @@ impl Sealer {
 
     /// Returns the keys for writing. Adds one if the domain has none since the last rotation.
     pub(super) async fn for_writing(&self, domain: DomainId) -> Result<Arc<DomainKeys>> {
-        if let Some(keys) = self.opened.get(&domain).filter(|it| it.rotations >= self.cluster_key.rotations()) {
+        if let Some(keys) = self.opened.get(&domain).filter(|it| it.rotations >= self.cluster_key.rotations())
+        {
             return Ok(keys);
         }
         let keys = Arc::new(self.config.run_idempotent(async |tx| self.renew(tx, domain).await).await?);
@@ -98,7 +100,8 @@ impl Sealer {
 
     /// Returns `None` if the keys are missing or damaged.
     async fn unwrap(&self, domain: DomainId, value: Option<Bytes>) -> Result<Option<DomainKeys>> {
-        let Some(KeysRecord { rotations, sealed }) = value.map(|value| decode(&value)).transpose()?.flatten() else {
+        let Some(KeysRecord { rotations, sealed }) = value.map(|value| decode(&value)).transpose()?.flatten()
+        else {
             return Ok(None);
         };
         wait_for_rotation(&self.cluster_key, rotations).await?;
@@ -109,7 +112,12 @@ impl Sealer {
 
     /// Decrypts the value of `key`. Returns `None` if it is damaged, or its domain's keys were erased. `config`
     /// is the directory's database or its replica, and at least as new as the value.
-    pub(super) async fn open(&self, config: &Database, key: &[u8], value: &[u8]) -> Result<Option<Secret<Vec<u8>>>> {
+    pub(super) async fn open(
+        &self,
+        config: &Database,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Option<Secret<Vec<u8>>>> {
         let Some((domain, sealed)) = split(value) else { return Ok(None) };
         // The cache may lack a key that another node has added.
         if let Some(octets) = self.opened.get(&domain).and_then(|keys| keys.open(key, sealed)) {

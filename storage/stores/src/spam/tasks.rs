@@ -56,7 +56,11 @@ impl Task {
     fn read(kind: TaskKind, key: &[u8], token: Bytes) -> Result<Self> {
         let mut key = KeyReader::new(key, subspace::SPAM)?;
         key.fixed::<2>()?;
-        Ok(Self { kind, learner: Learner { domain: DomainId(key.u64()?), account: AccountId(key.u64()?) }, token })
+        Ok(Self {
+            kind,
+            learner: Learner { domain: DomainId(key.u64()?), account: AccountId(key.u64()?) },
+            token,
+        })
     }
 }
 
@@ -82,7 +86,9 @@ impl SpamStore {
         let range = KeyRange::new(begin, keys::tasks().u8(KINDS.len() as u8).finish());
         let options = RangeOptions { limit: Some(TASKS_PAGE), ..RangeOptions::SNAPSHOT };
         let pairs = self.mail.begin().range(range, options).collect().await?;
-        let read = |(key, token): (Bytes, Bytes)| Task::read(*KINDS.get(usize::from(*key.get(2)?))?, &key, token).ok();
+        let read = |(key, token): (Bytes, Bytes)| {
+            Task::read(*KINDS.get(usize::from(*key.get(2)?))?, &key, token).ok()
+        };
         Ok(pairs.into_iter().filter_map(read).collect())
     }
 

@@ -19,7 +19,13 @@ fn new_store(cluster_key: &ClusterKey) -> SpamStore {
 }
 
 fn example(class: ExampleClass, number: u8, is_moved: bool) -> NewExample {
-    let entry = ExampleEntry { id: Mark([number; 8]), is_moved, time_s: number.into(), author: 0, senders: [None; 3] };
+    let entry = ExampleEntry {
+        id: Mark([number; 8]),
+        is_moved,
+        time_s: number.into(),
+        author: 0,
+        senders: [None; 3],
+    };
     NewExample { class, entry, features: SECRET.to_vec() }
 }
 
@@ -102,7 +108,9 @@ async fn rotation_keeps_records_and_retires_the_key() {
     let sealed = records::KeysRecord::decode(&value).unwrap().sealed;
     assert!(old_key.open(&key, &sealed).is_none());
     assert_eq!(new_key.open(&key, &sealed).unwrap().expose().len(), 64, "the domain has a second key");
-    assert!(rotated().sealer.open(&store.config, b"k", &old_keys.seal(b"k", SECRET)).await.unwrap().is_some());
+    assert!(
+        rotated().sealer.open(&store.config, b"k", &old_keys.seal(b"k", SECRET)).await.unwrap().is_some()
+    );
 }
 
 #[tokio::test]

@@ -1,0 +1,189 @@
+//! Tests the built-in spam filter: what it learns from, and whom that affects.
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::jmap_client::JmapClient;
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
+
+use crate::support::mail;
+use crate::support::spam::{
+    CHECKED, OFFERS, OFFICE, STRANGER, await_reason, body, fill, fill_enough, send, status, text,
+};
+
+fn start(names: &NameServer, accounts: &[&str]) -> TestServer {
+    names.add_text("signed.test", "v=spf1 ip4:127.0.0.1 -all");
+    let options =
+        Options { name_server: Some(names.address()), settings: CHECKED.into(), ..Options::default() };
+    TestServer::start_with(accounts, &options)
+}
+
+fn await_status(server: &TestServer, account: &str, expected: &Value) {
+    let caller = ApiCaller::token(server);
+    let expected = expected.as_object().expect("fields");
+    wait_for(&format!("{expected:?}"), || {
+        let status = caller.get(&format!("/accounts/{}/spam", address(account)));
+        expected.iter().all(|(name, value)| status[name] == *value).then_some(())
+    });
+}
+
+fn imap(server: &TestServer, account: &str, commands: &[&str]) {
+    let mut wire = mail::log_in(server, account);
+    for command in commands {
+        mail::command(&mut wire, command);
+    }
+}
+
+#[test]
+fn moves_teach_and_moves_back_unteach() {
+    let names = NameServer::start();
+    let server = start(&names, &["ann", "bob"]);
+    fill(&server, "ann", "INBOX", OFFERS, 49);
+    fill(&server, "ann", "INBOX", OFFICE, 220);
+    imap(&server, "ann", &["SELECT INBOX", "MOVE 1:49 Junk"]);
+    await_status(&server, "ann", &json!({ "junk": 49, "good": 220, "classifying": false }));
+    assert!(!send(&server, STRANGER, &["ann"], &body(OFFERS)).filed(&server, "ann").is_junk);
+
+    let jmap = JmapClient::log_in(&server, "ann").expect("logged in");
+    let found = jmap.call("Email/query", json!({ "filter": { "notKeyword": "$seen" } })).expect("listed");
+    let junk = jmap.call("Mailbox/query", json!({ "filter": { "role": "junk" } })).expect("listed");
+    let [email, junk] = [found, junk].map(|found| found["ids"][0].as_str().expect("an id").to_owned());
+    jmap.call("Email/set", json!({ "update": { email: { "mailboxIds": { junk: true } } } })).expect("moved");
+    await_status(&server, "ann", &json!({ "junk": 50, "classifying": true }));
+    assert!(await_reason(&server, STRANGER, "ann", &body(OFFERS), "classifier=5.0").is_junk);
+    assert!(!send(&server, STRANGER, &["ann"], &body(OFFICE)).filed(&server, "ann").is_junk);
+
+    let both = send(&server, STRANGER, &["ann", "bob"], &body(OFFERS));
+    assert_eq!(["ann", "bob"].map(|account| both.filed(&server, account).is_junk), [true, false]);
+    let trace = wait_for("the trace", || {
+        let output = server.command(&["trace", &both.queue_id]).output().expect("runs");
+        Some(String::from_utf8_lossy(&output.stdout).into_owned())
+            .filter(|trace| trace.contains("judged as junk") && trace.contains("accepted"))
+    });
+    let features = trace.lines().find(|line| line.contains("features: ")).expect("features");
+    assert!(
+        trace.contains("classifier=5.0") && OFFERS.split(' ').any(|word| features.contains(word)),
+        "{trace}"
+    );
+    let explained =
+        server.cli(&["spam", "explain", &address("ann"), "--mailbox", "Junk", "--uid", "51"]).stdout;
+    assert_eq!(explained.matches("classifier=5.0").count(), 2, "now and on arrival: {explained}");
+    let file = server.data().join("message.eml");
+    std::fs::write(&file, "Subject: x\n\nagenda minutes casino\n").expect("written");
+    let explained =
+        server.cli(&["spam", "explain", &address("ann"), &file.to_string_lossy(), "--json"]).stdout;
+    let explained: Value = serde_json::from_str(&explained).expect("JSON");
+    let features = explained["features"].as_array().expect("a list");
+    let weight =
+        |word: &str| features.iter().find(|one| one["name"] == word).and_then(|one| one["weight"].as_f64());
+    assert!(
+        explained["junk"] == false
+            && weight("casino") > Some(0.0)
+            && weight("agenda").is_some_and(|it| it < 0.0),
+        "{explained}"
+    );
+
+    imap(&server, "ann", &["SELECT Junk", "MOVE 1:49 Archive"]);
+    await_status(&server, "ann", &json!({ "junk": 1, "good": 269, "classifying": false }));
+    assert!(!await_reason(&server, STRANGER, "ann", &body(OFFERS), "Status: No").is_junk);
+}
+
+#[test]
+fn contacts_replies_and_lists_come_before_content() {
+    let names = NameServer::start();
+    let server = start(&names, &["ann"]);
+    let ann = address("ann");
+    fill_enough(&server, "ann", OFFICE, OFFERS);
+    let old = "To: old@signed.test\r\n\r\nHello.";
+    imap(&server, "ann", &[&format!("APPEND Sent {{{}+}}\r\n{old}", old.len())]);
+    assert!(server.cli(&["spam", "learn", &ann]).stdout.contains("yes"));
+    let written = format!("From: {ann}\r\nMessage-ID: <question@ann.test>\r\n\r\nHello again.");
+    mail::submit(&server, "ann", &["friend@signed.test", "friend@unsigned.test"], &written);
+    server.cli(&["spam", "allow", &ann, "Shop@signed.test", "unsigned.test", "gone@signed.test"]);
+    server.cli(&["spam", "block", &ann, "@bore.test"]);
+    server.cli(&["spam", "unlist", &ann, "gone@signed.test"]);
+    let own = ApiCaller::log_in(&server, &ann);
+    let path = format!("/accounts/{ann}/senders");
+    assert_eq!(
+        own.get(&path),
+        json!({ "allowed": ["shop@signed.test", "unsigned.test"], "blocked": ["bore.test"] })
+    );
+    assert_eq!(own.call("PATCH", &path, &json!({ "block": ["no domain"] })).0, 400);
+    await_status(&server, "ann", &json!({ "sent": 2 }));
+
+    let offer = body(OFFERS);
+    for (from, rest, reason, is_junk) in [
+        ("friend@signed.test", &offer, "known-sender", false),
+        ("old@signed.test", &offer, "known-sender", false),
+        ("shop@signed.test", &offer, "allowed-sender", false),
+        (STRANGER, &format!("In-Reply-To: <question@ann.test>\r\n{offer}"), "reply", false),
+        (STRANGER, &format!("In-Reply-To: <other@ann.test>\r\n{offer}"), "classifier", true),
+        ("friend@unsigned.test", &offer, "classifier", true),
+        ("gone@signed.test", &offer, "classifier", true),
+        ("news@mail.bore.test", &body(OFFICE), "blocked-sender", true),
+    ] {
+        assert_eq!(await_reason(&server, from, "ann", rest, reason).is_junk, is_junk, "{from} {reason}");
+    }
+    // The filter does not learn its own verdicts.
+    server.cli(&["spam", "learn", &ann]);
+    assert_eq!(status(&server, &ann)["junk"], 50);
+}
+
+#[test]
+fn reputation_follows_what_the_user_did() {
+    let names = NameServer::start();
+    let server = start(&names, &["ann"]);
+    // The reputation must not reach a sender through forgeries of its address.
+    names.add_text("forged.test", "v=spf1 ?all");
+    for from in ["news@signed.test", "news@signed.test", "bank@forged.test", "bank@forged.test"] {
+        assert!(!send(&server, from, &["ann"], &body(OFFICE)).filed(&server, "ann").is_junk);
+    }
+    imap(&server, "ann", &["SELECT INBOX", "MOVE 1:4 Junk"]);
+    assert!(await_reason(&server, "news@signed.test", "ann", &body(OFFICE), "junk-address=5.0").is_junk);
+    assert!(!await_reason(&server, "bank@forged.test", "ann", &body(OFFICE), "junk-network=1.0").is_junk);
+    imap(&server, "ann", &["SELECT Junk", "MOVE 1 INBOX"]);
+    assert!(!await_reason(&server, "news@signed.test", "ann", &body(OFFICE), "good-address").is_junk);
+}
+
+#[test]
+fn one_user_cannot_poison_the_domain() {
+    let names = NameServer::start();
+    let mut server = start(&names, &["ann", "bob", "eve", "new"]);
+    fill(&server, "eve", "Archive", OFFERS, 200);
+    fill(&server, "eve", "INBOX", OFFICE, 700);
+    imap(&server, "eve", &["SELECT INBOX", "MOVE 1:* Junk"]);
+    await_status(&server, "eve", &json!({ "junk": 500 }));
+    server.cli(&["spam", "learn", &address("eve")]);
+    assert_eq!(status(&server, DOMAIN)["classifying"], false);
+    ["ann", "bob"].into_iter().for_each(|account| fill_enough(&server, account, OFFICE, OFFERS));
+    server.cli(&["spam", "learn"]);
+    let learned = status(&server, DOMAIN);
+    assert_eq!((&learned["accounts"], &learned["classifying"]), (&json!(3), &json!(true)), "{learned}");
+
+    server.cli(&["cluster", "key", "rotate"]);
+    server.stop();
+    server.run();
+    assert!(await_reason(&server, STRANGER, "new", &body(OFFERS), "classifier").is_junk);
+    assert!(!send(&server, STRANGER, &["new"], &body(OFFICE)).filed(&server, "new").is_junk);
+
+    ["bob", "eve"].into_iter().for_each(|account| drop(server.cli(&["spam", "forget", &address(account)])));
+    assert!(!await_reason(&server, STRANGER, "new", &body(OFFERS), "Status: No").is_junk);
+}
+
+#[test]
+fn hidden_text_and_padding_do_not_save_junk() {
+    let names = NameServer::start();
+    let server = start(&names, &["ann"]);
+    fill_enough(&server, "ann", OFFICE, OFFERS);
+    server.cli(&["spam", "learn", &address("ann")]);
+    let offer = text(OFFERS, 1000);
+    let hidden = format!("{}\r\n", text(OFFICE, 1000)).repeat(100);
+    let parts = "--b\r\nContent-Type: image/png\r\n\r\n\r\n".repeat(30_000);
+    for rest in [
+        format!("Content-Type: text/html\r\n\r\n<div style=\"font-size:0\">{hidden}</div>{offer}"),
+        format!("Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n{offer}\r\n{parts}--b--"),
+    ] {
+        assert!(send(&server, STRANGER, &["ann"], &rest).filed(&server, "ann").is_junk);
+    }
+}
