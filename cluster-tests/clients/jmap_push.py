@@ -81,6 +81,7 @@ def create(url, secret=password, **more):
 def subscribe(path, **more):
     """Creates a subscription. Returns its id and the verification code that the push service has received."""
     made = create(f"https://push.test:{port}{path}", **more)["created"]["new"]
+    assert all((name in made) != (name in more) for name in ("keys", "types")), made
     message = received[path].get(timeout=60)
     assert (message["@type"], message["pushSubscriptionId"]) == ("PushVerification", made["id"]), message
     return made["id"], message["verificationCode"]
@@ -134,6 +135,7 @@ def first():
     unverified, _ = subscribe("/unverified")
     subscribe("/moved")
     mail, code = subscribe("/mail", keys=KEYS, types=["EmailDelivery"])
+    assert call("PushSubscription/set", {"update": {unverified: listed()[unverified]}})["updated"] == {unverified: None}
     assert verify(mail, "guess")["notUpdated"][mail]["type"] == "invalidProperties"
     assert verify(mail, code)["updated"] == {mail: None}
     assert (listed()[mail]["verificationCode"], listed()[unverified]["verificationCode"]) == (code, None)

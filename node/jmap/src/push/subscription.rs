@@ -119,9 +119,12 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         match created {
             Ok(new) => {
                 request.created.insert(name.clone(), shown_id(&new));
-                results
-                    .created
-                    .insert(name, json!({"id": shown_id(&new), "expires": dates::utc(new.expires)}));
+                let mut shown = json!({"id": shown_id(&new), "expires": dates::utc(new.expires)});
+                // The response names each property that has taken its default (RFC 8620 §5.3).
+                for omitted in ["keys", "types"].into_iter().filter(|name| object.get(name).is_none()) {
+                    shown[omitted] = Value::Null;
+                }
+                results.created.insert(name, shown);
             }
             Err(error) => drop(results.not_created.insert(name, error.into_value())),
         }
@@ -276,10 +279,13 @@ fn apply(
     states: &States,
     now: Timestamp,
 ) -> Result<Value, SetError> {
-    check_properties(patch, &["verificationCode", "expires", "types"])?;
+    // A patch may repeat values that cannot be changed (RFC 8620 §5.3).
+    let fixed = [("id", shown_id(one)), ("deviceClientId", one.device.clone())];
+    let unchanged = fixed.iter().filter(|(name, value)| patch[name] == *value).map(|(name, _)| *name);
+    check_properties(patch, &unchanged.chain(["verificationCode", "expires", "types"]).collect::<Vec<_>>())?;
     let mut new = one.clone();
     let mut chosen = Value::Null;
-    if patch.get("verificationCode").is_some() {
+    if patch.get("verificationCode").is_some_and(|code| one.is_verified || !code.is_null()) {
         let code: String = property(patch, "verificationCode")?;
         verify_slices_are_equal(code.as_bytes(), new.verification_code.as_bytes())
             .map_err(|_| SetError::invalid(["verificationCode"], "the code is wrong"))?;
@@ -381,9 +387,12 @@ mod tests {
             json!({"verificationCode": "guess"}),
             json!({"verificationCode": code, "types": 1}),
             json!({"url": ""}),
+            json!({"deviceClientId": "other"}),
         ] {
             assert!(apply(&mut one, &wrong, &states, NOW).is_err() && !one.is_verified, "{wrong}");
         }
+        let whole = json!({"id": shown_id(&one), "deviceClientId": "phone", "verificationCode": null});
+        assert!(apply(&mut one, &whole, &states, NOW).is_ok() && !one.is_verified);
         assert_eq!(
             apply(&mut one, &json!({"verificationCode": code, "expires": soon}), &states, NOW),
             Ok(Value::Null)
