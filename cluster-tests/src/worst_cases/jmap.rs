@@ -30,6 +30,7 @@ pub const CASES: &[WorstCase] = cases! {
     "JMAP properties in 256 spellings": long_header, most_spellings;
     "JMAP properties of 10,000 parts": many_parts, part_properties;
     "JMAP properties of the longest texts": long_texts, body_values;
+    "JMAP sizes of 10,000 encoded parts": encoded_parts, part_sizes;
     "JMAP draft that repeats a text": nothing, repeated_text;
     "JMAP draft that repeats a file": long_subject, repeated_file;
     "JMAP draft that repeats a field name": nothing, repeated_field_name;
@@ -70,6 +71,13 @@ fn long_header(server: &TestServer) {
 
 fn many_parts(server: &TestServer) {
     let parts = "--b\r\n\r\nx\r\n".repeat(9_999);
+    store(server, &format!("Content-Type: multipart/mixed; boundary=b\r\n\r\n{parts}--b--\r\n"));
+}
+
+/// The size and the type of each part are known only after it has been read.
+fn encoded_parts(server: &TestServer) {
+    let header = "Content-Type: application/octet-stream\r\nContent-Transfer-Encoding: quoted-printable";
+    let parts = format!("--b\r\n{header}\r\n\r\n{}\r\n", "=3D".repeat(100)).repeat(9_999);
     store(server, &format!("Content-Type: multipart/mixed; boundary=b\r\n\r\n{parts}--b--\r\n"));
 }
 
@@ -175,6 +183,10 @@ fn part_properties(client: &JmapClient) -> Outcome {
     let properties: Vec<String> = (0..256).map(|number| format!("header:{number:0250}")).collect();
     let arguments = json!({"blobIds": [newest(client)?.1], "properties": ["bodyStructure"], "bodyProperties": properties});
     client.call("Email/parse", arguments).map(drop)
+}
+
+fn part_sizes(client: &JmapClient) -> Outcome {
+    client.call("Email/get", json!({"ids": [newest(client)?.0], "properties": ["attachments"]})).map(drop)
 }
 
 fn body_values(client: &JmapClient) -> Outcome {

@@ -178,6 +178,9 @@ fn jmap_refusals_of_drafts_name_their_causes() {
             "{email}"
         );
     }
+    let parameters: String = (0..100).map(|number| format!(";p{number}=1")).collect();
+    let parts = vec![json!({"partId": "t", "type": format!("a/b{parameters}")}); 101];
+    assert_eq!(author.create(json!({"attachments": parts}))["notCreated"]["a"]["type"], "tooLarge");
     let files = ["U1-998", &author.upload(b"a"), "U1-999", "U1-998"].map(|blob| json!({"blobId": blob}));
     let error = &author.create(json!({"attachments": files}))["notCreated"]["a"];
     assert_eq!((&error["type"], &error["notFound"]), (&json!("blobNotFound"), &json!(["U1-998", "U1-999"])));

@@ -150,3 +150,20 @@ fn jmap_neither_parses_nor_imports_other_files() {
     let all = import(json!({"keywords": [], "receivedAt": 5}));
     assert_eq!(all["properties"], json!(["blobId", "mailboxIds", "keywords", "receivedAt"]));
 }
+
+#[test]
+fn jmap_shows_type_of_encoded_attached_message() {
+    let (_server, client) = start();
+    let part = |kind: &str| {
+        let content = BASE64_STANDARD.encode("Subject: inner\r\n\r\n");
+        format!("--b\r\nContent-Type: {kind}\r\nContent-Transfer-Encoding: base64\r\n\r\n{content}\r\n")
+    };
+    let parts = ["Message/Global; name=a", "application/octet-stream"].map(part).concat();
+    let message = format!("Content-Type: multipart/mixed; boundary=b\r\n\r\n{parts}--b--\r\n");
+    let email =
+        read(&client, message.as_bytes(), json!({"properties": ["attachments"], "bodyProperties": ["type"]}));
+    assert_eq!(
+        email["attachments"],
+        json!([{"type": "message/global"}, {"type": "application/octet-stream"}])
+    );
+}

@@ -57,6 +57,11 @@ fn properties_are_limited_and_charged() {
 }
 
 #[test]
+fn many_encoded_parts_are_measured() {
+    check_cases("JMAP sizes", &["OK"]);
+}
+
+#[test]
 fn draft_counts_each_use_of_its_content() {
     check_cases("JMAP draft", &["tooLarge", "tooLarge", "invalidProperties"]);
 }

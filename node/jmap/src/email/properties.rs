@@ -1,8 +1,6 @@
 //! Properties of an Email that come from the message itself: header fields, body parts and their text
 //! (RFC 8621 §4.1.2 to §4.1.4). The message is read only if the stored summary lacks a requested property.
 
-use std::collections::HashMap;
-
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -132,9 +130,9 @@ impl EmailProperties {
         self.content.iter().any(|property| property == name)
     }
 
-    fn needs_part_headers(&self) -> bool {
+    fn needs_header_of(&self, part: &Part<'_>) -> bool {
         let lists = ["bodyStructure", "textBody", "htmlBody", "attachments"];
-        self.parts.needs_headers() && lists.iter().any(|name| self.has(name))
+        self.parts.needs_header_of(part) && lists.iter().any(|name| self.has(name))
     }
 
     fn needs_header(&self, summary: &Summary<'_>) -> bool {
@@ -166,7 +164,7 @@ impl EmailProperties {
         let ValueOptions { text, html, all, .. } = self.values;
         self.has("bodyValues") && (text || html || all)
             || self.needs_header(summary)
-            || self.needs_part_headers()
+            || summary.structure.parts().iter().any(|part| self.needs_header_of(part))
             || !self.measured_parts(&summary.structure).is_empty()
     }
 }
@@ -216,18 +214,15 @@ impl MessageView<'_> {
             |part: &Part<'_>| READ_HEADER_OCTETS.min(part.header.end - part.header.start) as usize;
         let mut held = output.budget().hold(0).await?;
         let mut header = Bytes::new();
-        if properties.needs_header(self.summary) || properties.needs_part_headers() {
+        if properties.needs_header(self.summary) {
             held.add(header_octets(structure.root())).await?;
             header = self.octets.header(structure).await?;
         }
-        let mut headers = HashMap::new();
-        if properties.needs_part_headers() {
-            headers.insert(0, header.clone());
-            for (index, part) in structure.parts().iter().enumerate().skip(1) {
-                held.add(header_octets(part)).await?;
-                headers.insert(index, self.octets.read(&part.header, READ_HEADER_OCTETS).await?);
-            }
-        }
+        let parts = structure.parts();
+        let wanted: Vec<usize> =
+            (0..parts.len()).filter(|at| properties.needs_header_of(&parts[*at])).collect();
+        held.add(wanted.iter().map(|index| header_octets(&parts[*index])).sum()).await?;
+        let headers = self.octets.part_headers(structure, &wanted, output.budget()).await?;
         let measured = properties.measured_parts(structure);
         let sizes = self.octets.decoded_sizes(structure, &measured, output.budget()).await?;
         let writer = PartWriter {

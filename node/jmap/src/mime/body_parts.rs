@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use serde_json::{Map, Value};
-use sterna_gateway_message::header::HEADER_OCTETS;
-use sterna_gateway_message::{Kind, Part, Structure, references};
+use sterna_gateway_message::header::{self, HEADER_OCTETS};
+use sterna_gateway_message::{Kind, Part, Structure, parameter, references};
 use sterna_node_mailbox::body_lists::lower;
 pub(crate) use sterna_node_mailbox::body_lists::{BodyLists, body_lists, has_attachment, name};
 
@@ -48,9 +48,9 @@ impl PartProperties {
         self.names.iter().any(|name| name == property)
     }
 
-    /// Returns whether the parts' headers must be read.
-    pub(crate) fn needs_headers(&self) -> bool {
-        !self.headers.is_empty() || self.has("headers")
+    /// Returns whether the header of a part must be read.
+    pub(crate) fn needs_header_of(&self, part: &Part<'_>) -> bool {
+        !self.headers.is_empty() || self.has("headers") || self.has("type") && may_be_message(part)
     }
 }
 
@@ -113,7 +113,7 @@ impl PartWriter<'_> {
                 "partId" | "blobId" | "subParts" => Value::Null,
                 "size" => self.sizes.get(&index).copied().unwrap_or(part.octets()).into(),
                 "name" => crate::mime::body_parts::name(part).into(),
-                "type" => format!("{}/{}", lower(&part.media_type), lower(&part.media_subtype)).into(),
+                "type" => media_type(part, self.header(index)).into(),
                 "charset" => charset(part).into(),
                 "disposition" => part.disposition.as_ref().map(|(kind, _)| lower(kind)).into(),
                 "cid" => part.id.as_deref().map(content_id).into(),
@@ -130,6 +130,20 @@ impl PartWriter<'_> {
     fn header(&self, index: usize) -> &[u8] {
         self.headers.get(&index).map(|header| &header[..]).unwrap_or_default()
     }
+}
+
+/// Returns whether the part may be an attached message in base64 or quoted-printable, which the structure
+/// shows as `application/octet-stream`.
+fn may_be_message(part: &Part<'_>) -> bool {
+    !part.encoding.is_identity() && part.is_type("application", "octet-stream")
+}
+
+fn media_type(part: &Part<'_>, section: &[u8]) -> String {
+    let field =
+        header::fields(section).find(|field| field.is("Content-Type")).filter(|_| may_be_message(part));
+    let declared = field.map(|field| lower(&parameter::parse(field.value).0));
+    let parsed = || format!("{}/{}", lower(&part.media_type), lower(&part.media_subtype));
+    declared.filter(|declared| declared.starts_with("message/")).unwrap_or_else(parsed)
 }
 
 /// Returns a value without its comments and the white space around it.

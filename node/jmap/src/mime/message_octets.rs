@@ -13,7 +13,7 @@ use sterna_storage_types::Result;
 use crate::protocol::error::MethodResult;
 use crate::protocol::request_budget::RequestBudget;
 
-/// Octets that are read at once to measure parts. Small parts next to each other share one read.
+/// Octets that are read at once for the headers or the sizes of parts. Small parts next to each other share one read.
 const WINDOW_OCTETS: u64 = 256 << 10;
 /// Octets that are read at each end of a long part in base64. A line has at most 1,000.
 const SAMPLE_OCTETS: u64 = 2048;
@@ -58,6 +58,36 @@ impl MessageOctets<'_> {
             }
             _ => self.read(range, READ_HEADER_OCTETS).await,
         }
+    }
+
+    /// Reads the header of each part whose index is in the sorted list `indexes`. The header of the outermost
+    /// part is that of the message.
+    pub(crate) async fn part_headers(
+        &self,
+        structure: &Structure<'_>,
+        mut indexes: &[usize],
+        budget: &RequestBudget,
+    ) -> MethodResult<HashMap<usize, Bytes>> {
+        let mut headers = HashMap::new();
+        if let [0, rest @ ..] = indexes {
+            headers.insert(0, self.header(structure).await?);
+            indexes = rest;
+        }
+        let range = |index: usize| &structure.parts()[index].header;
+        while let Some(first) = indexes.first() {
+            let start = range(*first).start;
+            let count = indexes.partition_point(|index| range(*index).end - start <= WINDOW_OCTETS).max(1);
+            let end = range(indexes[count - 1]).end;
+            let _held = budget.hold((end - start).min(READ_HEADER_OCTETS) as usize).await?;
+            let window = self.read(&(start..end), READ_HEADER_OCTETS).await?;
+            let at = |offset: u64| window.len().min((offset - start) as usize);
+            for index in &indexes[..count] {
+                let section = &window[at(range(*index).start)..at(range(*index).end)];
+                headers.insert(*index, Bytes::copy_from_slice(section));
+            }
+            indexes = &indexes[count..];
+        }
+        Ok(headers)
     }
 
     /// Returns the size after decoding of each part whose index is in the sorted list `indexes`.

@@ -60,10 +60,7 @@ impl NewFields {
         let mut wrong = Vec::new();
         for (property, value) in properties.filter(|(_, value)| !value.is_null()) {
             let header = parse(&property);
-            *count += value.as_array().filter(|_| property.ends_with(":all")).map_or(1, Vec::len);
-            if *count > HEADER_FIELDS {
-                return Err(SetError::new(ErrorType::TooLarge, "the message has too many header fields"));
-            }
+            add_to_count(count, value.as_array().filter(|_| property.ends_with(":all")).map_or(1, Vec::len))?;
             match header.as_ref().zip(header.as_ref().and_then(|header| header_values(header, &value))) {
                 Some((header, values)) => fields.add(&property, &header.field, values)?,
                 None => wrong.push(property),
@@ -92,6 +89,15 @@ impl NewFields {
     /// Returns the property that has set a field.
     pub(crate) fn property_of(&self, field: &str) -> Option<&str> {
         self.properties.get(&field.to_ascii_lowercase()).map(String::as_str)
+    }
+}
+
+/// Counts further fields or parameters of a new message. Fails if it has too many.
+pub(crate) fn add_to_count(count: &mut usize, more: usize) -> Result<(), SetError> {
+    *count += more;
+    match *count > HEADER_FIELDS {
+        true => Err(SetError::new(ErrorType::TooLarge, "the message has too many header fields")),
+        false => Ok(()),
     }
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use sterna_gateway_message::parameter;
 
 use super::header_forms::HeaderProperty;
-use super::new_fields::{NewFields, clean, encoded_words, given_twice, invalid};
+use super::new_fields::{NewFields, add_to_count, clean, encoded_words, given_twice, invalid};
 use crate::protocol::error::SetError;
 
 /// The property of the Email in which a part is given.
@@ -72,6 +72,11 @@ impl NewPart {
         if disposition.as_ref().is_some_and(|disposition| !is_token(&disposition.c_type)) {
             return Err(invalid("disposition"));
         }
+        let parameters = [Some(&content_type), disposition.as_ref()]
+            .into_iter()
+            .flatten()
+            .flat_map(|field| &field.attributes);
+        add_to_count(count, parameters.filter(|(name, _)| name != "charset").count())?;
         // Readers decode encoded words in a file name, so a name that looks like one is encoded.
         let name = take_text(&mut part, "name")?;
         let name = name.map(|name| if name.contains("=?") { encoded_words(&name) } else { name });
