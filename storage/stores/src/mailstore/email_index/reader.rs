@@ -68,7 +68,7 @@ pub struct EmailIndex {
 impl MailStore {
     /// Opens the index with all commits that were acknowledged before the call. Fails with `NotFound` if the
     /// account is deleted or closed, and with `Overloaded` if too many changes are missing. The worker then
-    /// applies them.
+    /// applies them. While the disk is full, the index may lack changes.
     pub async fn email_index(&self, view: EmailView) -> Result<EmailIndex> {
         let index = self.recent_email_index(view).await?;
         match index.is_current {
@@ -86,7 +86,11 @@ impl MailStore {
             let mut is_current = survey.is_current();
             let mut state = survey.index;
             if !is_current {
-                is_current = self.catch_up(account, Instant::now() + EMAIL_INDEX_WAIT).await?;
+                is_current = match self.catch_up(account, Instant::now() + EMAIL_INDEX_WAIT).await {
+                    // The mail that is indexed stays readable. The other changes get later positions.
+                    Err(Error::DiskFull(_)) => true,
+                    is_current => is_current?,
+                };
                 if !is_current {
                     let leave = async |tx: &mut Transaction| {
                         schedule(tx, account);
