@@ -159,7 +159,7 @@ def first():
         imap.select()
         imap.store("1", "+FLAGS", "\\Seen")
     account, states = change("/flags")
-    assert sorted(states) == ["Email", "Mailbox", "Thread"], states
+    assert sorted(states) == ["Email", "Mailbox"], states
     assert states["Email"] == call("Email/get", {"accountId": account, "ids": []})["state"]
     deadline = time.monotonic() + 60
     while flags in listed():

@@ -65,7 +65,12 @@ fn arguments_of(mut response: Value) -> Vec<Value> {
 impl JmapClient {
     /// Reads the session object of an account in the test domain. Returns the refusal if there is one.
     pub fn log_in(server: &TestServer, name: &str) -> Result<Self, String> {
-        let authorization = STANDARD.encode(format!("{}:{PASSWORD}", address(name)));
+        Self::log_in_as(server, &address(name))
+    }
+
+    /// Like [`Self::log_in`], for an account in any domain.
+    pub fn log_in_as(server: &TestServer, address: &str) -> Result<Self, String> {
+        let authorization = STANDARD.encode(format!("{address}:{PASSWORD}"));
         let client = Self { port: server.port(Service::Http), authorization, account: String::new() };
         let (status, body) = client.send("GET /jmap/session", "", b"").response();
         let session = parsed(status, &body)?;

@@ -73,22 +73,18 @@ fn released_single_server_opens_unchanged() {
     }
 }
 
-/// `jmap.json` holds what JMAP reported of a sample before Threads were stored. With `STERNA_WRITE_SAMPLE` and such
-/// a server in `STERNA_BIN`, this test writes that file.
+/// `jmap.json` holds what JMAP reported of a sample before Threads were stored.
 #[test]
 fn released_jmap_ids_and_states_stay_valid() {
     for version in versions("jmap") {
         let (_folder, mut server, _) = unpack(&version, "local", |_| String::new());
         server.run();
-        let client = JmapClient::log_in(&server, "ann").expect("a session");
+        let client = JmapClient::log_in_as(&server, "ann@example.org").expect("a session");
         let properties = ["threadId", "blobId", "mailboxIds", "keywords"];
         let mut emails = client.call("Email/get", json!({"properties": properties})).expect("Emails");
         emails["list"].as_array_mut().expect("a list").sort_by_key(|email| email["id"].to_string());
-        let path = version.join("jmap.json");
-        if std::env::var_os("STERNA_WRITE_SAMPLE").is_some() {
-            fs::write(&path, format!("{emails}\n")).expect("written");
-        }
-        let former: Value = serde_json::from_slice(&fs::read(path).expect("a sample")).expect("JSON");
+        let former = fs::read(version.join("jmap.json")).expect("a sample");
+        let former: Value = serde_json::from_slice(&former).expect("JSON");
         assert_eq!(emails["list"], former["list"], "{}", version.display());
         let new = client.import(b"Subject: New\r\n\r\nText\r\n").expect("stored");
         let changes = client.call("Email/changes", json!({"sinceState": former["state"]})).expect("changes");

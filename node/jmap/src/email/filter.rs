@@ -144,13 +144,10 @@ impl Filter {
         })
     }
 
-    /// Returns whether a move that neither enters nor leaves [`Self::mailbox`] can change the results. A search
-    /// can miss a message that is being moved.
-    pub(super) fn uses_other_mailboxes(&self) -> bool {
-        let mailbox = self.mailbox();
-        self.expression.has_test(&|condition| match condition {
-            Condition::InMailbox(id) => *id != mailbox,
-            other => matches!(other, Condition::InOther(_) | Condition::Found(_)),
+    /// Returns whether a move can change the results. A search can miss a message that is being moved.
+    pub(super) fn uses_mailboxes(&self) -> bool {
+        self.expression.has_test(&|one| {
+            matches!(one, Condition::InMailbox(_) | Condition::InOther(_) | Condition::Found(_))
         })
     }
 

@@ -86,9 +86,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
 
 /// Returns whether only the creation and the destruction of Emails change the results.
 fn is_immutable(query: &Query) -> bool {
-    let filter = &query.filter;
-    let uses_mailboxes = filter.mailbox().is_some() || filter.uses_other_mailboxes();
-    !(uses_mailboxes || uses_keywords(query) || uses_threads(query) || query.is_collapsed)
+    !(query.filter.uses_mailboxes() || uses_keywords(query) || uses_threads(query) || query.is_collapsed)
 }
 
 fn uses_keywords(query: &Query) -> bool {
@@ -117,7 +115,7 @@ impl Affected {
             |mailboxes: &[MailboxId]| only.map_or(!mailboxes.is_empty(), |only| mailboxes.contains(&only));
         let uses_threads = uses_threads(query);
         let uses_keywords = uses_keywords(query);
-        let uses_mailboxes = query.filter.uses_other_mailboxes();
+        let uses_mailboxes = query.filter.uses_mailboxes();
         let mut by_email: BTreeMap<EmailKey, Vec<&EmailChange>> = BTreeMap::new();
         log.iter().for_each(|change| by_email.entry(change.key).or_default().push(change));
         let mut affected = Self::default();

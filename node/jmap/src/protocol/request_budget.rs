@@ -136,11 +136,6 @@ pub(crate) struct Held {
 }
 
 impl Held {
-    /// Returns the budget of the request.
-    pub(crate) fn budget(&self) -> &RequestBudget {
-        &self.budget
-    }
-
     /// Charges `octets` more.
     pub(crate) async fn add(&mut self, octets: usize) -> MethodResult<()> {
         self.budget.pause().await;
