@@ -168,6 +168,8 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/mailstore/commands/copy_resealed.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/import.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/replace.rs", "SAVEDATE"),
+    ("storage/stores/src/mailstore/commands/edit_messages.rs", "SAVEDATE"),
+    ("storage/stores/src/mailstore/commands/share_notifications.rs", "when rights changed, for display"),
     ("storage/stores/src/mailstore/commands/retain.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/withheld/", "SAVEDATE; the age of a body, whose id contains the time"),
     ("node/admin/src/http/api/recall.rs", "the age of a queue id"),

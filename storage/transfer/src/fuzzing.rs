@@ -38,6 +38,7 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_stores::submissions::fuzzing::CHECKS,
         mailstore::fuzzing::EMAIL_CHECKS,
         sterna_storage_stores::spam::fuzzing::CHECKS,
+        mailstore::fuzzing::SHARE_CHECKS,
     ]
     .concat()
 }

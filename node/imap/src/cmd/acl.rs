@@ -72,7 +72,7 @@ async fn change_entry(
     }
     let changes: Vec<_> =
         grantees.into_iter().map(|grantee| AclChange { grantee, is_negative, rights: change }).collect();
-    context.imap.store.change_acl_entries(account, &found.path.name, &changes).await?;
+    context.imap.store.change_acl_entries(Some(context.user()), account, &found.path.name, &changes).await?;
     // The change may affect the user's own rights on the open mailbox.
     context.update_rights().await
 }

@@ -195,7 +195,10 @@ mod tests {
             let id = MailboxId(at.into());
             let special_use = *special_use;
             let uid_validity = at + 1;
-            (Mailbox { id, name, special_use, uid_validity, subscribed: true }, Counters::new(uid_validity))
+            (
+                Mailbox { id, name, special_use, uid_validity, subscribed: true, sort_order: 0 },
+                Counters::new(uid_validity),
+            )
         };
         Folders::new(AccountId(7), (0..).zip(names).map(mailbox).collect())
     }

@@ -22,6 +22,7 @@ use super::records::metadata::MetadataRecord;
 use super::records::own_seen::{OwnSeenState, SeenBlock};
 use super::search_index::records::{OriginRecord, PartRecord, ScheduledRecord};
 use super::sharing::acl::AclRecord;
+use super::sharing::notifications::ShareNotification;
 use super::snapshots::chunk::Columns;
 use super::snapshots::flag_sets::FlagSetTable;
 use super::word_tables::pattern::SearchPattern;
@@ -70,6 +71,8 @@ pub const EMAIL_CHECKS: &[Check] = &[
     record::<SeenChange>,
     record::<LogRecord>,
 ];
+/// Check of the notifications about shares.
+pub const SHARE_CHECKS: &[Check] = &[record::<ShareNotification>];
 
 /// Check of the legal hold.
 pub const HOLD_CHECKS: &[Check] = &[record::<LegalHold>];

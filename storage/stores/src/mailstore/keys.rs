@@ -265,6 +265,24 @@ pub(in crate::mailstore) fn acl_revision(account: AccountId) -> Bytes {
     of_account(subspace::ACL, account).u8(1).finish()
 }
 
+/// Holds the number of the user's newest share notification (`u64`, little-endian).
+pub(in crate::mailstore) fn last_share_notification(user: AccountId) -> Bytes {
+    of_account(subspace::ACL, user).u8(2).finish()
+}
+
+pub(in crate::mailstore) fn share_notification(user: AccountId, number: u64) -> Bytes {
+    of_account(subspace::ACL, user).u8(3).u64(number).finish()
+}
+
+pub(in crate::mailstore) fn share_notifications(user: AccountId) -> KeyRange {
+    KeyRange::prefix(&of_account(subspace::ACL, user).u8(3).finish())
+}
+
+/// Reads the number from a key of [`share_notifications`].
+pub(in crate::mailstore) fn share_notification_number(key: &[u8]) -> Result<u64> {
+    key.last_chunk().map(|octets| u64::from_be_bytes(*octets)).ok_or_else(super::varint::corrupt)
+}
+
 /// This key exists if the access control list names the account.
 pub(in crate::mailstore) fn account_grant(grantee: AccountId, mailbox: MailboxKey) -> Bytes {
     let key = KeyWriter::new(subspace::GRANT).u8(0).u64(grantee.0);

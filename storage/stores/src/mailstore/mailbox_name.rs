@@ -75,7 +75,12 @@ impl MailboxName {
     /// Returns the name in Unicode form NFC (RFC 9051 §5.1), in which the names of new mailboxes are stored.
     /// Older names may be in any form, because earlier releases stored names as clients sent them.
     pub fn composed(&self) -> Self {
-        Self(ComposingNormalizerBorrowed::new_nfc().normalize(&self.0).into())
+        Self(Self::composed_level(&self.0).into())
+    }
+
+    /// Like [`Self::composed`], for a part of a name.
+    pub fn composed_level(level: &str) -> String {
+        ComposingNormalizerBorrowed::new_nfc().normalize(level).into_owned()
     }
 
     /// Returns the name in Unicode form NFD, as macOS writes it.

@@ -54,6 +54,8 @@ pub use commands::deleted::{DeletedMail, DeletedMessage};
 pub use commands::identities::{
     IDENTITY_OCTETS, IdentityId, NamedAddress, STORED_IDENTITIES, StoredIdentity,
 };
+pub use commands::edit_mailboxes::MailboxChange;
+pub use commands::edit_messages::{CopyEdit, Editor, MessageEdit, NewCopy};
 pub use commands::import::IMPORT_LOOKUPS;
 pub use commands::known_states::{ListState, ObjectList};
 pub use commands::logins::RECENT_LOGINS;
@@ -91,6 +93,7 @@ pub use search_index::write::INDEX_PART_MESSAGES;
 pub use search_index::write::IndexPartWriter;
 pub use sharing::acl::ACL_ENTRIES;
 pub use sharing::acl::{Acl, AclChange, AclEntry, Grantee, RightsChange};
+pub use sharing::notifications::ShareNotification;
 pub use sharing::rights::Rights;
 pub use snapshots::diff::SnapshotDiff;
 pub use snapshots::flag_sets::FlagSetId;

@@ -23,6 +23,15 @@ pub struct MailboxAcl {
     pub acl: Acl,
 }
 
+/// Changes of the list of one mailbox.
+#[derive(Clone, Copy)]
+pub(super) struct AclEdit<'a> {
+    pub(super) changed_by: Option<AccountId>,
+    pub(super) account: AccountId,
+    pub(super) name: &'a MailboxName,
+    pub(super) changes: &'a [AclChange],
+}
+
 impl MailStore {
     /// Returns the user's rights on the mailbox with that name. The owner has all rights. If the mailbox does
     /// not exist, returns the rights that it would inherit.
@@ -50,12 +59,24 @@ impl MailStore {
         }
     }
 
+    /// Returns the rights that the user would have on a new top-level mailbox of another account.
+    pub async fn top_level_rights(&self, user: AccountId, account: AccountId) -> Result<Rights> {
+        let user = self.user(&mut self.inner.db.begin(), user, account).await?;
+        Ok(self.acl(account, None).await?.rights_of(&user))
+    }
+
     /// Returns a number that changes whenever an access control list of the account changes, or the members
     /// of a group.
     pub async fn acl_revision(&self, account: AccountId) -> Result<u64> {
-        let value = self.inner.db.begin().get_snapshot(&keys::acl_revision(account)).await?;
-        let lists = value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes);
+        let lists = self.lists_revision(account).await?;
         Ok(lists.wrapping_add(self.inner.directory.get().map_or(0, Directory::version)))
+    }
+
+    /// Returns a number that changes whenever an access control list of the account changes. Unlike
+    /// [`Self::acl_revision`], it is the same on all nodes.
+    pub async fn lists_revision(&self, account: AccountId) -> Result<u64> {
+        let value = self.inner.db.begin().get_snapshot(&keys::acl_revision(account)).await?;
+        Ok(value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes))
     }
 
     /// Returns a watch that completes once an access control list of the account may have changed.
@@ -83,26 +104,34 @@ impl MailStore {
     /// copy of the list that it inherits. May fail with `NotFound` or `TooLarge`, or with `Denied` if the
     /// change would grant rights to an account of another domain.
     pub async fn change_acl(&self, account: AccountId, name: &MailboxName, change: AclChange) -> Result<()> {
-        self.change_acl_entries(account, name, &[change]).await
+        self.change_acl_entries(None, account, name, &[change]).await
     }
 
-    /// Like [`Self::change_acl`], for several entries: all or none are changed.
+    /// Like [`Self::change_acl`], for several entries: all or none are changed. The notifications name the
+    /// user `changed_by`.
     pub async fn change_acl_entries(
         &self,
+        changed_by: Option<AccountId>,
         account: AccountId,
         name: &MailboxName,
         changes: &[AclChange],
     ) -> Result<()> {
-        let change = async |tx: &mut Transaction| {
-            let domain = read_account(tx, account).await?.domain;
-            let (mailbox, _) = find(tx, account, name).await?.ok_or_else(not_found)?;
-            let mut acl = effective_acl(tx, account, name).await?.acl;
-            for change in changes {
-                self.change_entry(tx, domain, &mut acl, *change).await?;
-            }
-            write_acl(tx, domain, mailbox, Some(&acl)).await
-        };
+        let edit = AclEdit { changed_by, account, name, changes };
+        let change = async |tx: &mut Transaction| self.change_acl_in(tx, edit).await;
         self.inner.db.run_idempotent(change).await
+    }
+
+    pub(super) async fn change_acl_in(&self, tx: &mut Transaction, edit: AclEdit<'_>) -> Result<()> {
+        let AclEdit { changed_by, account, name, changes } = edit;
+        let domain = read_account(tx, account).await?.domain;
+        let (mailbox, _) = find(tx, account, name).await?.ok_or_else(not_found)?;
+        let before = effective_acl(tx, account, name).await?.acl;
+        let mut acl = before.clone();
+        for change in changes {
+            self.change_entry(tx, domain, &mut acl, *change).await?;
+        }
+        self.notify_grantees(tx, changed_by, mailbox, [&before, &acl]).await?;
+        write_acl(tx, domain, mailbox, Some(&acl)).await
     }
 
     /// Changes an entry in the list of the whole account and in the lists of all its mailboxes. May fail like
@@ -120,8 +149,19 @@ impl MailStore {
                     // The mailbox was deleted meanwhile.
                     return Ok(());
                 }
-                let mut acl = known.unwrap_or_default();
+                let before = known.unwrap_or_default();
+                let mut acl = before.clone();
                 self.change_entry(tx, domain, &mut acl, change).await?;
+                // INBOX stands for the mailboxes that have the list of the whole account.
+                let named = match find(tx, account, &MailboxName::inbox()).await? {
+                    Some((inbox, _)) if mailbox.mailbox == keys::WHOLE_ACCOUNT => {
+                        own_acl(tx, inbox).await?.is_none().then_some(inbox)
+                    }
+                    _ => Some(mailbox),
+                };
+                if let Some(named) = named {
+                    self.notify_grantees(tx, None, named, [&before, &acl]).await?;
+                }
                 write_acl(tx, domain, mailbox, Some(&acl)).await
             };
             self.inner.db.run_idempotent(change).await?;
@@ -210,10 +250,15 @@ impl MailStore {
         Ok(removed)
     }
 
-    async fn acl_mailboxes(&self, account: AccountId) -> Result<Vec<MailboxId>> {
-        let lists =
-            self.inner.db.begin().range(keys::acls(account), RangeOptions::SNAPSHOT).collect().await?;
-        lists.iter().map(|(key, _)| keys::acl_mailbox(key)).collect()
+    /// Returns the mailboxes that have a list of their own. The list of the whole account has the id 0.
+    pub async fn acl_mailboxes(&self, account: AccountId) -> Result<Vec<MailboxId>> {
+        let mut tx = self.inner.db.begin();
+        let mut lists = tx.range(keys::acls(account), RangeOptions::SNAPSHOT);
+        let mut mailboxes = Vec::new();
+        while let Some((key, _)) = lists.next().await? {
+            mailboxes.push(keys::acl_mailbox(&key)?);
+        }
+        Ok(mailboxes)
     }
 
     /// Returns `user` as the access control lists of `account` see it.

@@ -174,7 +174,7 @@ impl MailStore {
         Ok((resealed, rest))
     }
 
-    async fn reseal(&self, body: BodyId, domain: DomainId) -> Result<StagedBody> {
+    pub(super) async fn reseal(&self, body: BodyId, domain: DomainId) -> Result<StagedBody> {
         let reader = self.inner.bodies.open_body(body).await?;
         let mut writer = self.inner.bodies.writer(domain);
         let mut octets = reader.read(0..reader.len());

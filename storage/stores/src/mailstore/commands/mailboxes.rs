@@ -47,6 +47,16 @@ pub struct Mailbox {
     pub uid_validity: u32,
     /// Whether its name is subscribed.
     pub subscribed: bool,
+    /// Position among its siblings that the owner has chosen; lower numbers come first.
+    pub sort_order: u32,
+}
+
+/// A user's renaming of a mailbox.
+pub(super) struct Rename<'a> {
+    pub(super) user: AccountId,
+    pub(super) moved: MailboxKey,
+    pub(super) from: &'a MailboxName,
+    pub(super) to: &'a MailboxName,
 }
 
 fn exists() -> Error {
@@ -60,6 +70,13 @@ fn check_is_own(name: &MailboxName) -> Result<()> {
         true => Err(Error::Invalid("the name is reserved for mailboxes of other accounts".into())),
         false => Ok(()),
     }
+}
+
+fn check_move(from: &MailboxName, to: &MailboxName) -> Result<()> {
+    if to.is_inferior_to(from) && !from.is_inbox() {
+        return Err(Error::Invalid("a mailbox cannot move below itself".into()));
+    }
+    check_is_own(to)
 }
 
 fn not_found() -> Error {
@@ -139,20 +156,7 @@ impl MailStore {
         special_use: Option<SpecialUse>,
     ) -> Result<Mailbox> {
         let name = &name.composed();
-        check_is_own(name)?;
-        let create = async |tx: &mut Transaction| {
-            let mut record = read_account(tx, account).await?;
-            if find_id(tx, account, name).await?.is_some() {
-                return Err(exists());
-            }
-            create_superiors(tx, account, &mut record, name).await?;
-            let mut mailbox = insert_mailbox(tx, account, &mut record, name.clone(), special_use);
-            // A name can be subscribed before the mailbox exists.
-            mailbox.subscribed = tx.get_snapshot(&keys::subscription(account, name)).await?.is_some();
-            check_count(tx, account).await?;
-            tx.set(keys::account(account), record.encode());
-            Ok(mailbox)
-        };
+        let create = async |tx: &mut Transaction| create_in(tx, account, name, special_use).await;
         self.run_exactly_once(create).await
     }
 
@@ -179,10 +183,7 @@ impl MailStore {
         from: &MailboxName,
         to: &MailboxName,
     ) -> Result<()> {
-        if to.is_inferior_to(from) && !from.is_inbox() {
-            return Err(Error::Invalid("a mailbox cannot move below itself".into()));
-        }
-        check_is_own(to)?;
+        check_move(from, to)?;
         let _hierarchy = self.lock_hierarchy(account).await;
         if from.is_inbox() {
             return match user == account {
@@ -193,43 +194,49 @@ impl MailStore {
         let renamed = self.mailbox(account, from).await?;
         let to = &to.composed();
         let from = &renamed.name;
-        let rename = async |tx: &mut Transaction| {
-            let mut record = read_account(tx, account).await?;
-            if find_id(tx, account, to).await?.is_some_and(|id| id != renamed.id || from == to) {
+        let moved = MailboxKey { account, mailbox: renamed.id };
+        let rename = async |tx: &mut Transaction| self.rename_in(tx, Rename { user, moved, from, to }).await;
+        self.run_exactly_once(rename).await
+    }
+
+    /// Renames a mailbox other than INBOX, and its inferiors.
+    pub(super) async fn rename_in(&self, tx: &mut Transaction, rename: Rename<'_>) -> Result<()> {
+        let Rename { user, moved, from, to } = rename;
+        check_move(from, to)?;
+        let account = moved.account;
+        let mut record = read_account(tx, account).await?;
+        if find_id(tx, account, to).await?.is_some_and(|id| id != moved.mailbox || from == to) {
+            return Err(exists());
+        }
+        let moving = subtree(tx, account, from).await?;
+        if !moving.iter().any(|(_, mailbox)| mailbox.name == *from) {
+            return Err(not_found());
+        }
+        if user != account {
+            let user = self.user(tx, user, account).await?;
+            Self::check_may_move(tx, user, account, &moving, to).await?;
+        }
+        keep_rights_in_rename(tx, record.domain, moved, from, to).await?;
+        // Clear all old names first, because a new name may equal the old name of another mailbox.
+        moving.iter().for_each(|(_, mailbox)| tx.clear(keys::name(account, &mailbox.name)));
+        create_superiors(tx, account, &mut record, to).await?;
+        for (id, mut mailbox) in moving {
+            let name = mailbox.name.renamed(from, to)?;
+            if tx.get(&keys::name(account, &name)).await?.is_some() {
                 return Err(exists());
             }
-            let moving = subtree(tx, account, from).await?;
-            if !moving.iter().any(|(_, mailbox)| mailbox.name == *from) {
-                return Err(not_found());
-            }
-            if user != account {
-                let user = self.user(tx, user, account).await?;
-                Self::check_may_move(tx, user, account, &moving, to).await?;
-            }
-            let moved = MailboxKey { account, mailbox: renamed.id };
-            keep_rights_in_rename(tx, record.domain, moved, from, to).await?;
-            // Clear all old names first, because a new name may equal the old name of another mailbox.
-            moving.iter().for_each(|(_, mailbox)| tx.clear(keys::name(account, &mailbox.name)));
-            create_superiors(tx, account, &mut record, to).await?;
-            for (id, mut mailbox) in moving {
-                let name = mailbox.name.renamed(from, to)?;
-                if tx.get(&keys::name(account, &name)).await?.is_some() {
-                    return Err(exists());
-                }
-                tx.set(keys::name(account, &name), id.0.to_be_bytes().to_vec());
-                // The mailbox keeps its UIDVALIDITY (RFC 9051 §6.3.6). This is safe because each value is
-                // unique within the account: no earlier mailbox with the new name can have had the same
-                // UIDVALIDITY.
-                mailbox.name = name;
-                tx.set(keys::mailbox(MailboxKey { account, mailbox: id }), mailbox.encode());
-            }
-            move_subscriptions(tx, account, from, to).await?;
-            names_changed(tx, account);
-            check_count(tx, account).await?;
-            tx.set(keys::account(account), record.encode());
-            Ok(())
-        };
-        self.run_exactly_once(rename).await
+            tx.set(keys::name(account, &name), id.0.to_be_bytes().to_vec());
+            // The mailbox keeps its UIDVALIDITY (RFC 9051 §6.3.6). This is safe because each value is
+            // unique within the account: no earlier mailbox with the new name can have had the same
+            // UIDVALIDITY.
+            mailbox.name = name;
+            tx.set(keys::mailbox(MailboxKey { account, mailbox: id }), mailbox.encode());
+        }
+        move_subscriptions(tx, account, from, to).await?;
+        names_changed(tx, account);
+        check_count(tx, account).await?;
+        tx.set(keys::account(account), record.encode());
+        Ok(())
     }
 
     async fn check_may_move(
@@ -280,7 +287,7 @@ impl MailStore {
         &self,
         account: AccountId,
         name: &MailboxName,
-        may_delete: fn(&CountersRecord) -> bool,
+        may_delete: impl Fn(&CountersRecord) -> bool + Send + Sync,
     ) -> Result<bool> {
         if name.is_inbox() {
             return Err(Error::Invalid("INBOX cannot be deleted".into()));
@@ -322,7 +329,7 @@ impl MailStore {
 
     /// Waits for this node's other renames and deletions in the account. Each holds all the account's names
     /// in memory, and only one of them could commit. Must be called before a mailbox is locked.
-    async fn lock_hierarchy(&self, account: AccountId) -> MailboxLockGuard {
+    pub(super) async fn lock_hierarchy(&self, account: AccountId) -> MailboxLockGuard {
         self.inner.locks.lock(MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT }).await
     }
 
@@ -339,9 +346,30 @@ impl MailStore {
 
 impl MailboxRecord {
     pub(in crate::mailstore) fn listed(self, id: MailboxId, subscribed: bool) -> Mailbox {
-        let Self { name, special_use, uid_validity, .. } = self;
-        Mailbox { id, name, special_use, uid_validity, subscribed }
+        let Self { name, special_use, uid_validity, sort_order, .. } = self;
+        Mailbox { id, name, special_use, uid_validity, subscribed, sort_order }
     }
+}
+
+/// Creates a mailbox and its missing superiors, unless the name is taken or the account has too many.
+pub(super) async fn create_in(
+    tx: &mut Transaction,
+    account: AccountId,
+    name: &MailboxName,
+    special_use: Option<SpecialUse>,
+) -> Result<Mailbox> {
+    check_is_own(name)?;
+    let mut record = read_account(tx, account).await?;
+    if find_id(tx, account, name).await?.is_some() {
+        return Err(exists());
+    }
+    create_superiors(tx, account, &mut record, name).await?;
+    let mut mailbox = insert_mailbox(tx, account, &mut record, name.clone(), special_use);
+    // A name can be subscribed before the mailbox exists.
+    mailbox.subscribed = tx.get_snapshot(&keys::subscription(account, name)).await?.is_some();
+    check_count(tx, account).await?;
+    tx.set(keys::account(account), record.encode());
+    Ok(mailbox)
 }
 
 /// Creates a mailbox. Its UIDVALIDITY is the Unix time, or the account's last UIDVALIDITY plus one if that is
@@ -358,7 +386,7 @@ pub(in crate::mailstore) fn insert_mailbox(
     record.next_mailbox += 1;
     record.last_uid_validity = uid_validity;
     tx.set(keys::name(account, &name), key.mailbox.0.to_be_bytes().to_vec());
-    let mailbox = MailboxRecord { name, special_use, uid_validity, deleted: None };
+    let mailbox = MailboxRecord { name, special_use, uid_validity, deleted: None, sort_order: 0 };
     tx.set(keys::mailbox(key), mailbox.encode());
     names_changed(tx, account);
     let counters = CountersRecord { counters: Counters::new(uid_validity), reservation: None };
@@ -399,8 +427,7 @@ pub(in crate::mailstore) async fn replace_mailbox(
         // The change log of the new mailbox starts here.
         tx.set(keys::trimmed_through(new), fresh.highest_modseq.0.to_le_bytes().to_vec());
         let Mailbox { name, special_use, uid_validity, .. } = created;
-        let record_of_new =
-            MailboxRecord { name, special_use, uid_validity: renamed.uid_validity, deleted: None };
+        let record_of_new = MailboxRecord { name, special_use, ..renamed.clone() };
         tx.set(keys::mailbox(new), record_of_new.encode());
         (moved.counters.uid_validity, renamed.uid_validity) = (uid_validity, uid_validity);
         tx.set(key, moved.encode());

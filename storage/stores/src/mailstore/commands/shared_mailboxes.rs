@@ -48,6 +48,32 @@ impl MailStore {
         Ok(accounts.into_iter().collect())
     }
 
+    /// Returns for each of these accounts a number that changes with the mailboxes that it shares with the
+    /// user: with their names, their access control lists, and the user's groups and subscriptions.
+    pub async fn sharing_revisions(&self, user: AccountId, owners: &[AccountId]) -> Result<Vec<u64>> {
+        let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| [Read::range(keys::all_unsubscribed(user))]);
+        let revisions = |owner: &AccountId| [keys::acl_revision(*owner), keys::names_revision(*owner)];
+        let counters: Vec<_> = owners.iter().flat_map(revisions).collect();
+        let values = tx.get_many(&counters, true).await?;
+        let range = keys::group_grants(self.domain(&mut tx, user).await?, None);
+        let groups = group_grants_to(&mut tx, self.inner.directory.get(), user, range).await?;
+        let hidden = granted(&mut tx, keys::all_unsubscribed(user)).await?;
+        let revision = |(owner, values): (&AccountId, &[Option<Bytes>])| {
+            let mut hasher = blake3::Hasher::new();
+            for value in values {
+                hasher.update(value.as_deref().unwrap_or(&[0]));
+            }
+            let groups = groups.iter().filter(|(account, _)| account == owner).map(|(_, group)| !*group);
+            let hidden = hidden.iter().filter(|key| key.account == *owner).map(|key| key.mailbox.0);
+            for number in groups.chain(hidden) {
+                hasher.update(&number.to_le_bytes());
+            }
+            u64::from_le_bytes(*hasher.finalize().as_bytes().first_chunk().expect("the hash has 32 octets"))
+        };
+        Ok(owners.iter().zip(values.chunks(2)).map(revision).collect())
+    }
+
     /// Returns the mailboxes of another account on which the user has any right, sorted by name. Returns an
     /// empty list if the account was deleted, and `None` if the names of all its mailboxes would take more
     /// than `octets` of memory.
@@ -100,17 +126,7 @@ impl MailStore {
         mailbox: MailboxKey,
         subscribed: bool,
     ) -> Result<()> {
-        let set = async |tx: &mut Transaction| {
-            names_changed(tx, user);
-            let key = keys::unsubscribed(user, mailbox);
-            if subscribed {
-                tx.clear(key);
-                return Ok(());
-            }
-            tx.set(key, Bytes::new());
-            let all = keys::all_unsubscribed(user);
-            check_key_count(tx, all, SUBSCRIPTIONS_PER_ACCOUNT, "unsubscribed mailboxes of others").await
-        };
+        let set = async |tx: &mut Transaction| subscribe_to_shared(tx, user, mailbox, subscribed).await;
         self.inner.db.run_idempotent(set).await
     }
 }
@@ -118,4 +134,21 @@ impl MailStore {
 async fn granted(tx: &mut Transaction, grants: KeyRange) -> Result<Vec<MailboxKey>> {
     let grants = tx.range(grants, RangeOptions::SNAPSHOT).collect().await?;
     grants.iter().map(|(key, _)| keys::granted_mailbox(key)).collect()
+}
+
+pub(super) async fn subscribe_to_shared(
+    tx: &mut Transaction,
+    user: AccountId,
+    mailbox: MailboxKey,
+    subscribed: bool,
+) -> Result<()> {
+    names_changed(tx, user);
+    let key = keys::unsubscribed(user, mailbox);
+    if subscribed {
+        tx.clear(key);
+        return Ok(());
+    }
+    tx.set(key, Bytes::new());
+    let all = keys::all_unsubscribed(user);
+    check_key_count(tx, all, SUBSCRIPTIONS_PER_ACCOUNT, "unsubscribed mailboxes of others").await
 }

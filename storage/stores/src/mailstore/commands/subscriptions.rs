@@ -24,21 +24,7 @@ impl MailStore {
         name: &MailboxName,
         subscribed: bool,
     ) -> Result<()> {
-        let set = async |tx: &mut Transaction| {
-            read_account(tx, account).await?;
-            let key = keys::subscription(account, name);
-            if tx.get(&key).await?.is_some() == subscribed {
-                return Ok(());
-            }
-            names_changed(tx, account);
-            if !subscribed {
-                tx.clear(key);
-                return Ok(());
-            }
-            tx.set(key, Bytes::new());
-            check_key_count(tx, keys::subscriptions(account), SUBSCRIPTIONS_PER_ACCOUNT, "subscriptions")
-                .await
-        };
+        let set = async |tx: &mut Transaction| subscribe(tx, account, name, subscribed).await;
         self.inner.db.run_idempotent(set).await
     }
 }
@@ -49,4 +35,24 @@ pub(in crate::mailstore) async fn read_subscriptions(
 ) -> Result<Vec<MailboxName>> {
     let pairs = tx.range(keys::subscriptions(account), RangeOptions::SNAPSHOT).collect().await?;
     pairs.iter().map(|(key, _)| keys::subscription_name(key)).collect()
+}
+
+pub(super) async fn subscribe(
+    tx: &mut Transaction,
+    account: AccountId,
+    name: &MailboxName,
+    subscribed: bool,
+) -> Result<()> {
+    read_account(tx, account).await?;
+    let key = keys::subscription(account, name);
+    if tx.get(&key).await?.is_some() == subscribed {
+        return Ok(());
+    }
+    names_changed(tx, account);
+    if !subscribed {
+        tx.clear(key);
+        return Ok(());
+    }
+    tx.set(key, Bytes::new());
+    check_key_count(tx, keys::subscriptions(account), SUBSCRIPTIONS_PER_ACCOUNT, "subscriptions").await
 }

@@ -51,6 +51,8 @@ pub(in crate::mailstore) struct MailboxRecord {
     pub(in crate::mailstore) uid_validity: u32,
     // Set when the mailbox is deleted. The record stays until its expunged messages are purged.
     pub(in crate::mailstore) deleted: Option<Timestamp>,
+    #[serde(default)]
+    pub(in crate::mailstore) sort_order: u32,
 }
 
 impl Record for MailboxRecord {

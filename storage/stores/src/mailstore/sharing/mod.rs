@@ -1,11 +1,13 @@
 //! The rights of users on a mailbox. Reading order: `rights`; `acl`, the access control list (ACL) that
 //! grants rights; `acl_edit`, which reads and writes ACLs within a transaction; `inheritance`, which
 //! preserves rights when mailboxes move; `account_rights`, one user's rights on all mailboxes of an account;
-//! `grantees`, which finds groups and aliases in the directory.
+//! `grantees`, which finds groups and aliases in the directory; `notifications`, which tell users about
+//! changes of their rights.
 
 pub(in crate::mailstore) mod account_rights;
 pub(crate) mod acl;
 pub(crate) mod acl_edit;
 pub(in crate::mailstore) mod grantees;
 pub(in crate::mailstore) mod inheritance;
+pub(crate) mod notifications;
 pub(in crate::mailstore) mod rights;
