@@ -12,8 +12,10 @@
 //!   (`protocol::request_budget`).
 //!
 //! In reading order, in which each module uses only earlier ones: `protocol`, `mime`, `store`, `web_push`,
-//! `context`, `request`, `objects` (what all types have in common), `email`, `methods`, `push`, `api`.
+//! `context`, `accounts`, `request`, `objects` (what all types have in common), `email`, `methods`,
+//! `push`, `api`.
 
+mod accounts;
 mod api;
 mod context;
 mod email;

@@ -1,6 +1,7 @@
 //! Code that the methods of all data types share: `/get` for objects in memory, the arguments of `/changes`,
 //! the arguments and results of `/set`, and the paging of query results (RFC 8620 §5).
 
+use std::cmp::Ordering;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
@@ -8,6 +9,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 
+use crate::protocol::collation::Collation;
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::request::{Request, arguments};
@@ -47,6 +49,47 @@ pub(crate) fn check_sort<T>(sort: &[T]) -> MethodResult<()> {
     match sort.len() > SORT_CRITERIA {
         true => Err(MethodError::described(ErrorType::UnsupportedSort, "too many comparators")),
         false => Ok(()),
+    }
+}
+
+/// A criterion of a sort by texts or numbers.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Comparator {
+    pub(crate) property: String,
+    #[serde(default = "yes")]
+    pub(crate) is_ascending: bool,
+    pub(crate) collation: Option<String>,
+}
+
+fn yes() -> bool {
+    true
+}
+
+impl Comparator {
+    /// Returns the criteria. Fails if there are too many, or if a property or a collation is unknown.
+    pub(crate) fn checked<'s>(sort: Option<&'s [Self]>, properties: &[&str]) -> MethodResult<&'s [Self]> {
+        let sort = sort.unwrap_or_default();
+        check_sort(sort)?;
+        for one in sort {
+            if !properties.contains(&one.property.as_str()) {
+                return Err(MethodError::described(ErrorType::UnsupportedSort, one.property.clone()));
+            }
+            if Collation::named(one.collation.as_deref()).is_none() {
+                return Err(MethodError::described(ErrorType::UnsupportedSort, "the collation is unknown"));
+            }
+        }
+        Ok(sort)
+    }
+
+    /// Returns the collation of a criterion that [`Self::checked`] has accepted.
+    pub(crate) fn collation(&self) -> Collation {
+        Collation::named(self.collation.as_deref()).unwrap_or_default()
+    }
+
+    /// Turns an ascending order into the one that the client has asked for.
+    pub(crate) fn directed(&self, order: Ordering) -> Ordering {
+        if self.is_ascending { order } else { order.reverse() }
     }
 }
 
@@ -192,6 +235,28 @@ pub(crate) struct SetResults {
 }
 
 impl SetResults {
+    /// Returns results that refuse all operations of a call.
+    pub(crate) fn forbidding(given: SetArguments, why: &str) -> Self {
+        let refuse = |key: String| (key, SetError::new(ErrorType::Forbidden, why).into_value());
+        Self {
+            not_created: given.create.into_iter().flatten().map(|(key, _)| refuse(key)).collect(),
+            not_updated: given.update.into_iter().flatten().map(|(key, _)| refuse(key)).collect(),
+            not_destroyed: given.destroy.into_iter().flatten().map(refuse).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Reports a creation. Later operations of the request can refer to the new object by its creation id.
+    pub(crate) fn create(&mut self, request: &mut Request<'_>, key: String, result: Result<Value, SetError>) {
+        match result {
+            Ok(created) => {
+                request.created.insert(key.clone(), created["id"].as_str().unwrap_or_default().to_owned());
+                self.created.insert(key, created)
+            }
+            Err(error) => self.not_created.insert(key, error.into_value()),
+        };
+    }
+
     pub(crate) fn update(&mut self, id: String, result: Result<Value, SetError>) {
         match result {
             Ok(changed) => self.updated.insert(id, changed),
@@ -244,6 +309,15 @@ pub(crate) struct ResultPage {
 }
 
 impl Window {
+    /// Lowers the limit to `most`. Returns whether it was higher.
+    pub(crate) fn limit_to(&mut self, most: usize) -> bool {
+        let is_higher = self.limit.is_none_or(|limit| limit > most as i64);
+        if is_higher {
+            self.limit = Some(most as i64);
+        }
+        is_higher
+    }
+
     pub(crate) fn anchor(&self) -> Option<&str> {
         self.anchor.as_deref()
     }

@@ -106,7 +106,7 @@ impl<'c> Request<'c> {
 /// What a method returns.
 pub(crate) struct Responses {
     pub(crate) own: Value,
-    /// The response of an `Email/set` that the method has called implicitly.
+    /// The response of an `Email/set` that the method has called implicitly, or its error.
     pub(crate) email_set: Option<Value>,
 }
 

@@ -14,6 +14,7 @@ use sterna_storage_types::Credential;
 use super::capabilities::{self, JMAP_CALLS};
 use super::dispatch::Method;
 use super::references::{Response, resolve};
+use super::session;
 use crate::context::JmapContext;
 use crate::protocol::error::{MethodError, MethodResult, shortened};
 use crate::protocol::error_type::ErrorType;
@@ -199,14 +200,18 @@ pub(crate) async fn answer(
 ) -> MethodResult<Bytes> {
     let has_created_ids = given.created_ids.is_some();
     let created = given.created_ids.unwrap_or_default();
+    let mut using = given.using;
+    using.sort_unstable();
+    using.dedup();
+    let user = account.id;
     let mut request = Request {
         context,
         user: account.clone(),
         account,
         credential,
         peer,
+        using,
         created,
-        using: given.using,
         budget: budget.clone(),
         read_octets: 0.into(),
     };
@@ -231,6 +236,9 @@ pub(crate) async fn answer(
     if has_created_ids {
         response["createdIds"] = request.created.into_iter().collect();
     }
+    // If the store fails, the state differs from that of the session object, which the client then fetches.
+    let shares = session::shares_state(context, user).await.unwrap_or_default();
+    session::add_to_state(&mut response["sessionState"], &shares);
     responses.write(response).await
 }
 
@@ -265,7 +273,9 @@ impl ResponseList {
         let converted = budget.hold(copies.octets()).await?;
         let Responses { own, email_set } = method.call(request, arguments).await?;
         drop((copies, converted));
-        for (name, value) in [(name, own)].into_iter().chain(email_set.map(|value| ("Email/set", value))) {
+        let implicit =
+            email_set.map(|value| (if value["type"].is_string() { "error" } else { "Email/set" }, value));
+        for (name, value) in [(name, own)].into_iter().chain(implicit) {
             match self.add((name.to_owned(), value, id.to_owned())).await {
                 // Any other error would tell the client that nothing has changed (RFC 8620 §3.6.2).
                 Err(_) if method.right.allows_changes() => {

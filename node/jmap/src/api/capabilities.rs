@@ -8,8 +8,11 @@ use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::Day;
 
 use crate::context::{JMAP_CONCURRENT_REQUESTS, JMAP_CONCURRENT_UPLOADS};
+use crate::email::new_email::MAILBOXES_PER_EMAIL;
 use crate::email::sort::SORT_OPTIONS;
 use crate::methods::blob::{DIGESTS, JMAP_DATA_SOURCES, TYPE_NAMES};
+use crate::methods::mailbox_patch::MAILBOX_NAME_OCTETS;
+use crate::methods::share_with::MAIL_SHARE;
 use crate::methods::sieve_get;
 use crate::objects::{JMAP_OBJECTS_IN_GET, JMAP_OBJECTS_IN_SET};
 use crate::protocol::collation::Collation;
@@ -27,15 +30,13 @@ pub(crate) const VACATION: &str = "urn:ietf:params:jmap:vacationresponse";
 pub(crate) const QUOTA: &str = "urn:ietf:params:jmap:quota";
 pub(crate) const BLOB: &str = "urn:ietf:params:jmap:blob";
 pub(crate) const SIEVE: &str = "urn:ietf:params:jmap:sieve";
+pub(crate) const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
 const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 pub(crate) const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
 /// Capabilities that clients can name in `using`.
-pub(crate) const ALL: [&str; 9] = [CORE, MAIL, SUBMISSION, VACATION, SIEVE, QUOTA, BLOB, WEBSOCKET, VAPID];
-
-/// Longest name of a mailbox, in octets. The store also limits the length of the full path, so a deeply
-/// nested mailbox may need a shorter name.
-const MAILBOX_NAME_OCTETS: usize = 255;
+pub(crate) const ALL: [&str; 11] =
+    [CORE, MAIL, SUBMISSION, VACATION, SIEVE, QUOTA, BLOB, WEBSOCKET, VAPID, PRINCIPALS, MAIL_SHARE];
 
 /// Returns the capabilities of the server. `base` is its base URL.
 pub(crate) fn server(message_octets: u64, base: &str) -> Value {
@@ -56,6 +57,8 @@ pub(crate) fn server(message_octets: u64, base: &str) -> Value {
         SIEVE: {"implementation": "Sterna"},
         QUOTA: {},
         BLOB: {},
+        PRINCIPALS: {},
+        MAIL_SHARE: {},
         WEBSOCKET: {"url": format!("{}/jmap/ws", base.replacen("http", "ws", 1)), "supportsPush": true},
     })
 }
@@ -65,7 +68,7 @@ pub(crate) fn account(message_octets: u64) -> Value {
     json!({
         CORE: {},
         MAIL: {
-            "maxMailboxesPerEmail": null,
+            "maxMailboxesPerEmail": MAILBOXES_PER_EMAIL,
             "maxMailboxDepth": MAILBOX_NAME_LEVELS,
             "maxSizeMailboxName": MAILBOX_NAME_OCTETS,
             // Base64 makes attachments a third longer.
@@ -73,6 +76,7 @@ pub(crate) fn account(message_octets: u64) -> Value {
             "emailQuerySortOptions": SORT_OPTIONS,
             "mayCreateTopLevelMailbox": true,
         },
+        MAIL_SHARE: {},
         SUBMISSION: {
             "maxDelayedSend": FUTURE_RELEASE_MAX.as_secs(),
             "submissionExtensions": {

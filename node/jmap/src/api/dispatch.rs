@@ -3,12 +3,12 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 
-use super::capabilities::{self, BLOB, CORE, MAIL, QUOTA, SIEVE, SUBMISSION, VACATION};
+use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses};
-use crate::{email, methods, push};
+use crate::{accounts, api, email, methods, push};
 
 /// A row of the table.
 pub(crate) struct Method {
@@ -31,25 +31,25 @@ macro_rules! methods {
 
 const METHODS: &[Method] = methods! {
     "Core/echo"                     CORE        Login      echo;
-    "Blob/copy"                     CORE        Change     copy;
+    "Blob/copy"                     CORE        ChangeMail methods::blob_copy::copy;
     "PushSubscription/get"          CORE        Login      push::subscription::get;
     "PushSubscription/set"          CORE        Subscribe  push::subscription::set;
-    "Mailbox/get"                   MAIL        Read       methods::mailbox_get::get;
-    "Mailbox/changes"               MAIL        Read       methods::mailbox_get::changes;
-    "Mailbox/query"                 MAIL        Read       methods::mailbox_get::query;
-    "Mailbox/queryChanges"          MAIL        Read       methods::mailbox_get::query_changes;
-    "Mailbox/set"                   MAIL        Change     methods::mailbox_set::set;
-    "Thread/get"                    MAIL        Read       email::thread::get;
-    "Thread/changes"                MAIL        Read       email::changes::thread;
-    "Email/get"                     MAIL        Read       email::get::get;
-    "Email/changes"                 MAIL        Read       email::changes::email;
-    "Email/query"                   MAIL        Read       email::query::query;
-    "Email/queryChanges"            MAIL        Read       email::query_changes::changes;
-    "Email/set"                     MAIL        Change     email::set::set;
-    "Email/copy"                    MAIL        Change     copy;
-    "Email/import"                  MAIL        Change     email::import::import;
-    "Email/parse"                   MAIL        Read       email::parse::parse;
-    "SearchSnippet/get"             MAIL        Read       email::snippet::get;
+    "Mailbox/get"                   MAIL        ReadMail   methods::mailbox_get::get;
+    "Mailbox/changes"               MAIL        ReadMail   methods::mailbox_get::changes;
+    "Mailbox/query"                 MAIL        ReadMail   methods::mailbox_get::query;
+    "Mailbox/queryChanges"          MAIL        ReadMail   methods::mailbox_get::query_changes;
+    "Mailbox/set"                   MAIL        SetMailboxes methods::mailbox_set::set;
+    "Thread/get"                    MAIL        ReadMail   email::thread::get;
+    "Thread/changes"                MAIL        ReadMail   email::changes::thread;
+    "Email/get"                     MAIL        ReadMail   email::get::get;
+    "Email/changes"                 MAIL        ReadMail   email::changes::email;
+    "Email/query"                   MAIL        ReadMail   email::query::query;
+    "Email/queryChanges"            MAIL        ReadMail   email::query_changes::changes;
+    "Email/set"                     MAIL        ChangeMail email::set::set;
+    "Email/copy"                    MAIL        ChangeMail email::copy::copy;
+    "Email/import"                  MAIL        ChangeMail email::import::import;
+    "Email/parse"                   MAIL        ReadMail   email::parse::parse;
+    "SearchSnippet/get"             MAIL        ReadMail   email::snippet::get;
     "Identity/get"                  SUBMISSION  Read       methods::identity::get;
     "Identity/changes"              SUBMISSION  Read       methods::identity::changes;
     "Identity/set"                  SUBMISSION  Change     methods::identity::set;
@@ -70,9 +70,19 @@ const METHODS: &[Method] = methods! {
     "Quota/changes"                 QUOTA       Read       methods::quota::changes;
     "Quota/query"                   QUOTA       Read       methods::quota::query;
     "Quota/queryChanges"            QUOTA       Read       methods::quota::query_changes;
-    "Blob/upload"                   BLOB        Change     methods::blob::upload;
-    "Blob/get"                      BLOB        Read       methods::blob::get;
-    "Blob/lookup"                   BLOB        Read       methods::blob::lookup;
+    "Blob/upload"                   BLOB        ChangeMail methods::blob::upload;
+    "Blob/get"                      BLOB        ReadMail   methods::blob::get;
+    "Blob/lookup"                   BLOB        ReadMail   methods::blob::lookup;
+    "Principal/get"                 PRINCIPALS  Read       api::principal::get;
+    "Principal/changes"             PRINCIPALS  Read       api::principal::changes;
+    "Principal/set"                 PRINCIPALS  Change     api::principal::set;
+    "Principal/query"               PRINCIPALS  Read       api::principal::query;
+    "Principal/queryChanges"        PRINCIPALS  Read       api::principal::query_changes;
+    "ShareNotification/get"         PRINCIPALS  Read       methods::share_notification::get;
+    "ShareNotification/changes"     PRINCIPALS  Read       methods::share_notification::changes;
+    "ShareNotification/set"         PRINCIPALS  Change     methods::share_notification::set;
+    "ShareNotification/query"       PRINCIPALS  Read       methods::share_notification::query;
+    "ShareNotification/queryChanges" PRINCIPALS  Read       methods::share_notification::query_changes;
 };
 
 impl Method {
@@ -91,18 +101,18 @@ impl Method {
 
     /// Runs the method, if the caller has its right.
     pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
-        self.right.check(request.id(), arguments.get("accountId").and_then(Value::as_str))?;
-        request.store().command((self.run)(request, arguments)).await
+        let store = request.store();
+        let call = async move {
+            let named = arguments.get("accountId").and_then(Value::as_str);
+            request.account = accounts::open(request.context, &request.user, self.right, named).await?;
+            (self.run)(request, arguments).await
+        };
+        store.command(call).await
     }
 }
 
 async fn echo(_: &Request<'_>, given: Value) -> MethodResult {
     Ok(given)
-}
-
-/// Fails: a client has access to only one account, so there is no other account to copy from.
-async fn copy(_: &Request<'_>, _: Value) -> MethodResult {
-    Err(MethodError::new(ErrorType::FromAccountNotFound))
 }
 
 #[cfg(test)]
@@ -156,8 +166,10 @@ pub(super) mod tests {
                 .contains(&verb);
             assert_eq!(right.allows_changes(), !reads, "{name}");
             let has_no_account = ["Core", "PushSubscription"].contains(&kind);
-            let other = right.check(sterna_storage_types::AccountId(1), Some("A2"));
-            assert_eq!(other.is_ok(), has_no_account, "{name}");
+            let other = right.other_account(sterna_storage_types::AccountId(1), Some("A2"));
+            assert_eq!(other == Ok(None), has_no_account, "{name}");
+            let is_mail = ["Mailbox", "Thread", "Email", "SearchSnippet", "Blob"].contains(&kind);
+            assert_eq!(right.reaches_shared_accounts(), is_mail, "{name}");
             assert!(METHODS[..at].iter().all(|earlier| earlier.name != *name), "{name} has two rows");
         }
     }

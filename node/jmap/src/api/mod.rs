@@ -1,12 +1,13 @@
 //! Receives requests and passes their calls to the methods.
 //!
-//! In reading order: `routes` (HTTP), `cross_site`, `session` and `capabilities`, `calls` (a request with its
-//! calls), `references` (to earlier responses), `dispatch`, `websocket`.
+//! In reading order: `routes` (HTTP), `cross_site`, `capabilities`, `session`, `principal`, `calls` (a
+//! request with its calls), `references` (to earlier responses), `dispatch`, `websocket`.
 
 pub(crate) mod calls;
 pub(crate) mod capabilities;
 pub(crate) mod cross_site;
 pub(crate) mod dispatch;
+mod principal;
 pub(crate) mod references;
 pub(crate) mod routes;
 pub(crate) mod session;

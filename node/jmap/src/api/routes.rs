@@ -34,14 +34,16 @@ use sterna_storage_types::{Credential, Error, Secret};
 use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};
 use super::capabilities::JMAP_REQUEST_OCTETS;
 use super::cross_site::{self, OtherSites};
-use super::session::session;
+use super::session::{add_shared_accounts, session};
 use super::websocket;
+use crate::accounts;
 use crate::context::JmapContext;
 use crate::protocol::error::MethodError;
+use crate::protocol::error_type::ErrorType;
 use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget, in_pieces};
 use crate::protocol::rights::Right;
 use crate::push::events::{self, PushEvent, PushOptions};
-use crate::store::blobs::{BlobId, BlobReader, store_upload};
+use crate::store::blobs::{BlobId, BlobReader, UPLOAD_BUFFER_OCTETS, store_upload};
 use crate::store::folders::Viewer;
 
 /// Whether requests come through the public HTTPS port.
@@ -50,9 +52,6 @@ struct IsPublic(bool);
 
 /// The account of a request, and the credential with which the client has logged in.
 type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>);
-
-/// Memory of an upload in progress: a frame of plain text, and the frames that wait for the commit.
-const UPLOAD_BUFFER_OCTETS: usize = 512 << 10;
 
 /// What the caller of an endpoint needs: a right on the account in the path, and an allowed origin.
 type Access = (Right, OtherSites);
@@ -63,9 +62,9 @@ fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 8] {
         ("/.well-known/jmap", (Right::Login, OtherSites::Read), get(show_session)),
         ("/jmap/session", (Right::Login, OtherSites::Read), get(show_session)),
         ("/jmap/api", (Right::Login, OtherSites::PostJson), post(call)),
-        ("/jmap/upload/{account}/", (Right::Change, OtherSites::PostFile), post(upload)),
-        ("/jmap/upload/{account}", (Right::Change, OtherSites::PostFile), post(upload)),
-        ("/jmap/download/{account}/{blob}/{*name}", (Right::Read, OtherSites::Read), get(download)),
+        ("/jmap/upload/{account}/", (Right::ChangeMail, OtherSites::PostFile), post(upload)),
+        ("/jmap/upload/{account}", (Right::ChangeMail, OtherSites::PostFile), post(upload)),
+        ("/jmap/download/{account}/{blob}/{*name}", (Right::ReadMail, OtherSites::Read), get(download)),
         ("/jmap/eventsource", (Right::Login, OtherSites::Read), get(events)),
         ("/jmap/ws", (Right::Login, OtherSites::Nothing), get(open_socket)),
     ]
@@ -79,7 +78,7 @@ pub fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
         let checks = (
             middleware::from_fn_with_state((context.clone(), other_sites), check_origin),
             middleware::from_fn_with_state(context.clone(), authenticate),
-            middleware::from_fn_with_state(right, check_right),
+            middleware::from_fn_with_state((context.clone(), right), check_right),
         );
         router = router.route(path, handler.layer(checks));
     }
@@ -103,15 +102,24 @@ async fn check_origin(
 }
 
 async fn check_right(
-    State(right): State<Right>,
+    State((context, right)): State<(Arc<JmapContext>, Right)>,
     Extension(account): Extension<Arc<Account>>,
     Path(path): Path<HashMap<String, String>>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
-    match right.check(account.id, path.get("account").map(String::as_str)) {
-        Ok(()) => next.run(request).await,
-        Err(_) => problem(StatusCode::NOT_FOUND, "there is no such account"),
+    match accounts::open(&context, &account, right, path.get("account").map(String::as_str)).await {
+        Ok(named) => {
+            request.extensions_mut().insert(Viewer::new(account.id, &named));
+            next.run(request).await
+        }
+        Err(error) if error.kind() == ErrorType::AccountNotFound => {
+            problem(StatusCode::NOT_FOUND, "there is no such account")
+        }
+        Err(error) if error.kind() == ErrorType::AccountReadOnly => {
+            problem(StatusCode::FORBIDDEN, "the account is read-only")
+        }
+        Err(error) => unavailable(&error),
     }
 }
 
@@ -247,7 +255,14 @@ async fn show_session(
     Extension(account): Extension<Arc<Account>>,
     headers: HeaderMap,
 ) -> Response {
-    let session = session(&context, &account, &base(&context, is_public, &headers));
+    let mut session = session(&context, &account, &base(&context, is_public, &headers));
+    let context = &*context;
+    let object = &mut session;
+    let add =
+        |budget: RequestBudget| async move { add_shared_accounts(context, &budget, &account, object).await };
+    if let Err(error) = RequestBudget::run(&context.services.budget, add).await {
+        return unavailable(&error);
+    }
     ([(header::CACHE_CONTROL, "no-cache, no-store, must-revalidate")], Json(session)).into_response()
 }
 
@@ -410,14 +425,13 @@ struct DownloadQuery {
 /// Sends a file. The headers instruct a browser to save the file and never to execute its content.
 async fn download(
     State(context): State<Arc<JmapContext>>,
-    Extension(account): Extension<Arc<Account>>,
+    Extension(viewer): Extension<Viewer>,
     Path((_, blob, name)): Path<(String, String, String)>,
     Query(query): Query<DownloadQuery>,
 ) -> Response {
     let not_found = || problem(StatusCode::NOT_FOUND, "there is no such file");
     let Ok(blob) = blob.parse::<BlobId>() else { return not_found() };
     let mailboxes = context.mailboxes();
-    let viewer = Viewer::owner(account.id);
     let blob = &blob;
     let directory = &context.services.directory;
     let open = |budget: RequestBudget| async move {
@@ -565,8 +579,8 @@ mod tests {
         }
         assert_eq!(routed, 1, "only the loop over `endpoints` may add routes");
         for (path, (right, _), _) in endpoints() {
-            let other = right.check(sterna_storage_types::AccountId(1), Some("A2"));
-            assert_eq!(other.is_err(), path.contains('{'), "{path}");
+            let other = right.other_account(sterna_storage_types::AccountId(1), Some("A2"));
+            assert_eq!(other != Ok(None), path.contains('{'), "{path}");
         }
     }
 }

@@ -2,28 +2,33 @@
 
 use serde_json::{Value, json};
 use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_types::AccountId;
 
-use super::capabilities;
+use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS};
+use crate::accounts::SharedAccount;
 use crate::context::JmapContext;
+use crate::methods::share_with::MAIL_SHARE;
+use crate::protocol::error::MethodResult;
 use crate::protocol::ids;
+use crate::protocol::request_budget::RequestBudget;
 use crate::store::state;
 
-/// Returns the session object. All URLs in it are absolute and begin with `base`, because some clients do not
-/// accept relative URLs.
+/// Maximum shared accounts in a session object. Clients fetch the mailboxes of each at their start.
+const JMAP_SHARED_ACCOUNTS: usize = 200;
+
+/// The capability of an account that names its owner (RFC 9670 §1.5.2).
+const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
+
+/// Returns the session object without shared accounts. All URLs in it are absolute and begin with `base`,
+/// because some clients do not accept relative URLs.
 pub(crate) fn session(context: &JmapContext, account: &Account, base: &str) -> Value {
     let message_octets = context.message_octets();
     let id = ids::account(account.id);
     let address = account.address.to_string();
     let mut session = json!({
         "capabilities": capabilities::server(message_octets, base),
-        "accounts": {
-            &id: {
-                "name": address,
-                "isPersonal": true,
-                "isReadOnly": false,
-                "accountCapabilities": capabilities::account(message_octets),
-            },
-        },
+        "accounts": {&id: own_account(account, message_octets)},
         "primaryAccounts": capabilities::primary_accounts(&id),
         "username": address,
         "apiUrl": format!("{base}/jmap/api"),
@@ -36,4 +41,85 @@ pub(crate) fn session(context: &JmapContext, account: &Account, base: &str) -> V
     }
     session["state"] = state::of_content(&session).into();
     session
+}
+
+/// Returns the Account object of the user's own account.
+pub(super) fn own_account(user: &Account, message_octets: u64) -> Value {
+    let mut capabilities = capabilities::account(message_octets);
+    capabilities[PRINCIPALS] = json!({"currentUserPrincipalId": ids::account(user.id)});
+    capabilities[OWNER] = owner(user, user);
+    let name = user.address.to_string();
+    json!({"name": name, "isPersonal": true, "isReadOnly": false, "accountCapabilities": capabilities})
+}
+
+fn owner(user: &Account, owner: &Account) -> Value {
+    json!({"accountIdForPrincipal": ids::account(user.id), "principalId": ids::account(owner.id)})
+}
+
+/// Returns the Account object of an account that shares mailboxes with the user.
+pub(super) async fn shared_account(
+    context: &JmapContext,
+    user: &Account,
+    shared: &SharedAccount,
+) -> MethodResult {
+    let store = &context.services.store;
+    let account = &shared.account;
+    let mut all = capabilities::account(context.message_octets());
+    let mut kept: Value =
+        [CORE, MAIL, MAIL_SHARE, BLOB].into_iter().map(|name| (name, all[name].take())).collect();
+    let top_level = store.top_level_rights(user.id, account.id).await?;
+    kept[MAIL]["mayCreateTopLevelMailbox"] = top_level.contains(Rights::CREATE).into();
+    if account.domain == user.domain || store.shares_across_domains() {
+        kept[OWNER] = owner(user, account);
+    }
+    let name = account.address.to_string();
+    Ok(
+        json!({"name": name, "isPersonal": false, "isReadOnly": shared.is_read_only, "accountCapabilities": kept}),
+    )
+}
+
+/// Adds the accounts in which the user is subscribed to a mailbox (RFC 9670 §1.4) to its session object.
+pub(super) async fn add_shared_accounts(
+    context: &JmapContext,
+    budget: &RequestBudget,
+    user: &Account,
+    session: &mut Value,
+) -> MethodResult<()> {
+    add_to_state(&mut session["state"], &shares_state(context, user.id).await?);
+    let mut count = 0;
+    for owner in context.services.store.accounts_shared_with(user.id).await? {
+        budget.pause().await;
+        let shared = SharedAccount::read(context, user.id, owner).await?;
+        if let Some(shared) = shared.filter(|shared| shared.is_subscribed) {
+            session["accounts"][ids::account(owner)] = shared_account(context, user, &shared).await?;
+            count += 1;
+        }
+        if count == JMAP_SHARED_ACCOUNTS {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns a text that changes with the shared accounts of a user, and is empty if there are none. Each request
+/// needs it, so it is computed from revisions, without reading a mailbox.
+pub(super) async fn shares_state(context: &JmapContext, user: AccountId) -> MethodResult<String> {
+    let services = &context.services;
+    let owners = services.store.accounts_shared_with(user).await?;
+    if owners.is_empty() {
+        return Ok(String::new());
+    }
+    let revisions = services.store.sharing_revisions(user, &owners).await?;
+    let mut addresses = Vec::with_capacity(owners.len());
+    for owner in &owners {
+        addresses.push(services.directory.account(*owner).await?.map(|account| account.address.to_string()));
+    }
+    Ok(state::of_content(&(owners, revisions, addresses)))
+}
+
+/// Appends the result of [`shares_state`] to the state of a session object.
+pub(super) fn add_to_state(state: &mut Value, shares: &str) {
+    if let Value::String(state) = state {
+        state.push_str(shares);
+    }
 }

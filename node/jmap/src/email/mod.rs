@@ -1,10 +1,11 @@
 //! The methods for Emails, Threads and search snippets (RFC 8621 §3 to §5).
 //!
 //! In reading order: `filter`, `matcher`, `sort`, `results`, `query`; `changes`, `query_changes`; `properties`,
-//! `get`, `parse`, `thread`, `snippet`; `builder`, `new_email`, `set`, `import`.
+//! `get`, `parse`, `thread`, `snippet`; `builder`, `new_email`, `update`, `set`, `import`, `copy`.
 
 pub(crate) mod builder;
 pub(crate) mod changes;
+pub(crate) mod copy;
 pub(crate) mod filter;
 pub(crate) mod get;
 pub(crate) mod import;
@@ -19,3 +20,4 @@ pub(crate) mod set;
 pub(crate) mod snippet;
 pub(crate) mod sort;
 pub(crate) mod thread;
+pub(crate) mod update;

@@ -3,27 +3,47 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use sterna_gateway_message::Summary;
 use sterna_storage_stores::mailstore::{
-    BodyRef, BodySource, CopyTarget, EmailView, NewMessage, SUMMARY_OCTETS,
+    BodyRef, BodySource, Editor, EmailView, NewCopy, NewMessage, Rights, SUMMARY_OCTETS,
 };
-use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, Timestamp, Uid};
+use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, SystemFlag, SystemFlags, Timestamp, Uid};
 
 use crate::protocol::error::{MethodResult, SetError};
+use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{EmailId, ThreadId};
+use crate::protocol::{dates, keywords};
 use crate::request::Request;
 use crate::store::blobs::{BlobId, hold_summary};
-use crate::store::folders::Folders;
+use crate::store::folders::{Folder, Folders};
+
+/// Maximum mailboxes of an Email (`maxMailboxesPerEmail`). One transaction changes all of them.
+pub(crate) const MAILBOXES_PER_EMAIL: usize = 1_000;
+
+pub(super) fn too_many_mailboxes() -> SetError {
+    SetError::new(ErrorType::TooManyMailboxes, format!("more than {MAILBOXES_PER_EMAIL} mailboxes"))
+}
+
+pub(super) fn invalid_keywords(property: &str) -> SetError {
+    SetError::invalid([property], "a keyword is not valid")
+}
+
+pub(super) fn forbidden(what: &str, folder: &Folder) -> SetError {
+    SetError::new(ErrorType::Forbidden, format!("{what} in the mailbox {}", folder.id))
+}
 
 /// Reads `mailboxIds`. At least one mailbox must be given.
-pub(crate) fn mailboxes(
+pub(super) fn mailbox_ids(
     request: &Request<'_>,
     folders: &Folders,
     value: Option<&Value>,
 ) -> Result<BTreeSet<MailboxId>, SetError> {
     let invalid = || SetError::invalid(["mailboxIds"], "must name one or more existing mailboxes");
     let ids = value.and_then(Value::as_object).filter(|ids| !ids.is_empty()).ok_or_else(invalid)?;
+    if ids.len() > MAILBOXES_PER_EMAIL {
+        return Err(too_many_mailboxes());
+    }
     let find = |(id, is_in): (&String, &Value)| {
         let folder = request.resolve(id).and_then(|id| folders.find(id)).filter(|_| *is_in == true);
         folder.map(|folder| folder.mailbox.id).ok_or_else(invalid)
@@ -31,32 +51,79 @@ pub(crate) fn mailboxes(
     ids.iter().map(find).collect()
 }
 
+/// Reads `mailboxIds` of a new Email. Fails unless the user may add Emails to all the mailboxes.
+pub(crate) fn mailboxes(
+    request: &Request<'_>,
+    folders: &Folders,
+    value: Option<&Value>,
+) -> Result<Vec<Folder>, SetError> {
+    let permitted = |folder: &Folder| match folder.rights.contains(Rights::INSERT) {
+        true => Ok(folder.clone()),
+        false => Err(forbidden("you may not add Emails", folder)),
+    };
+    mailbox_ids(request, folders, value)?.into_iter().filter_map(|id| folders.of(id)).map(permitted).collect()
+}
+
+/// Removes `keywords` from the properties of a new Email, and reads it.
+pub(super) fn take_keywords(email: &mut Map<String, Value>) -> Result<Option<Flags>, SetError> {
+    let value = email.remove("keywords").filter(|value| !value.is_null());
+    value.map(|value| keywords::from_value(&value).ok_or_else(|| invalid_keywords("keywords"))).transpose()
+}
+
+/// Removes `receivedAt` from the properties of a new Email, and reads it.
+pub(super) fn take_received(email: &mut Map<String, Value>) -> Result<Option<Timestamp>, SetError> {
+    let value = email.remove("receivedAt").filter(|value| !value.is_null());
+    let date = value.map(|value| value.as_str().and_then(dates::parse));
+    date.map(|date| date.ok_or_else(|| SetError::invalid(["receivedAt"], "not a date"))).transpose()
+}
+
+/// Returns the user as the editor of the account. Gives it `\Seen` flags of its own in those of the mailboxes in
+/// which it has none yet, though it should.
+pub(super) async fn editor(request: &Request<'_>, folders: &[&Folder]) -> MethodResult<Editor> {
+    let account = request.id();
+    let user = request.user.id;
+    for folder in folders {
+        if folder.has_own_seen {
+            let mailbox = MailboxKey { account, mailbox: folder.mailbox.id };
+            match Box::pin(request.store().open_shared(mailbox, user, folder.rights)).await {
+                // The change itself reports that the mailbox is gone.
+                Ok(_) | Err(Error::NotFound(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+    Ok(Editor { account, user, limits: request.quota().await? })
+}
+
+/// Turns an error of the store into the error for an Email.
+pub(super) fn set_error(error: Error) -> SetError {
+    match error {
+        Error::TooLarge(why) if why.contains("keywords") => SetError::new(ErrorType::TooManyKeywords, why),
+        Error::TooLarge(why) if why.contains("mailboxes") => SetError::new(ErrorType::TooManyMailboxes, why),
+        error => error.into(),
+    }
+}
+
 /// An Email to be stored.
 pub(crate) struct NewEmail {
     pub(crate) message: Bytes,
-    /// A stored body with the same content as `message`, if there is one.
+    /// A body of the user's account with the same content as `message`, if there is one.
     pub(crate) stored: Option<BodyRef>,
     /// The mailboxes in which the Email is stored; at least one.
-    pub(crate) mailboxes: BTreeSet<MailboxId>,
+    pub(crate) mailboxes: Vec<Folder>,
     pub(crate) flags: Flags,
     pub(crate) received: Timestamp,
 }
 
 /// Stores an Email, and returns the properties that are reported to the client.
 pub(crate) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value, SetError> {
-    let store = request.store();
-    let account = request.id();
-    let mut mailboxes = new.mailboxes.into_iter();
-    let Some(first) = mailboxes.next() else {
-        return Err(SetError::invalid(["mailboxIds"], "no mailbox is given"));
-    };
-    let limits = request.quota().await?;
     let mut held = hold_summary(&request.budget, &new.message).await?;
     let summary = Summary::from_message(&new.message).encode_whole();
     held.shrink_to(summary.len());
     request.budget.pause().await;
     let stored = if summary.len() > SUMMARY_OCTETS { Bytes::new() } else { summary };
-    let body = match new.stored {
+    // Each domain has its own key for bodies.
+    let body = match new.stored.filter(|_| request.user.domain == request.account.domain) {
         Some(body) => BodySource::Shared(body),
         None => request.context.services.bodies.write(request.account.domain, &new.message).await?.into(),
     };
@@ -67,16 +134,31 @@ pub(crate) async fn store(request: &Request<'_>, new: NewEmail) -> Result<Value,
         flags: new.flags,
         internal_date: new.received,
     };
-    let appended = store.append(account, first, vec![message], limits).await?;
-    let uid = appended.uids[0];
-    let record = store.record_with_expunged(account, first, uid).await?;
-    let from = MailboxKey { account, mailbox: first };
-    for mailbox in mailboxes {
-        let to = CopyTarget { mailbox: MailboxKey { account, mailbox }, flags: FlagMask::ALL, limits };
-        store.copy_to(from, to, &[uid].into_iter().collect()).await?;
-    }
-    let id = EmailId::new(&record, b"");
-    let thread = thread_of(request, first, uid).await?;
+    add(request, new.mailboxes, message).await
+}
+
+/// Adds a message to all the mailboxes or to none, and returns the properties that are reported to the client.
+/// As in IMAP, a copy lacks the flags that the user may not set in its mailbox.
+pub(super) async fn add(
+    request: &Request<'_>,
+    mailboxes: Vec<Folder>,
+    message: NewMessage,
+) -> Result<Value, SetError> {
+    let store = request.store();
+    let editor = editor(request, &mailboxes.iter().collect::<Vec<_>>()).await?;
+    let copy = |folder: &Folder| {
+        let mut flags = folder.rights.flags();
+        if folder.has_own_seen {
+            flags.system = flags.system.minus(SystemFlags::EMPTY.with(SystemFlag::Seen));
+        }
+        let own_seen = folder.has_own_seen.then(|| message.flags.contains(SystemFlag::Seen));
+        NewCopy { mailbox: folder.mailbox.id, flags, own_seen }
+    };
+    let copies: Vec<NewCopy> = mailboxes.iter().map(copy).collect();
+    let uids = store.add_message(editor, &message, &copies).await.map_err(set_error)?;
+    let record = store.record_with_expunged(request.id(), copies[0].mailbox, uids[0]).await?;
+    let id = EmailId::new(&record, &message.local_header);
+    let thread = thread_of(request, copies[0].mailbox, uids[0]).await?;
     Ok(json!({
         "id": id.to_string(),
         "blobId": BlobId::message(id).to_string(),

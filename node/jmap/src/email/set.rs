@@ -1,26 +1,28 @@
 //! `Email/set` (RFC 8621 §4.6): drafts, keywords, moves between mailboxes, deletion.
 //!
-//! Identical changes to many Emails are batched. For example, marking a thousand Emails as read takes only
-//! one commit per mailbox.
+//! Each Email changes in one transaction, which it shares with many others: marking a thousand Emails as read
+//! takes one commit.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use sterna_gateway_checks::filters::learning::Moved;
-use sterna_storage_stores::mailstore::{CopyTarget, FlagChange, KEYWORDS_PER_MESSAGE};
-use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, SystemFlag, Timestamp, UidSet};
+use sterna_storage_stores::mailstore::MessageEdit;
+use sterna_storage_types::{Error, MailboxId, Timestamp, Uid};
 
 use super::builder::EmailBuilder;
-use super::new_email::{NewEmail, mailboxes, store};
+use super::new_email::{NewEmail, editor, mailboxes, set_error, store, take_keywords, take_received};
+use super::update::{self, MUTABLE, Target};
 use crate::objects::{SetArguments, SetResults};
-use crate::protocol::dates;
 use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{self, EmailId};
-use crate::protocol::keywords::{self, Flag};
+use crate::protocol::patch::{Patch, check_unchanged};
 use crate::request::{Request, arguments};
-use crate::store::emails::Email;
 use crate::store::folders::Folders;
+
+/// Maximum attempts to change an Email that other clients move at the same time.
+const ATTEMPTS: usize = 5;
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: SetArguments = arguments(given)?;
@@ -30,22 +32,29 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     given.check(&old)?;
     let mut results = SetResults::default();
     for (key, email) in given.create.unwrap_or_default() {
-        match Box::pin(create(request, &folders, email)).await {
-            Ok(created) => {
-                let id = created["id"].as_str().unwrap_or_default().to_owned();
-                request.created.insert(key.clone(), id);
-                results.created.insert(key, created);
-            }
-            Err(error) => drop(results.not_created.insert(key, error.into_value())),
+        let created = Box::pin(create(request, &folders, email)).await;
+        results.create(request, key, created);
+    }
+    let mut updates = Vec::new();
+    for (key, patch) in given.update.unwrap_or_default() {
+        match Box::pin(parse_update(request, &key, patch)).await {
+            Ok(change) => updates.push(change),
+            Err(error) => results.update(key, Err(error)),
         }
     }
-    let update = given.update.unwrap_or_default();
-    if !update.is_empty() {
-        Box::pin(update_all(request, &folders, update, &mut results)).await?;
+    for (id, result) in Box::pin(change_all(request, &folders, updates)).await {
+        results.update(id.to_string(), result);
     }
-    let destroy = given.destroy.unwrap_or_default();
-    if !destroy.is_empty() {
-        Box::pin(destroy_all(request, destroy, &mut results)).await?;
+    let mut destroyed = BTreeSet::new();
+    for key in given.destroy.unwrap_or_default() {
+        match email_id(request, &key) {
+            Ok(id) => drop(destroyed.insert(id)),
+            Err(error) => results.destroy(key, Err(error)),
+        }
+    }
+    let destructions = destroyed.into_iter().map(|id| Change { id, patches: None }).collect();
+    for (id, result) in Box::pin(change_all(request, &folders, destructions)).await {
+        results.destroy(id.to_string(), result.map(drop));
     }
     let new = request.recent_mail().await?.email_state();
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
@@ -54,17 +63,8 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
 async fn create(request: &Request<'_>, folders: &Folders, email: Value) -> Result<Value, SetError> {
     let Value::Object(mut email) = email else { return Err(SetError::invalid::<&str>([], "not an object")) };
     let mailboxes = mailboxes(request, folders, email.remove("mailboxIds").as_ref())?;
-    let flags = match email.remove("keywords").filter(|value| !value.is_null()) {
-        Some(value) => keywords::from_value(&value).ok_or_else(|| invalid_keywords("keywords"))?,
-        None => Flags::default(),
-    };
-    let received = match email.remove("receivedAt").filter(|value| !value.is_null()) {
-        Some(value) => {
-            let date = value.as_str().and_then(dates::parse);
-            date.ok_or_else(|| SetError::invalid(["receivedAt"], "not a date"))?
-        }
-        None => Timestamp::now(),
-    };
+    let flags = take_keywords(&mut email)?.unwrap_or_default();
+    let received = take_received(&mut email)?.unwrap_or_else(Timestamp::now);
     let context = request.context;
     let blobs = request.blobs();
     let builder = EmailBuilder::new(blobs, context.message_octets());
@@ -74,273 +74,149 @@ async fn create(request: &Request<'_>, folders: &Folders, email: Value) -> Resul
     store(request, new).await
 }
 
-fn invalid_keywords(property: &str) -> SetError {
-    SetError::invalid([property], "a keyword is not valid")
+fn email_id(request: &Request<'_>, key: &str) -> Result<EmailId, SetError> {
+    request.resolve(key).and_then(|id| id.parse().ok()).ok_or_else(SetError::not_found)
 }
 
-/// The keywords and mailboxes that an Email should have after an update.
-struct Target {
-    flags: Flags,
-    mailboxes: BTreeSet<MailboxId>,
+/// An update, or a destruction if it has no patches.
+struct Change {
+    id: EmailId,
+    patches: Option<Vec<Patch>>,
 }
 
-/// Applies a patch to the keywords and mailboxes of an Email.
-fn patched(
-    request: &Request<'_>,
-    folders: &Folders,
-    email: &Email,
-    patch: Map<String, Value>,
-) -> Result<Target, SetError> {
-    let mut target =
-        Target { flags: email.flags(), mailboxes: email.copies.iter().map(|copy| copy.mailbox).collect() };
-    for (path, value) in patch {
-        let invalid_patch = || SetError::new(ErrorType::InvalidPatch, format!("{path} must be true or null"));
-        // The path is a JSON pointer, and is split into its tokens.
-        let (property, key) = path.split_once('/').unwrap_or((&path, ""));
-        let key = key.replace("~1", "/").replace("~0", "~");
-        match (property, key.as_str()) {
-            ("keywords", "") if value.is_null() => target.flags = Flags::default(),
-            ("keywords", "") => {
-                target.flags = keywords::from_value(&value).ok_or_else(|| invalid_keywords("keywords"))?;
-            }
-            ("keywords", keyword) => {
-                let flag = Flag::parse(keyword).ok_or_else(|| invalid_keywords(&path))?;
-                match (value == true, value.is_null()) {
-                    (true, _) => flag.insert(&mut target.flags),
-                    (_, true) => flag.remove(&mut target.flags),
-                    _ => return Err(invalid_patch()),
-                }
-            }
-            ("mailboxIds", "") => target.mailboxes = mailboxes(request, folders, Some(&value))?,
-            ("mailboxIds", id) => {
-                let folder = request.resolve(id).and_then(|id| folders.find(id));
-                match (folder, value == true, value.is_null()) {
-                    (Some(folder), true, _) => drop(target.mailboxes.insert(folder.mailbox.id)),
-                    (Some(folder), _, true) => drop(target.mailboxes.remove(&folder.mailbox.id)),
-                    (None, _, true) => {}
-                    _ => return Err(SetError::invalid([path.as_str()], "there is no such mailbox")),
-                }
-            }
-            ("id", "") if value == *email.id.to_string() => {}
-            _ => return Err(SetError::invalid([path.as_str()], "the property cannot be changed")),
-        }
-    }
-    if target.flags.keywords.len() > KEYWORDS_PER_MESSAGE {
-        return Err(SetError::new(
-            ErrorType::TooManyKeywords,
-            format!("more than {KEYWORDS_PER_MESSAGE} keywords"),
-        ));
-    }
-    match target.mailboxes.is_empty() {
-        true => Err(SetError::invalid(["mailboxIds"], "an Email must be in at least one mailbox")),
-        false => Ok(target),
-    }
-}
+type Outcomes = Vec<(EmailId, Result<Value, SetError>)>;
 
-/// The UIDs of messages that get the same change, and the Emails that these messages belong to.
-#[derive(Default)]
-struct Group {
-    uids: UidSet,
-    emails: BTreeSet<EmailId>,
-}
-
-impl Group {
-    fn add(&mut self, email: &Email, uid: sterna_storage_types::Uid) {
-        self.uids.insert(uid);
-        self.emails.insert(email.id);
-    }
-}
-
-/// Pending changes, grouped so that each group takes one operation of the store.
-#[derive(Default)]
-struct Changes {
-    /// Changes to flags, keyed by mailbox, operation (`true` adds, `false` removes) and flags.
-    flags: BTreeMap<(MailboxId, bool, Flags), Group>,
-    /// Copies to make, keyed by source and target mailbox.
-    copies: BTreeMap<(MailboxId, MailboxId), Group>,
-    moves: BTreeMap<(MailboxId, MailboxId), Group>,
-    removals: BTreeMap<MailboxId, Group>,
-}
-
-impl Changes {
-    /// Returns the most memory that [`Self::add`] takes.
-    fn max_octets(email: &Email, target: &Target) -> usize {
-        const GROUP_OCTETS: usize = 1024;
-        let keywords =
-            |flags: &Flags| flags.keywords.iter().map(|one| 64 + one.as_str().len()).sum::<usize>();
-        let added = keywords(&target.flags);
-        let flags: usize = email.copies.iter().map(|copy| added + keywords(&copy.flags)).sum();
-        flags + (2 * email.copies.len() + target.mailboxes.len()) * GROUP_OCTETS
-    }
-
-    fn add(&mut self, email: &Email, target: &Target) {
-        for copy in &email.copies {
-            let added = Flags {
-                system: target.flags.system.minus(copy.flags.system),
-                keywords: target.flags.keywords.difference(&copy.flags.keywords).cloned().collect(),
-            };
-            let removed = Flags {
-                system: copy.flags.system.minus(target.flags.system),
-                keywords: copy.flags.keywords.difference(&target.flags.keywords).cloned().collect(),
-            };
-            for (is_added, flags) in [(true, added), (false, removed)] {
-                if flags != Flags::default() {
-                    self.flags.entry((copy.mailbox, is_added, flags)).or_default().add(email, copy.uid);
-                }
-            }
-        }
-        let present: BTreeSet<MailboxId> = email.copies.iter().map(|copy| copy.mailbox).collect();
-        let mut leaving = email.copies.iter().filter(|copy| !target.mailboxes.contains(&copy.mailbox));
-        for new in target.mailboxes.difference(&present) {
-            // A move is better than a copy followed by a removal: with a move, the message is in exactly
-            // one mailbox at any moment.
-            match leaving.next() {
-                Some(copy) => self.moves.entry((copy.mailbox, *new)).or_default().add(email, copy.uid),
-                None => {
-                    let copy = &email.copies[0];
-                    self.copies.entry((copy.mailbox, *new)).or_default().add(email, copy.uid);
-                }
-            }
-        }
-        for copy in leaving {
-            self.removals.entry(copy.mailbox).or_default().add(email, copy.uid);
-        }
-    }
-
-    /// Applies the changes. Returns the Emails for which a change failed.
-    async fn apply(self, request: &Request<'_>) -> MethodResult<HashMap<EmailId, SetError>> {
-        let store = request.store();
-        let account = request.id();
-        let mut failed = HashMap::new();
-        let mut note = |group: &Group, result: sterna_storage_types::Result<()>| {
-            if let Err(error) = result {
-                let error = match error {
-                    sterna_storage_types::Error::TooLarge(why) => {
-                        SetError::new(ErrorType::TooManyKeywords, why.to_string())
-                    }
-                    error => error.into(),
-                };
-                failed.extend(group.emails.iter().map(|id| (*id, error.clone())));
-            }
+/// Reads an update. Fails if it would change an immutable property.
+async fn parse_update(request: &mut Request<'_>, key: &str, patch: Value) -> Result<Change, SetError> {
+    let id = email_id(request, key)?;
+    let (mutable, others): (Vec<_>, Vec<_>) =
+        Patch::parse_all(patch)?.into_iter().partition(|patch| MUTABLE.contains(&patch.property()));
+    if !others.is_empty() {
+        let properties: Vec<&str> = others.iter().map(Patch::property).collect();
+        let values = others.iter().find(|patch| patch.property() == "bodyValues");
+        let given = json!({"ids": [id.to_string()], "properties": properties, "fetchAllBodyValues": values.is_some()});
+        let mut email = match super::get::get(request, given).await {
+            Ok(mut response) => response["list"].get_mut(0).ok_or_else(SetError::not_found)?.take(),
+            Err(error) if error.kind() == ErrorType::InvalidArguments => Map::new().into(),
+            Err(error) => return Err(error.into()),
         };
-        for ((mailbox, is_added, flags), group) in &self.flags {
-            let change =
-                if *is_added { FlagChange::Add(flags.clone()) } else { FlagChange::Remove(flags.clone()) };
-            let stored = store.store_flags(account, *mailbox, &group.uids, &change, None).await;
-            note(group, stored.map(|_| ()));
+        // The client has those of the values that it has asked for.
+        if let Some(known) = values.filter(|patch| patch.keys().is_empty())
+            && let Some(Value::Object(all)) = email.get_mut("bodyValues")
+        {
+            all.retain(|part, _| known.value.get(part).is_some());
         }
-        let target = |mailbox, limits| CopyTarget {
-            mailbox: MailboxKey { account, mailbox },
-            flags: FlagMask::ALL,
-            limits,
-        };
-        let quota = request.quota().await?;
-        for ((from, to), group) in &self.copies {
-            let from = MailboxKey { account, mailbox: *from };
-            let copied = store.copy_to(from, target(*to, quota), &group.uids).await;
-            note(group, copied.map(|_| ()));
-        }
-        for ((from, to), group) in &self.moves {
-            let source = MailboxKey { account, mailbox: *from };
-            let moved = store.move_to(source, target(*to, quota), &group.uids).await;
-            let moved = moved.map(|moved| {
-                if let Some(trainer) = &request.context.services.trainer {
-                    trainer.moved(Moved { account, from: *from, to: *to, uids: moved.target });
-                }
-            });
-            note(group, moved);
-        }
-        let deleted = FlagChange::Add(Flags::system(&[SystemFlag::Deleted]));
-        for (mailbox, group) in &self.removals {
-            let removed = async {
-                store.store_flags(account, *mailbox, &group.uids, &deleted, None).await?;
-                store.expunge(account, *mailbox, Some(&group.uids)).await.map(|_| ())
-            };
-            note(group, removed.await);
-        }
-        Ok(failed)
+        check_unchanged(&others, &email)?;
     }
+    Ok(Change { id, patches: Some(mutable) })
 }
 
-async fn update_all(
-    request: &Request<'_>,
-    folders: &Folders,
-    update: Map<String, Value>,
-    results: &mut SetResults,
-) -> MethodResult<()> {
-    let mut known = Vec::new();
-    let mut patches = Vec::new();
-    for (key, patch) in update {
-        match request.resolve(&key).and_then(|id| id.parse::<EmailId>().ok()) {
-            Some(id) => {
-                known.push(id);
-                patches.push((key, patch));
+/// Applies the changes, and repeats those whose Email another client has moved meanwhile.
+async fn change_all(request: &Request<'_>, folders: &Folders, mut changes: Vec<Change>) -> Outcomes {
+    let mut outcomes = Vec::with_capacity(changes.len());
+    let mut error = SetError::new(ErrorType::ServerUnavailable, "the Email keeps changing");
+    for attempt in 0..ATTEMPTS {
+        if changes.is_empty() {
+            break;
+        }
+        let known = (attempt == 0).then_some(folders);
+        match try_changes(request, known, &changes, &mut outcomes).await {
+            Ok(left) => {
+                let mut positions = 0..;
+                changes.retain(|_| positions.next().is_some_and(|at| left.contains(&at)));
             }
-            None => results.update(key, Err(SetError::not_found())),
+            Err(failure) => {
+                error = failure.into();
+                break;
+            }
         }
     }
-    let emails = request.finder().find(&known).await?;
-    let mut changes = Changes::default();
-    let mut accepted = Vec::new();
+    outcomes.extend(changes.iter().map(|change| (change.id, Err(error.clone()))));
+    outcomes
+}
+
+/// Applies the changes, and returns the positions of those that must be repeated. After an error, nothing has
+/// changed.
+async fn try_changes(
+    request: &Request<'_>,
+    folders: Option<&Folders>,
+    changes: &[Change],
+    outcomes: &mut Outcomes,
+) -> MethodResult<HashSet<usize>> {
+    let fresh;
+    let folders = match folders {
+        Some(folders) => folders,
+        None => {
+            fresh = request.folders().await?;
+            &fresh
+        }
+    };
+    let ids: Vec<EmailId> = changes.iter().map(|change| change.id).collect();
+    let emails = request.finder().find(&ids).await?;
     let mut held = request.budget.hold(0).await?;
-    for ((key, patch), email) in patches.into_iter().zip(emails) {
-        let Some(email) = email else {
-            results.update(key, Err(SetError::not_found()));
+    let mut left = HashSet::new();
+    let mut seen = HashSet::new();
+    let mut settled = Vec::new();
+    let mut planned = Vec::new();
+    let mut edits = Vec::new();
+    for (at, (change, email)) in changes.iter().zip(emails).enumerate() {
+        request.budget.pause().await;
+        // An Email can be named by its id and by a creation id.
+        if !seen.insert(change.id) {
+            left.insert(at);
             continue;
-        };
-        let Value::Object(patch) = patch else {
-            results.update(key, Err(SetError::new(ErrorType::InvalidPatch, "not an object")));
-            continue;
-        };
-        match patched(request, folders, &email, patch) {
-            Ok(target) => {
-                held.add(Changes::max_octets(&email, &target)).await?;
-                changes.add(&email, &target);
-                accepted.push((key, email.id));
+        }
+        let plan = email.as_ref().ok_or_else(SetError::not_found).and_then(|email| {
+            let target = match &change.patches {
+                Some(patches) => Target::patched(request, folders, email, patches)?,
+                None => Target::nowhere(email),
+            };
+            let edit = target.edit(folders, email)?;
+            Ok((target.max_octets(email), target.side_effects(&edit), edit))
+        });
+        match plan {
+            Ok((octets, side_effects, edit)) if !update::is_empty(&edit) => {
+                held.add(octets).await?;
+                planned.push((at, side_effects));
+                edits.push(edit);
             }
-            Err(error) => results.update(key, Err(error)),
+            other => settled.push((change.id, other.map(|_| Value::Null))),
         }
     }
-    let failed = changes.apply(request).await?;
-    for (key, id) in accepted {
-        results.update(key, failed.get(&id).map_or(Ok(Value::Null), |error| Err(error.clone())));
+    let results = commit(request, folders, &edits).await?;
+    outcomes.append(&mut settled);
+    for ((at, side_effects), result) in planned.into_iter().zip(results) {
+        match result {
+            Err(Error::Changed(_) | Error::NotFound(_)) => drop(left.insert(at)),
+            result => outcomes.push((changes[at].id, result.map(|_| side_effects).map_err(set_error))),
+        }
     }
-    Ok(())
+    Ok(left)
 }
 
-async fn destroy_all(
+/// Stores the edits, and lets the spam filters learn from the moves.
+async fn commit(
     request: &Request<'_>,
-    destroy: Vec<String>,
-    results: &mut SetResults,
-) -> MethodResult<()> {
-    let mut known = Vec::new();
-    let mut keys = Vec::new();
-    for key in destroy {
-        match request.resolve(&key).and_then(|id| id.parse::<EmailId>().ok()) {
-            Some(id) => {
-                known.push(id);
-                keys.push(id.to_string());
+    folders: &Folders,
+    edits: &[MessageEdit],
+) -> MethodResult<Vec<Result<Vec<Uid>, Error>>> {
+    if edits.is_empty() {
+        return Ok(Vec::new());
+    }
+    let touched: BTreeSet<MailboxId> = edits.iter().flat_map(MessageEdit::mailboxes).collect();
+    let touched: Vec<_> = touched.into_iter().filter_map(|id| folders.of(id)).collect();
+    let editor = editor(request, &touched).await?;
+    let results = request.store().edit_messages(editor, edits).await;
+    if let Some(trainer) = &request.context.services.trainer {
+        let mut moves: BTreeMap<(MailboxId, MailboxId), Vec<Uid>> = BTreeMap::new();
+        for (edit, uids) in edits.iter().zip(&results).filter(|(edit, _)| edit.source().is_removed) {
+            for (new, uid) in edit.new.iter().zip(uids.iter().flatten()) {
+                moves.entry((edit.source().mailbox, new.mailbox)).or_default().push(*uid);
             }
-            None => results.destroy(key, Err(SetError::not_found())),
+        }
+        for ((from, to), uids) in moves {
+            trainer.moved(Moved { account: request.id(), from, to, uids });
         }
     }
-    let emails = request.finder().find(&known).await?;
-    let mut changes = Changes::default();
-    let mut accepted = Vec::new();
-    for (key, email) in keys.into_iter().zip(emails) {
-        let Some(email) = email else {
-            results.destroy(key, Err(SetError::not_found()));
-            continue;
-        };
-        request.budget.pause().await;
-        for copy in &email.copies {
-            changes.removals.entry(copy.mailbox).or_default().add(&email, copy.uid);
-        }
-        accepted.push((key, email.id));
-    }
-    let failed = changes.apply(request).await?;
-    for (key, id) in accepted {
-        results.destroy(key, failed.get(&id).map_or(Ok(()), |error| Err(error.clone())));
-    }
-    Ok(())
+    Ok(results)
 }

@@ -109,7 +109,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
         return Err(SetError::new(ErrorType::TooLarge, "the number of sources exceeds maxDataSources"));
     }
     let context = request.context;
-    let mut writer = context.services.bodies.writer(request.account.domain);
+    let mut writer = context.services.bodies.writer(request.user.domain);
     for DataSource { text, base64, blob_id, offset, length } in data {
         let octets: Bytes = match (text, base64, blob_id, offset.or(length)) {
             (Some(text), None, None, None) => text.into(),
@@ -135,7 +135,7 @@ async fn create_one(request: &Request<'_>, object: Value) -> Result<(BlobId, Val
         writer.write(&octets).await?;
     }
     let size = writer.size();
-    let id = store_upload(request.store(), request.id(), writer).await?;
+    let id = store_upload(request.store(), request.user.id, writer).await?;
     let media_type = media_type.as_deref().unwrap_or("application/octet-stream");
     let created = json!({"id": id.to_string(), "blobId": id.to_string(), "type": media_type, "size": size});
     Ok((id, created))
@@ -187,7 +187,7 @@ async fn load(
 }
 
 /// Adds to the octets that the request has read. Fails if they exceed the limit.
-fn count_read(request: &Request<'_>, octets: u64) -> MethodResult<()> {
+pub(super) fn count_read(request: &Request<'_>, octets: u64) -> MethodResult<()> {
     // An encoded part of the longest message must fit.
     let max_octets = request.context.message_octets().max(JMAP_RESPONSE_OCTETS as u64);
     match request.read_octets.fetch_add(octets, Ordering::Relaxed) + octets > max_octets {

@@ -5,19 +5,17 @@ use std::cmp::Ordering;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use sterna_storage_types::AccountId;
 
-use crate::objects::{Window, check_sort};
+use crate::objects::{Comparator, Window};
 use crate::protocol::collation::Collation;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
+use crate::protocol::filter::Filter;
 use crate::protocol::ids;
 use crate::protocol::query_changes::QueryChanges;
 use crate::request::arguments;
-
-/// Maximum conditions and operators in a filter.
-const LIST_FILTER_NODES: usize = 200;
 
 /// An object that can be queried.
 pub(super) trait Queried {
@@ -59,87 +57,39 @@ impl ChangedIds {
     }
 }
 
-enum Filter<C> {
-    Condition(C),
-    And(Vec<Self>),
-    Or(Vec<Self>),
-    Not(Vec<Self>),
-}
-
-impl<C: DeserializeOwned> Filter<C> {
-    /// Reads a filter. `left` is the number of nodes that it may still have.
-    fn parse(mut given: Map<String, Value>, known: &[&str], left: &mut usize) -> MethodResult<Self> {
-        let unsupported = |why: String| MethodError::described(ErrorType::UnsupportedFilter, why);
-        *left = left.checked_sub(1).ok_or_else(|| unsupported("too many conditions".to_owned()))?;
-        let Some(operator) = given.remove("operator") else {
-            return match given.keys().find(|name| !known.contains(&name.as_str())) {
-                Some(unknown) => Err(unsupported(format!("unknown condition {unknown}"))),
-                None => arguments(given.into()).map(Self::Condition),
-            };
-        };
-        let operands: Vec<Map<String, Value>> = arguments(given.remove("conditions").unwrap_or_default())?;
-        let operands =
-            operands.into_iter().map(|one| Self::parse(one, known, left)).collect::<MethodResult<_>>()?;
-        match operator.as_str() {
-            Some("AND") => Ok(Self::And(operands)),
-            Some("OR") => Ok(Self::Or(operands)),
-            Some("NOT") => Ok(Self::Not(operands)),
-            _ => Err(MethodError::invalid("the operator must be AND, OR or NOT")),
+/// Reads one member of a `FilterCondition`.
+fn condition<T: Queried>(name: &str, value: &Value) -> MethodResult<T::Condition> {
+    match T::CONDITIONS.contains(&name) {
+        true => arguments(json!({name: value})),
+        false => {
+            Err(MethodError::described(ErrorType::UnsupportedFilter, format!("unknown condition {name}")))
         }
     }
-
-    fn matches(&self, object: &impl Queried<Condition = C>) -> bool {
-        match self {
-            Self::Condition(condition) => object.matches(condition),
-            Self::And(operands) => operands.iter().all(|one| one.matches(object)),
-            Self::Or(operands) => operands.iter().any(|one| one.matches(object)),
-            Self::Not(operands) => !operands.iter().any(|one| one.matches(object)),
-        }
-    }
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Comparator {
-    property: String,
-    is_ascending: Option<bool>,
-    collation: Option<String>,
 }
 
 /// The arguments `filter` and `sort`.
 #[derive(Deserialize)]
 struct Selection {
-    filter: Option<Map<String, Value>>,
+    filter: Option<Value>,
     sort: Option<Vec<Comparator>>,
 }
 
 impl Selection {
     /// Returns the ids of the matching objects. Objects that the sort does not tell apart keep their order.
     fn results<T: Queried>(self, objects: &[T]) -> MethodResult<Vec<String>> {
-        let mut left = LIST_FILTER_NODES;
-        let filter =
-            Filter::<T::Condition>::parse(self.filter.unwrap_or_default(), T::CONDITIONS, &mut left)?;
-        let sort = self.sort.unwrap_or_default();
-        check_sort(&sort)?;
-        let collation = |one: &Comparator| {
-            let collation = Collation::named(one.collation.as_deref());
-            let known = collation.filter(|_| T::SORTS.contains(&one.property.as_str()));
-            known.ok_or_else(|| MethodError::new(ErrorType::UnsupportedSort))
-        };
-        let collations = sort.iter().map(collation).collect::<MethodResult<Vec<_>>>()?;
+        let filter = Filter::parse(self.filter.as_ref(), condition::<T>)?;
+        let sort = Comparator::checked(self.sort.as_deref(), T::SORTS)?;
         let keys = |object: &T| -> Vec<String> {
-            sort.iter()
-                .zip(&collations)
-                .map(|(one, collation)| object.sort_key(&one.property, *collation))
-                .collect()
+            sort.iter().map(|one| object.sort_key(&one.property, one.collation())).collect()
         };
-        let matching = objects.iter().filter(|object| filter.matches(*object));
+        let matching = objects.iter().filter(|object| filter.matches(&|condition| object.matches(condition)));
         let mut rows: Vec<(Vec<String>, String)> =
             matching.map(|object| (keys(object), object.id())).collect();
         rows.sort_by(|(one, _), (other, _)| {
-            let orders = sort.iter().zip(one.iter().zip(other)).map(|(comparator, (one, other))| {
-                if comparator.is_ascending == Some(false) { other.cmp(one) } else { one.cmp(other) }
-            });
+            let orders = sort
+                .iter()
+                .zip(one.iter().zip(other))
+                .map(|(comparator, (one, other))| comparator.directed(one.cmp(other)));
             orders.fold(Ordering::Equal, Ordering::then)
         });
         Ok(rows.into_iter().map(|(_, id)| id).collect())

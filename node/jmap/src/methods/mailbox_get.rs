@@ -8,11 +8,12 @@ use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
 use sterna_storage_stores::mailstore::EmailCounts;
 
-use crate::email::filter::JMAP_FILTER_CONDITIONS;
-use crate::objects::{ChangesArguments, FILTER_TEXT_OCTETS, GetArguments, Window, check_sort};
+use super::share_with::{MAIL_SHARE, my_rights, share_with_all};
+use crate::objects::{ChangesArguments, Comparator, FILTER_TEXT_OCTETS, GetArguments, Window};
 use crate::protocol::collation::Collation;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
+use crate::protocol::filter::{Filter, unsupported, wrong_type};
 use crate::protocol::ids;
 use crate::protocol::json_size::SMALL_OBJECT_OCTETS;
 use crate::protocol::query_changes::QueryChanges;
@@ -21,7 +22,7 @@ use crate::store::counts;
 use crate::store::folders::{Folder, Folders};
 use crate::store::state::MailboxState;
 
-const PROPERTIES: [&str; 11] = [
+const PROPERTIES: [&str; 12] = [
     "id",
     "name",
     "parentId",
@@ -33,14 +34,19 @@ const PROPERTIES: [&str; 11] = [
     "unreadThreads",
     "myRights",
     "isSubscribed",
+    "shareWith",
 ];
 
 /// The properties that count a mailbox's Emails and Threads.
 pub(crate) const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
 
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let given: GetArguments = arguments(given)?;
-    given.check(&PROPERTIES)?;
+    let mut given: GetArguments = arguments(given)?;
+    let may_share = request.uses(MAIL_SHARE);
+    given.check(&PROPERTIES[..PROPERTIES.len() - usize::from(!may_share)])?;
+    for id in given.ids.iter_mut().flatten() {
+        *id = request.resolve(id).unwrap_or(id).to_owned();
+    }
     let mut mail = request.mail().await?;
     let mut counts = match COUNTS.iter().any(|name| given.wants(name)) {
         true => Box::pin(counts::read(request.store(), &mut mail, &request.budget)).await?,
@@ -49,14 +55,41 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     let folders = &mail.folders;
     // A Mailbox consists of two objects, and has a name.
     let _held = request.budget.hold(folders.list.len() * 3 * SMALL_OBJECT_OCTETS).await?;
-    let mailbox = |folder: &Folder| object(folder, counts.remove(&folder.mailbox.id).unwrap_or_default());
-    let objects = folders.list.iter().map(mailbox).collect();
+    let wanted: Vec<&Folder> = match &given.ids {
+        Some(ids) => ids.iter().filter_map(|id| folders.find(id)).collect(),
+        None => folders.list.iter().collect(),
+    };
+    let output = request.budget.output();
+    let mut shares = match may_share && given.wants("shareWith") {
+        true => Some(Box::pin(share_with_all(request, folders, &wanted, &output)).await?),
+        false => None,
+    };
+    let mut seen = HashSet::new();
+    let mut objects = Vec::with_capacity(wanted.len());
+    for folder in wanted.into_iter().filter(|folder| seen.insert(folder.mailbox.id)) {
+        let mut object = object(request, folder, counts.remove(&folder.mailbox.id).unwrap_or_default());
+        if let Some(shares) = &mut shares {
+            object.insert("shareWith".to_owned(), shares.remove(&folder.id).unwrap_or_default());
+        }
+        objects.push(object);
+    }
     let state = mail.mailbox_state().encode();
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
-fn object(folder: &Folder, counts: EmailCounts) -> Map<String, Value> {
-    let is_inbox = folder.mailbox.name.is_inbox();
+/// Returns the properties of a mailbox that the call has just created. The mailbox exists, so this cannot fail:
+/// after an error, the id and the counts are all that it returns.
+pub(super) async fn describe_new(request: &mut Request<'_>, id: &str) -> Map<String, Value> {
+    let is_known = |name: &&str| !COUNTS.contains(name) && (*name != "shareWith" || request.uses(MAIL_SHARE));
+    let properties: Vec<&str> = PROPERTIES.into_iter().filter(is_known).collect();
+    let response = get(request, json!({"ids": [id], "properties": properties})).await.unwrap_or_default();
+    let mut object = response["list"][0].as_object().cloned().unwrap_or_default();
+    object.extend(COUNTS.map(|name| (name.to_owned(), 0.into())));
+    object.insert("id".to_owned(), id.into());
+    object
+}
+
+fn object(request: &Request<'_>, folder: &Folder, counts: EmailCounts) -> Map<String, Value> {
     let object = json!({
         "id": folder.id,
         "name": folder.name,
@@ -67,26 +100,11 @@ fn object(folder: &Folder, counts: EmailCounts) -> Map<String, Value> {
         "unreadEmails": counts.unread_emails,
         "totalThreads": counts.threads,
         "unreadThreads": counts.unread_threads,
-        "myRights": rights(is_inbox),
+        "myRights": my_rights(request, folder),
         "isSubscribed": folder.mailbox.subscribed,
     });
     let Value::Object(object) = object else { unreachable!("written as an object") };
     object
-}
-
-/// Returns the owner's rights.
-pub(crate) fn rights(is_inbox: bool) -> Value {
-    json!({
-        "mayReadItems": true,
-        "mayAddItems": true,
-        "mayRemoveItems": true,
-        "maySetSeen": true,
-        "maySetKeywords": true,
-        "mayCreateChild": true,
-        "mayRename": !is_inbox,
-        "mayDelete": !is_inbox,
-        "maySubmit": true,
-    })
 }
 
 pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodResult {
@@ -136,19 +154,6 @@ struct QueryArguments {
     filter_as_tree: bool,
     #[serde(flatten)]
     window: Window,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Comparator {
-    property: String,
-    #[serde(default = "yes")]
-    is_ascending: bool,
-    collation: Option<String>,
-}
-
-fn yes() -> bool {
-    true
 }
 
 pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
@@ -202,10 +207,12 @@ async fn results(
     given: &QueryArguments,
     folders: &Folders,
 ) -> MethodResult<Vec<String>> {
+    let filter = Filter::parse(given.filter.as_ref(), Condition::parse)?;
     let mut found = Vec::new();
     for folder in &folders.list {
         request.budget.pause().await;
-        if matches(given.filter.as_ref(), folder, 0, &mut 0)? {
+        let name = unicode_casemap(&folder.name);
+        if filter.matches(&|condition| condition.holds(request, folder, &name)) {
             found.push(folder);
         }
     }
@@ -216,17 +223,13 @@ async fn results(
             folder.parent.as_deref().is_none_or(|parent| shown.contains(parent)) && shown.insert(&folder.id)
         });
     }
-    let usual = [
-        Comparator { property: "sortOrder".into(), is_ascending: true, collation: None },
-        Comparator { property: "name".into(), is_ascending: true, collation: None },
-    ];
-    let sort = given.sort.as_deref().filter(|sort| !sort.is_empty()).unwrap_or(&usual);
-    check_sort(sort)?;
-    if let Some(unknown) =
-        sort.iter().find(|one| !["name", "sortOrder", "parentId"].contains(&&*one.property))
-    {
-        return Err(MethodError::described(ErrorType::UnsupportedSort, unknown.property.clone()));
-    }
+    let usual = ["sortOrder", "role", "name"].map(|property| Comparator {
+        property: property.into(),
+        is_ascending: true,
+        collation: None,
+    });
+    let sort = Comparator::checked(given.sort.as_deref(), &["name", "sortOrder", "parentId"])?;
+    let sort = if sort.is_empty() { &usual[..] } else { sort };
     // With `sortAsTree`, a mailbox is sorted by its path: the keys of its ancestors, then its own key.
     let path = |folder: &Folder| {
         let mut path = vec![Key::of(folder)];
@@ -255,6 +258,8 @@ async fn results(
 /// The values by which a mailbox can be sorted.
 struct Key {
     order: u32,
+    /// Position of the role in the order that clients get unless they ask for one.
+    role: usize,
     /// Sort key of the name in each of [`Collation::ALL`].
     names: [String; 3],
     parent: Option<String>,
@@ -264,7 +269,9 @@ struct Key {
 impl Key {
     fn of(folder: &Folder) -> Self {
         let names = Collation::ALL.map(|collation| collation.key(&folder.name));
-        Self { order: folder.sort_order(), names, parent: folder.parent.clone(), id: folder.id.clone() }
+        let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
+        let role = roles.iter().position(|role| folder.role == Some(role)).unwrap_or(roles.len());
+        Self { order: folder.sort_order(), role, names, parent: folder.parent.clone(), id: folder.id.clone() }
     }
 
     fn octets(&self) -> usize {
@@ -275,57 +282,56 @@ impl Key {
         let by = |one: &Comparator| {
             let order = match &*one.property {
                 "sortOrder" => self.order.cmp(&other.order),
+                "role" => self.role.cmp(&other.role),
                 "parentId" => self.parent.cmp(&other.parent),
                 _ => {
-                    let collation = Collation::named(one.collation.as_deref()).unwrap_or_default() as usize;
+                    let collation = one.collation() as usize;
                     self.names[collation].cmp(&other.names[collation])
                 }
             };
-            if one.is_ascending { order } else { order.reverse() }
+            one.directed(order)
         };
         sort.iter().map(by).fold(Ordering::Equal, Ordering::then).then_with(|| self.id.cmp(&other.id))
     }
 }
 
-/// Maximum nesting depth of a filter for mailboxes.
-const FILTER_LEVELS: usize = 16;
+/// A condition of a filter for mailboxes.
+enum Condition {
+    Parent(Option<String>),
+    /// A case-folded part of the name.
+    Name(String),
+    Role(Option<String>),
+    HasAnyRole(bool),
+    IsSubscribed(bool),
+}
 
-/// Returns whether a mailbox matches a filter. `visited` counts the conditions.
-fn matches(filter: Option<&Value>, folder: &Folder, level: usize, visited: &mut usize) -> MethodResult<bool> {
-    let unsupported = || MethodError::new(ErrorType::UnsupportedFilter);
-    *visited += 1;
-    let filter = match filter {
-        _ if *visited > JMAP_FILTER_CONDITIONS => return Err(unsupported()),
-        None | Some(Value::Null) => return Ok(true),
-        Some(Value::Object(filter)) if level < FILTER_LEVELS => filter,
-        Some(_) => return Err(unsupported()),
-    };
-    if let Some(operator) = filter.get("operator") {
-        let mut results = Vec::new();
-        for condition in filter.get("conditions").and_then(Value::as_array).ok_or_else(unsupported)? {
-            results.push(matches(Some(condition), folder, level + 1, visited)?);
-        }
-        return match operator.as_str() {
-            Some("AND") => Ok(results.into_iter().all(|one| one)),
-            Some("OR") => Ok(results.into_iter().any(|one| one)),
-            Some("NOT") => Ok(!results.into_iter().any(|one| one)),
-            _ => Err(unsupported()),
-        };
-    }
-    let mut all = true;
-    for (name, value) in filter {
-        all &= match &**name {
-            "parentId" => value.as_str() == folder.parent.as_deref(),
-            "name" => {
-                let wanted =
-                    value.as_str().filter(|name| name.len() <= FILTER_TEXT_OCTETS).ok_or_else(unsupported)?;
-                unicode_casemap(&folder.name).contains(&unicode_casemap(wanted))
+impl Condition {
+    fn parse(name: &str, value: &Value) -> MethodResult<Self> {
+        let text = value.as_str().map(str::to_owned);
+        Ok(match (name, value) {
+            ("parentId", Value::String(_) | Value::Null) => Self::Parent(text),
+            ("name", Value::String(part)) if part.len() > FILTER_TEXT_OCTETS => return Err(unsupported()),
+            ("name", Value::String(part)) => Self::Name(unicode_casemap(part)),
+            ("role", Value::String(_) | Value::Null) => Self::Role(text),
+            ("hasAnyRole", Value::Bool(wanted)) => Self::HasAnyRole(*wanted),
+            ("isSubscribed", Value::Bool(wanted)) => Self::IsSubscribed(*wanted),
+            ("parentId" | "name" | "role" | "hasAnyRole" | "isSubscribed", _) => {
+                return Err(wrong_type(name));
             }
-            "role" => value.as_str() == folder.role,
-            "hasAnyRole" => value.as_bool() == Some(folder.role.is_some()),
-            "isSubscribed" => value.as_bool() == Some(folder.mailbox.subscribed),
             _ => return Err(unsupported()),
-        };
+        })
     }
-    Ok(all)
+
+    /// Returns whether a mailbox meets the condition. `name` is its case-folded name.
+    fn holds(&self, request: &Request<'_>, folder: &Folder, name: &str) -> bool {
+        match self {
+            Self::Parent(id) => {
+                id.as_deref().map(|id| request.resolve(id).unwrap_or(id)) == folder.parent.as_deref()
+            }
+            Self::Name(part) => name.contains(part),
+            Self::Role(role) => role.as_deref() == folder.role,
+            Self::HasAnyRole(wanted) => *wanted == folder.role.is_some(),
+            Self::IsSubscribed(wanted) => *wanted == folder.mailbox.subscribed,
+        }
+    }
 }

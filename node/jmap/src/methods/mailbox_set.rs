@@ -1,16 +1,24 @@
-//! `Mailbox/set` (RFC 8621 §2.5).
+//! `Mailbox/set` (RFC 8621 §2.5). Only the final state of a call must be valid (RFC 8620 §5.3), so an
+//! operation that another mailbox blocks is tried again after the other operations.
+
+use std::collections::HashSet;
 
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
-use sterna_storage_stores::mailstore::MailboxName;
+use serde_json::{Value, json};
+use sterna_storage_stores::mailstore::{MAILBOX_NAME_LEVELS, Rights};
 
-use super::mailbox_get::{COUNTS, rights};
+use super::mailbox_get::{self, COUNTS};
+use super::mailbox_patch::{Plan, SETTABLE};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
+use crate::protocol::patch::{Patch, check_unchanged};
 use crate::request::{Request, arguments};
-use crate::store::folders::{Folder, Folders, sort_order, special_use};
+use crate::store::folders::{Folder, Folders};
+
+/// Maximum mailboxes that exchange their names or roles in one call. They change in one transaction.
+const EXCHANGING_MAILBOXES: usize = 16;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -21,174 +29,254 @@ struct Arguments {
     set: SetArguments,
 }
 
+enum Operation {
+    Create(Vec<Patch>),
+    Update(Vec<Patch>),
+    Destroy { removes_emails: bool },
+}
+
+/// Why an operation was not done.
+enum Failure {
+    /// Another operation of the call may remove the cause.
+    Blocked(SetError),
+    Refused(SetError),
+}
+
+impl<E: Into<SetError>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
+/// An operation that waits, with its creation id or mailbox id, and what blocks it.
+struct Waiting {
+    key: String,
+    operation: Operation,
+    error: SetError,
+}
+
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let Arguments { on_destroy_remove_emails, set } = arguments(given)?;
     let mut folders = request.folders().await?;
     let old = request.recent_mail().await?.mailbox_state().encode();
     set.check(&old)?;
     let mut results = SetResults::default();
-    let mut waiting: Vec<(String, Value)> = set.create.unwrap_or_default().into_iter().collect();
-    // One call may create both a parent and its child, in any order. The child waits until its parent exists.
-    while !waiting.is_empty() {
+    let mut waiting = operations(request, set, on_destroy_remove_emails, &mut results).await;
+    // A tree of the greatest depth takes one round for each level.
+    for _ in 0..=MAILBOX_NAME_LEVELS {
         let count = waiting.len();
-        for (key, properties) in std::mem::take(&mut waiting) {
-            let parent = properties.get("parentId").and_then(Value::as_str);
-            if parent.is_some_and(|parent| request.resolve(parent).is_none()) {
-                waiting.push((key, properties));
-                continue;
-            }
-            match create(request, &folders, &properties).await {
-                Ok(created) => {
-                    folders = request.folders().await?;
-                    let id = created["id"].as_str().unwrap_or_default().to_owned();
-                    request.created.insert(key.clone(), id);
-                    results.created.insert(key, created);
+        for one in std::mem::take(&mut waiting) {
+            request.budget.pause().await;
+            let result = match Box::pin(run(request, &folders, &one, &waiting)).await {
+                Err(Failure::Blocked(error)) => {
+                    waiting.push(Waiting { error, ..one });
+                    continue;
                 }
-                Err(error) => drop(results.not_created.insert(key, error.into_value())),
-            }
+                Err(Failure::Refused(error)) => Err(error),
+                Ok(value) => {
+                    folders = request.folders().await?;
+                    Ok(value)
+                }
+            };
+            report(request, &mut results, one, result);
         }
         if waiting.len() == count {
-            for (key, _) in waiting.drain(..) {
-                let error = SetError::invalid(["parentId"], "there is no such mailbox");
-                results.not_created.insert(key, error.into_value());
+            if !Box::pin(exchange(request, &folders, &mut waiting, &mut results)).await {
+                break;
             }
+            folders = request.folders().await?;
         }
     }
-    for (id, patch) in set.update.unwrap_or_default() {
-        let result = update(request, &folders, &id, patch).await;
-        folders = request.folders().await?;
-        results.update(id, result);
-    }
-    for id in set.destroy.unwrap_or_default() {
-        let result = destroy(request, &folders, &id, on_destroy_remove_emails).await;
-        folders = request.folders().await?;
-        results.destroy(id, result);
+    for one in waiting {
+        let error = one.error.clone();
+        report(request, &mut results, one, Err(error));
     }
     let new = request.recent_mail().await?.mailbox_state().encode();
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
 }
 
-/// Returns the full name of a mailbox, given its parent and the last level of its name.
-fn full_name(
-    request: &Request<'_>,
-    folders: &Folders,
-    parent: Option<&str>,
-    name: &str,
-) -> Result<MailboxName, SetError> {
-    let invalid = |why: &str| SetError::invalid(["name"], why);
-    if name.is_empty() || name.contains('/') {
-        return Err(invalid("a name must not be empty or contain a slash"));
-    }
-    let full = match parent {
-        None => name.to_owned(),
-        Some(parent) => {
-            let parent = request.resolve(parent).and_then(|parent| folders.find(parent));
-            let parent = parent.ok_or_else(|| SetError::invalid(["parentId"], "there is no such mailbox"))?;
-            format!("{}/{name}", parent.mailbox.name)
+/// Returns the operations of a call, and reports those whose form is invalid.
+async fn operations(
+    request: &mut Request<'_>,
+    set: SetArguments,
+    removes_emails: bool,
+    results: &mut SetResults,
+) -> Vec<Waiting> {
+    let mut operations = Vec::new();
+    for (key, object) in set.create.unwrap_or_default() {
+        // A reference to this creation id must wait for the new mailbox, not find an earlier object.
+        request.created.remove(&key);
+        match creation(object) {
+            Ok(patches) => operations.push((key, Operation::Create(patches))),
+            Err(error) => results.create(request, key, Err(error)),
         }
-    };
-    full.parse().map_err(|error: sterna_storage_types::Error| invalid(&error.to_string()))
+    }
+    for (key, patch) in set.update.unwrap_or_default() {
+        match Box::pin(settable_patches(request, &key, patch)).await {
+            Ok(patches) => operations.push((key, Operation::Update(patches))),
+            Err(error) => results.update(key, Err(error)),
+        }
+    }
+    let mut destroy = set.destroy.unwrap_or_default();
+    let mut seen = HashSet::new();
+    destroy.retain(|key| seen.insert(key.clone()));
+    operations.extend(destroy.into_iter().map(|key| (key, Operation::Destroy { removes_emails })));
+    operations
+        .into_iter()
+        .map(|(key, operation)| Waiting { key, operation, error: SetError::not_found() })
+        .collect()
 }
 
-async fn create(request: &Request<'_>, folders: &Folders, properties: &Value) -> Result<Value, SetError> {
-    let Value::Object(properties) = properties else {
-        return Err(SetError::invalid::<&str>([], "not an object"));
-    };
-    let known = ["name", "parentId", "role", "sortOrder", "isSubscribed"];
-    let unknown: Vec<&str> =
-        properties.keys().map(String::as_str).filter(|name| !known.contains(name)).collect();
-    if !unknown.is_empty() {
-        return Err(SetError::invalid(unknown, "these properties cannot be set"));
+fn creation(object: Value) -> Result<Vec<Patch>, SetError> {
+    let properties = object.as_object().ok_or_else(|| SetError::invalid::<&str>([], "not an object"))?;
+    let unknown: Vec<_> =
+        properties.keys().filter(|name| !SETTABLE.contains(&name.as_str())).cloned().collect();
+    match unknown.is_empty() {
+        true => Patch::parse_all(object),
+        false => Err(SetError::invalid(unknown, "these properties cannot be set")),
     }
-    let text = |name: &str| properties.get(name).and_then(Value::as_str);
-    let name = full_name(request, folders, text("parentId"), text("name").unwrap_or_default())?;
-    let use_for = match text("role") {
-        None => None,
-        Some(role) if folders.list.iter().any(|folder| folder.role == Some(role)) => {
-            return Err(SetError::invalid(["role"], "another mailbox has this role"));
-        }
-        Some(role) => Some(
-            special_use(role)
-                .ok_or_else(|| SetError::invalid(["role"], "mailboxes cannot have this role"))?,
-        ),
+}
+
+/// Returns the patches of settable properties. Fails if another patch differs from the mailbox.
+async fn settable_patches(request: &mut Request<'_>, id: &str, patch: Value) -> Result<Vec<Patch>, SetError> {
+    let (settable, others): (Vec<_>, Vec<_>) =
+        Patch::parse_all(patch)?.into_iter().partition(|patch| SETTABLE.contains(&patch.property()));
+    if !others.is_empty() {
+        let mut properties = vec!["myRights"];
+        properties
+            .extend(COUNTS.into_iter().filter(|name| others.iter().any(|patch| patch.property() == *name)));
+        let current = mailbox_get::get(request, json!({"ids": [id], "properties": properties})).await?;
+        check_unchanged(&others, current["list"].get(0).ok_or_else(SetError::not_found)?)?;
+    }
+    Ok(settable)
+}
+
+fn report(
+    request: &mut Request<'_>,
+    results: &mut SetResults,
+    one: Waiting,
+    result: Result<Value, SetError>,
+) {
+    let id = request.resolve(&one.key).unwrap_or(&one.key).to_owned();
+    match one.operation {
+        Operation::Create(_) => results.create(request, one.key, result),
+        Operation::Update(_) => results.update(id, result),
+        Operation::Destroy { .. } => results.destroy(id, result.map(drop)),
+    }
+}
+
+/// Runs an operation. `blocked` are the earlier operations that still wait.
+async fn run(
+    request: &mut Request<'_>,
+    folders: &Folders,
+    one: &Waiting,
+    blocked: &[Waiting],
+) -> Result<Value, Failure> {
+    let existing = |request: &Request<'_>| {
+        let id = request.resolve(&one.key).ok_or_else(|| Failure::Blocked(SetError::not_found()))?;
+        folders.find(id).ok_or_else(|| Failure::Refused(SetError::not_found()))
     };
-    let is_subscribed = properties.get("isSubscribed").and_then(Value::as_bool).unwrap_or(true);
-    let mailbox = request.store().create_mailbox(request.id(), &name, use_for).await?;
-    request.store().set_subscribed(request.id(), &mailbox.name, is_subscribed).await?;
+    match &one.operation {
+        Operation::Create(patches) => create(request, folders, patches).await,
+        Operation::Update(patches) => {
+            let folder = existing(request)?;
+            let plan = unblocked_plan(request, folders, Some(folder), patches).await?;
+            let changes = [(folder.mailbox.id, plan.change)];
+            request.store().change_mailboxes(request.user.id, request.id(), &changes).await?;
+            Ok(if plan.corrected.is_empty() { Value::Null } else { plan.corrected.into() })
+        }
+        Operation::Destroy { removes_emails } => {
+            let folder = existing(request)?;
+            // A mailbox that waits to be created below this one keeps it from being destroyed.
+            let is_parent = |patch: &Patch| patch.property() == "parentId" && patch.value == *one.key;
+            let gets_child = blocked.iter().any(|other| match &other.operation {
+                Operation::Create(patches) | Operation::Update(patches) => patches.iter().any(is_parent),
+                Operation::Destroy { .. } => false,
+            });
+            if gets_child || folders.list.iter().any(|other| other.parent.as_ref() == Some(&folder.id)) {
+                check_may_destroy(folder)?;
+                let why = "delete the mailboxes below it first";
+                return Err(Failure::Blocked(SetError::new(ErrorType::MailboxHasChild, why)));
+            }
+            Ok(destroy(request, folder, *removes_emails).await.map(|()| Value::Null)?)
+        }
+    }
+}
+
+async fn unblocked_plan(
+    request: &Request<'_>,
+    folders: &Folders,
+    folder: Option<&Folder>,
+    patches: &[Patch],
+) -> Result<Plan, Failure> {
+    let mut plan = Plan::new(request, folders, folder, patches).await?;
+    match plan.conflict.take() {
+        Some(error) => Err(Failure::Blocked(error)),
+        None => Ok(plan),
+    }
+}
+
+async fn create(request: &mut Request<'_>, folders: &Folders, patches: &[Patch]) -> Result<Value, Failure> {
+    let plan = unblocked_plan(request, folders, None, patches).await?;
+    let mailbox = request.store().create_mailbox_with(request.user.id, request.id(), &plan.change).await?;
     let id = sterna_gateway_message::mailbox_id(request.id(), mailbox.uid_validity);
-    let mut created = json!({
-        "id": id, "sortOrder": sort_order(text("role")), "myRights": rights(false),
-        "totalEmails": 0, "unreadEmails": 0, "totalThreads": 0, "unreadThreads": 0,
-    });
-    let usual = [("parentId", Value::Null), ("role", Value::Null), ("isSubscribed", true.into())];
-    for (name, value) in usual.into_iter().filter(|(name, _)| !properties.contains_key(*name)) {
-        created[name] = value;
+    let mut created = mailbox_get::describe_new(request, &id).await;
+    for patch in patches {
+        created.remove(patch.property());
     }
-    Ok(created)
+    created.extend(plan.corrected);
+    Ok(created.into())
 }
 
-fn existing<'f>(request: &Request<'_>, folders: &'f Folders, id: &str) -> Result<&'f Folder, SetError> {
-    request.resolve(id).and_then(|id| folders.find(id)).ok_or_else(SetError::not_found)
+fn check_may_destroy(folder: &Folder) -> Result<(), SetError> {
+    let forbidden = |why: &str| Err(SetError::new(ErrorType::Forbidden, why));
+    match folder.rights.contains(Rights::DELETE_MAILBOX) {
+        _ if folder.mailbox.name.is_inbox() => forbidden("the inbox cannot be deleted"),
+        false => forbidden("you may not delete this mailbox"),
+        true => Ok(()),
+    }
 }
 
-async fn update(request: &Request<'_>, folders: &Folders, id: &str, patch: Value) -> Result<Value, SetError> {
-    let folder = existing(request, folders, id)?;
-    let Value::Object(patch) = patch else {
-        return Err(SetError::new(ErrorType::InvalidPatch, "not an object"));
-    };
-    let mut name = folder.name.clone();
-    let mut parent = folder.parent.clone();
-    let mut subscribed = None;
-    let mut changed = Map::new();
-    for (property, value) in patch {
-        let invalid = || SetError::invalid([property.as_str()], "this value cannot be set");
-        match &*property {
-            "name" => name = value.as_str().ok_or_else(invalid)?.to_owned(),
-            "parentId" if value.is_null() => parent = None,
-            "parentId" => parent = Some(value.as_str().ok_or_else(invalid)?.to_owned()),
-            "isSubscribed" => subscribed = Some(value.as_bool().ok_or_else(invalid)?),
-            "role" if value.as_str() == folder.role => {}
-            // `sortOrder` is derived from the role. Any other value is ignored, and the response reports the
-            // actual value.
-            "sortOrder" if value == folder.sort_order() => {}
-            "sortOrder" => drop(changed.insert(property, folder.sort_order().into())),
-            "id" if value == *folder.id => {}
-            "myRights" => {}
-            _ if COUNTS.contains(&&*property) => {}
-            _ => return Err(invalid()),
-        }
+async fn destroy(request: &Request<'_>, folder: &Folder, removes_emails: bool) -> Result<(), SetError> {
+    check_may_destroy(folder)?;
+    match request.store().delete_listed_mailbox(request.id(), &folder.mailbox, !removes_emails).await? {
+        true => Ok(()),
+        false if removes_emails => Err(SetError::not_found()),
+        false => Err(SetError::new(ErrorType::MailboxHasEmail, "the mailbox is not empty")),
     }
-    let store = request.store();
-    if name != folder.name || parent != folder.parent {
-        if folder.mailbox.name.is_inbox() {
-            return Err(SetError::new(ErrorType::Forbidden, "the inbox cannot be renamed or moved"));
-        }
-        let new = full_name(request, folders, parent.as_deref(), &name)?;
-        store.rename_mailbox(request.id(), &folder.mailbox.name, &new).await?;
-        if let Some(subscribed) = subscribed {
-            store.set_subscribed(request.id(), &new, subscribed).await?;
-        }
-    } else if let Some(subscribed) = subscribed {
-        store.set_subscribed(request.id(), &folder.mailbox.name, subscribed).await?;
-    }
-    Ok(if changed.is_empty() { Value::Null } else { changed.into() })
 }
 
-async fn destroy(
-    request: &Request<'_>,
+/// Applies the waiting updates that block only each other in one transaction. Returns whether it has.
+async fn exchange(
+    request: &mut Request<'_>,
     folders: &Folders,
-    id: &str,
-    remove_emails: bool,
-) -> Result<(), SetError> {
-    let folder = existing(request, folders, id)?;
-    if folder.mailbox.name.is_inbox() {
-        return Err(SetError::new(ErrorType::Forbidden, "the inbox cannot be deleted"));
+    waiting: &mut Vec<Waiting>,
+    results: &mut SetResults,
+) -> bool {
+    let mut plans = Vec::new();
+    for (at, one) in waiting.iter().enumerate() {
+        if let Operation::Update(patches) = &one.operation
+            && let Some(folder) = request.resolve(&one.key).and_then(|id| folders.find(id))
+            && let Ok(plan) = Plan::new(request, folders, Some(folder), patches).await
+            && !plan.rivals.is_empty()
+            && plans.len() < EXCHANGING_MAILBOXES
+        {
+            plans.push((at, folder.mailbox.id, plan));
+        }
     }
-    if folders.list.iter().any(|other| other.parent.as_ref() == Some(&folder.id)) {
-        return Err(SetError::new(ErrorType::MailboxHasChild, "delete the mailboxes below it first"));
+    for _ in 0..plans.len() {
+        let changing: Vec<_> = plans.iter().map(|(_, id, _)| *id).collect();
+        plans.retain(|(_, _, plan)| plan.rivals.iter().all(|rival| changing.contains(rival)));
     }
-    if folder.counters.messages > folder.counters.deleted && !remove_emails {
-        return Err(SetError::new(ErrorType::MailboxHasEmail, "the mailbox is not empty"));
+    let changes: Vec<_> = plans.iter().map(|(_, id, plan)| (*id, plan.change.clone())).collect();
+    if plans.len() < 2
+        || request.store().change_mailboxes(request.user.id, request.id(), &changes).await.is_err()
+    {
+        return false;
     }
-    Ok(request.store().delete_mailbox(request.id(), &folder.mailbox.name).await?)
+    for (at, _, plan) in plans.into_iter().rev() {
+        let changed = if plan.corrected.is_empty() { Value::Null } else { plan.corrected.into() };
+        report(request, results, waiting.remove(at), Ok(changed));
+    }
+    true
 }

@@ -37,6 +37,10 @@ impl MethodError {
         Self::described(ErrorType::InvalidArguments, description)
     }
 
+    pub(crate) fn kind(&self) -> ErrorType {
+        self.kind
+    }
+
     /// Returns the arguments of the `error` response.
     pub(crate) fn into_value(self) -> Value {
         match self.description {

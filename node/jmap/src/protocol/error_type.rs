@@ -7,6 +7,8 @@ use serde::Serialize;
 #[serde(rename_all = "camelCase")]
 pub(crate) enum ErrorType {
     AccountNotFound,
+    AccountNotSupportedByMethod,
+    AccountReadOnly,
     AlreadyExists,
     AnchorNotFound,
     BlobNotFound,
@@ -40,6 +42,7 @@ pub(crate) enum ErrorType {
     TooLarge,
     TooManyChanges,
     TooManyKeywords,
+    TooManyMailboxes,
     TooManyRecipients,
     UnknownDataType,
     UnknownMethod,

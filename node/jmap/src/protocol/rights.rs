@@ -7,35 +7,57 @@ use super::error::{MethodError, MethodResult};
 use super::error_type::ErrorType;
 use super::ids;
 
-/// What a caller must be allowed to do. A caller has the rights on accounts only for its own account:
-/// mailboxes that others share with it are not served by JMAP.
+/// What a caller must be allowed to do. A caller has all rights on its own account. On an account that shares
+/// mailboxes with it, it has only those that [`Right::reaches_shared_accounts`] names, and the methods check
+/// its rights on each mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Right {
     /// Read what belongs to the caller's login. No account is named.
     Login,
     /// Change the push subscriptions of the caller's credential. No account is named.
     Subscribe,
-    /// Read the named account.
+    /// Read the mail of the named account.
+    ReadMail,
+    /// Change the mail of the named account.
+    ChangeMail,
+    /// Change the mailboxes of the named account. A user that may only read them can still subscribe.
+    SetMailboxes,
+    /// Read what belongs to the owner of the named account.
     Read,
-    /// Change the named account.
+    /// Change what belongs to the owner of the named account.
     Change,
     /// Send mail from the named account. The submission service checks senders and limits.
     Send,
 }
 
 impl Right {
-    /// Fails unless the caller has this right on the account that it names.
-    pub(crate) fn check(self, caller: AccountId, named: Option<&str>) -> MethodResult<()> {
-        match (self, named) {
-            (Self::Login | Self::Subscribe, _) => Ok(()),
-            (_, Some(id)) if id == ids::account(caller) => Ok(()),
-            (_, Some(_)) => Err(MethodError::new(ErrorType::AccountNotFound)),
+    /// Returns the named account if it is not the caller's own. Fails if the right needs an account, and
+    /// `named` is no account id.
+    pub(crate) fn other_account(
+        self,
+        caller: AccountId,
+        named: Option<&str>,
+    ) -> MethodResult<Option<AccountId>> {
+        match (self, named.map(parse_account)) {
+            (Self::Login | Self::Subscribe, _) => Ok(None),
+            (_, Some(Some(id))) => Ok(Some(id).filter(|id| *id != caller)),
+            (_, Some(None)) => Err(MethodError::new(ErrorType::AccountNotFound)),
             (_, None) => Err(MethodError::invalid("accountId is missing")),
         }
     }
 
+    /// Returns whether a caller can have the right on an account other than its own.
+    pub(crate) fn reaches_shared_accounts(self) -> bool {
+        matches!(self, Self::ReadMail | Self::ChangeMail | Self::SetMailboxes)
+    }
+
     /// Returns whether the right allows changes.
     pub(crate) fn allows_changes(self) -> bool {
-        !matches!(self, Self::Login | Self::Read)
+        !matches!(self, Self::Login | Self::Read | Self::ReadMail)
     }
+}
+
+/// Parses the output of [`ids::account`].
+pub(crate) fn parse_account(text: &str) -> Option<AccountId> {
+    text.strip_prefix('A')?.parse().ok().map(AccountId).filter(|id| ids::account(*id) == text)
 }

@@ -8,8 +8,9 @@
 //! | Sieve script | `V`, then the digits of its id and of the hash of its text |
 //! | part of a message | the message's identifier, then `_` and a part number for each level of nesting |
 //!
-//! An identifier is looked up only in the caller's account. It reaches the messages that `Email/get` shows,
-//! and uploads. It does not reach deleted mail that the store retains.
+//! An identifier reaches the messages that `Email/get` shows to the user in the named account, and the user's
+//! own uploads, which are stored in the user's account whichever account is named. It does not reach deleted
+//! mail that the store retains.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -40,6 +41,9 @@ use crate::protocol::request_budget::{Held, RequestBudget, in_pieces};
 /// Maximum number of nested parts in a blob id. Parts are nested when, for example, an attached message has
 /// an attachment of its own.
 const JMAP_BLOB_LEVELS: usize = 8;
+
+/// Memory of an upload in progress: a frame of plain text, and the frames that wait for the commit.
+pub(crate) const UPLOAD_BUFFER_OCTETS: usize = 512 << 10;
 
 /// Identifier of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,8 +176,7 @@ impl BlobReader<'_> {
         let Some(record) = self.record(id).await? else { return Ok(None) };
         let reader = self.context.store.read(&record).await?;
         let Some((first, inner)) = id.parts.split_first() else {
-            let range = 0..reader.len();
-            return Ok(Some(Blob::Stored { reader, range, decoder: Decoder::identity() }));
+            return Ok(Some(Blob::whole(reader)));
         };
         let account = record.account;
         let mailbox = record.mailbox;
@@ -264,6 +267,11 @@ fn content(part: &Part<'_>, message: &[u8]) -> Vec<u8> {
 }
 
 impl Blob {
+    /// Returns a whole message or upload.
+    fn whole(reader: MessageReader) -> Self {
+        Self::Stored { range: 0..reader.len(), reader, decoder: Decoder::identity() }
+    }
+
     /// Returns the exact length of the file, if that is known without decoding the whole file.
     pub(crate) fn octets(&self) -> Option<u64> {
         match self {

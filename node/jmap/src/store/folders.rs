@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 
+use futures::future::try_join;
 use sterna_gateway_message::mailbox_id;
 use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{Counters, MailStore, Mailbox, MailboxName, Rights, SpecialUse};
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
+use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, Rights, SpecialUse};
+use sterna_storage_types::{AccountId, MailboxId, Result};
 
 /// A user, and the account whose mail it works on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,8 +42,6 @@ impl Viewer {
 pub(crate) struct Folder {
     /// Its `subscribed` field refers to the user.
     pub(crate) mailbox: Mailbox,
-    /// Those of an empty mailbox if the user may not read it.
-    pub(crate) counters: Counters,
     pub(crate) id: String,
     /// The last level of the mailbox's name.
     pub(crate) name: String,
@@ -59,8 +58,8 @@ pub(crate) struct Folder {
 #[derive(Debug, Clone)]
 pub(crate) struct Folders {
     pub(crate) list: Vec<Folder>,
-    /// Whether the user may read every mailbox of the account.
-    pub(crate) is_complete: bool,
+    /// Changes with the access control lists of the account.
+    lists_revision: u64,
     /// Positions in `list`, by JMAP identifier and by identifier in the store.
     by_id: HashMap<String, usize>,
     by_mailbox: HashMap<MailboxId, usize>,
@@ -85,48 +84,29 @@ pub(crate) fn special_use(wanted: &str) -> Option<SpecialUse> {
     [All, Archive, Drafts, Flagged, Junk, Sent, Trash].into_iter().find(|one| role(*one) == wanted)
 }
 
-/// Returns the `sortOrder` of a mailbox with this role.
-pub(crate) fn sort_order(role: Option<&str>) -> u32 {
-    let roles = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
-    let position = role.and_then(|role| roles.iter().position(|one| *one == role));
-    position.map_or(100, |position| 10 * (position as u32 + 1))
+async fn visible_mailboxes(store: &MailStore, viewer: Viewer) -> Result<Vec<(Mailbox, Rights)>> {
+    if viewer.is_owner() {
+        let all = store.mailboxes(viewer.account).await?;
+        return Ok(all.into_iter().map(|mailbox| (mailbox, Rights::ALL)).collect());
+    }
+    let shared = store.mailboxes_shared_with(viewer.user, viewer.account, usize::MAX).await?;
+    let visible = shared.into_iter().flatten().filter(|one| one.rights.contains(Rights::LOOKUP));
+    Ok(visible.map(|one| (one.mailbox, one.rights)).collect())
 }
 
 impl Folders {
-    /// Reads all mailboxes of an account, with their counters.
-    pub(crate) async fn read(store: &MailStore, account: AccountId) -> Result<Self> {
-        Ok(Self::new(account, store.counted_mailboxes(account).await?))
-    }
-
-    /// Reads the mailboxes on which a user has the right `l`, with their counters.
+    /// Reads the mailboxes on which a user has the right `l`.
     pub(crate) async fn read_for(store: &MailStore, viewer: Viewer) -> Result<Self> {
-        let Viewer { user, account, .. } = viewer;
-        if viewer.is_owner() {
-            return Self::read(store, account).await;
-        }
-        let mut shared = store.mailboxes_with_rights(user, account, usize::MAX).await?.unwrap_or_default();
-        let is_complete = shared.iter().all(|one| one.rights.contains(Rights::LOOKUP.union(Rights::READ)));
-        shared.retain(|one| one.rights.contains(Rights::LOOKUP));
-        let keys: Vec<_> = shared.iter().map(|one| MailboxKey { account, mailbox: one.mailbox.id }).collect();
-        let counted = shared.into_iter().zip(store.statuses(&keys).await?).filter_map(|(one, counters)| {
-            let readable = Some(counters?).filter(|_| one.rights.contains(Rights::READ));
-            let counters = readable.unwrap_or_else(|| Counters::new(one.mailbox.uid_validity));
-            Some((one.mailbox, counters, one.rights))
-        });
-        let folders = Self::with_rights(viewer, counted.collect());
-        Ok(Self { is_complete: is_complete && !folders.list.is_empty(), ..folders })
+        let (mailboxes, lists_revision) =
+            try_join(visible_mailboxes(store, viewer), store.lists_revision(viewer.account)).await?;
+        Ok(Self { lists_revision, ..Self::new(viewer, mailboxes) })
     }
 
-    fn new(account: AccountId, mailboxes: Vec<(Mailbox, Counters)>) -> Self {
-        let owned = mailboxes.into_iter().map(|(mailbox, counters)| (mailbox, counters, Rights::ALL));
-        Self::with_rights(Viewer::owner(account), owned.collect())
-    }
-
-    fn with_rights(viewer: Viewer, mailboxes: Vec<(Mailbox, Counters, Rights)>) -> Self {
+    fn new(viewer: Viewer, mailboxes: Vec<(Mailbox, Rights)>) -> Self {
         let account = viewer.account;
         let ids: HashMap<MailboxName, String> = mailboxes
             .iter()
-            .map(|(mailbox, ..)| (mailbox.name.clone(), mailbox_id(account, mailbox.uid_validity)))
+            .map(|(mailbox, _)| (mailbox.name.clone(), mailbox_id(account, mailbox.uid_validity)))
             .collect();
         // Each role is given to only one mailbox: the first by name.
         let mut roles = Vec::new();
@@ -138,7 +118,7 @@ impl Folders {
             roles.push(role);
             Some(role)
         };
-        let folder = |(mailbox, counters, rights): (Mailbox, Counters, Rights)| {
+        let folder = |(mailbox, rights): (Mailbox, Rights)| {
             // The parent is the nearest ancestor that exists. For example, if `a/b` was deleted, then `a/b/c`
             // becomes a child of `a`, with the name `b/c`.
             let parent = mailbox.name.superiors().filter(|name| ids.contains_key(name)).last();
@@ -152,18 +132,22 @@ impl Folders {
                 rights,
                 has_own_seen: viewer.is_other_person() && rights.contains(Rights::SEEN),
                 mailbox,
-                counters,
             }
         };
         let list: Vec<Folder> = mailboxes.into_iter().map(folder).collect();
         let by_id = list.iter().map(|folder| folder.id.clone()).zip(0..).collect();
         let by_mailbox = list.iter().map(|folder| folder.mailbox.id).zip(0..).collect();
-        Self { list, is_complete: true, by_id, by_mailbox }
+        Self { list, lists_revision: 0, by_id, by_mailbox }
     }
 
     /// Finds a mailbox by its JMAP identifier.
     pub(crate) fn find(&self, id: &str) -> Option<&Folder> {
         self.by_id.get(id).map(|at| &self.list[*at])
+    }
+
+    /// Finds a mailbox by its full name.
+    pub(crate) fn named(&self, name: &MailboxName) -> Option<&Folder> {
+        self.list.binary_search_by(|folder| folder.mailbox.name.cmp(name)).ok().map(|at| &self.list[at])
     }
 
     /// Finds a mailbox by its identifier in the store.
@@ -178,9 +162,18 @@ impl Folder {
         self.rights.contains(Rights::READ)
     }
 
-    /// Returns the mailbox's `sortOrder`, which puts mailboxes with a role first.
     pub(crate) fn sort_order(&self) -> u32 {
-        sort_order(self.role)
+        self.mailbox.sort_order
+    }
+
+    /// Returns a text that changes with each property but the counts.
+    pub(crate) fn properties(&self, folders: &Folders) -> String {
+        let Mailbox { name, subscribed, sort_order, .. } = &self.mailbox;
+        let shares = self.rights.contains(Rights::ADMINISTER).then_some(folders.lists_revision);
+        format!(
+            "{name}\n{:?}",
+            (&self.name, &self.parent, self.role, subscribed, sort_order, self.rights, shares)
+        )
     }
 }
 
@@ -195,12 +188,9 @@ mod tests {
             let id = MailboxId(at.into());
             let special_use = *special_use;
             let uid_validity = at + 1;
-            (
-                Mailbox { id, name, special_use, uid_validity, subscribed: true, sort_order: 0 },
-                Counters::new(uid_validity),
-            )
+            (Mailbox { id, name, special_use, uid_validity, subscribed: true, sort_order: 0 }, Rights::ALL)
         };
-        Folders::new(AccountId(7), (0..).zip(names).map(mailbox).collect())
+        Folders::new(Viewer::owner(AccountId(7)), (0..).zip(names).map(mailbox).collect())
     }
 
     #[test]
@@ -224,8 +214,9 @@ mod tests {
     #[test]
     fn deleting_parent_updates_its_children() {
         let before = folders(&[("a", None), ("a/b", None), ("a/b/c", None)]);
-        let kept = before.list[1..].iter().map(|folder| (folder.mailbox.clone(), folder.counters));
-        let after = MailboxState::of(&Folders::new(AccountId(7), kept.collect()), |_| String::new());
+        let kept = before.list[1..].iter().map(|folder| (folder.mailbox.clone(), folder.rights));
+        let after =
+            MailboxState::of(&Folders::new(Viewer::owner(AccountId(7)), kept.collect()), |_| String::new());
         let before = MailboxState::of(&before, |_| String::new());
         let changed: Vec<bool> = before
             .iter()

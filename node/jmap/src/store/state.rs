@@ -47,10 +47,7 @@ impl MailboxState {
         };
         let hashed = |folder: &crate::store::folders::Folder| HashedMailbox {
             uid_validity: folder.mailbox.uid_validity,
-            properties: hash(format!(
-                "{}\n{:?}\n{:?}\n{}",
-                folder.mailbox.name, folder.parent, folder.role, folder.mailbox.subscribed
-            )),
+            properties: hash(folder.properties(folders)),
             counts: hash(counts(folder.mailbox.id)),
         };
         let mut mailboxes: Vec<_> = folders.list.iter().map(hashed).collect();

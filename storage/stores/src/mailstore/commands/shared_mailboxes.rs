@@ -83,17 +83,6 @@ impl MailStore {
         account: AccountId,
         octets: usize,
     ) -> Result<Option<Vec<SharedMailbox>>> {
-        let all = self.mailboxes_with_rights(user, account, octets).await?;
-        Ok(all.map(|all| all.into_iter().filter(|one| !one.rights.is_empty()).collect()))
-    }
-
-    /// Like [`Self::mailboxes_shared_with`], but also returns the mailboxes on which the user has no right.
-    pub async fn mailboxes_with_rights(
-        &self,
-        user: AccountId,
-        account: AccountId,
-        octets: usize,
-    ) -> Result<Option<Vec<SharedMailbox>>> {
         let mut tx = self.inner.db.begin();
         tx.read_ahead(|| {
             [keys::mailboxes(account), keys::acls(account), keys::all_unsubscribed(user)].map(Read::range)
@@ -110,10 +99,11 @@ impl MailStore {
         let rights = AccountRights::read(&mut tx, relation, account, names).await?;
         let hidden: HashSet<_> = granted(&mut tx, keys::all_unsubscribed(user)).await?.into_iter().collect();
         mailboxes.sort_unstable_by(|(_, one), (_, other)| one.name.cmp(&other.name));
-        let shared = mailboxes.into_iter().map(|(mailbox, record)| {
+        let shared = mailboxes.into_iter().filter_map(|(mailbox, record)| {
             let rights = rights.on(&record.name);
             let subscribed = !hidden.contains(&MailboxKey { account, mailbox });
-            SharedMailbox { mailbox: record.listed(mailbox, subscribed), rights }
+            (!rights.is_empty())
+                .then(|| SharedMailbox { mailbox: record.listed(mailbox, subscribed), rights })
         });
         Ok(Some(shared.collect()))
     }

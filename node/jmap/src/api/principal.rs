@@ -1,0 +1,303 @@
+//! `Principal/get`, `/changes`, `/set`, `/query` and `/queryChanges` (RFC 9670 §2): the accounts and groups of the
+//! user's domain, and the domain as a whole. The directory keeps no log of changes, so a client whose state is
+//! old must fetch them again.
+
+use std::collections::HashSet;
+
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use sterna_gateway_message::collation::unicode_casemap;
+use sterna_storage_stores::directory::{Account, AddressGroup};
+use sterna_storage_stores::mailstore::Grantee;
+use sterna_storage_types::{AccountId, Address};
+
+use super::session;
+use crate::accounts::SharedAccount;
+use crate::methods::share_with::{everyone_id, grantee_of, principal_id, visible_account};
+use crate::objects::{
+    ChangesArguments, Comparator, FILTER_TEXT_OCTETS, GetArguments, JMAP_OBJECTS_IN_GET, SetArguments,
+    SetResults, Window,
+};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::filter::{Filter, unsupported, wrong_type};
+use crate::protocol::ids;
+use crate::protocol::json_size::memory_octets;
+use crate::protocol::request_budget::Held;
+use crate::protocol::rights::parse_account;
+use crate::request::{Request, arguments};
+use crate::store::state;
+
+const PROPERTIES: [&str; 8] =
+    ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
+
+/// Maximum accounts, and maximum groups, that a query searches. Others are found by their whole address.
+const SEARCHED_PRINCIPALS: usize = 10_000;
+/// Number of addresses that a query reads from the directory at once.
+const PAGE_ADDRESSES: usize = 500;
+
+struct Principal {
+    grantee: Grantee,
+    id: String,
+    kind: &'static str,
+    name: String,
+    email: Option<String>,
+}
+
+impl Principal {
+    fn new(user: &Account, grantee: Grantee, kind: &'static str, name: &str, address: &Address) -> Self {
+        let name = if name.is_empty() { address.to_string() } else { name.to_owned() };
+        Self { grantee, id: principal_id(user, grantee), kind, name, email: Some(address.to_string()) }
+    }
+
+    fn of_account(account: &Account) -> Self {
+        let kind = if account.shared { "group" } else { "individual" };
+        Self::new(account, Grantee::Account(account.id), kind, &account.name, &account.address)
+    }
+
+    fn of_group(user: &Account, group: &AddressGroup) -> Self {
+        Self::new(user, Grantee::Group(group.id), "group", &group.name, &group.address)
+    }
+
+    fn everyone(user: &Account) -> Self {
+        let name = format!("Everyone at {}", user.address.domain());
+        Self { grantee: Grantee::Domain, id: everyone_id(user), kind: "group", name, email: None }
+    }
+
+    /// Returns the principal with this id, if the user may see it.
+    async fn find(request: &Request<'_>, id: &str) -> MethodResult<Option<Self>> {
+        let user = &request.user;
+        Ok(match grantee_of(user, id) {
+            None => None,
+            Some(Grantee::Domain) => Some(Self::everyone(user)),
+            Some(Grantee::Account(id)) => {
+                visible_account(request, user, id).await?.map(|one| Self::of_account(&one))
+            }
+            Some(Grantee::Group(id)) => {
+                let group = request.context.services.directory.group_by_id(user.domain, id).await?;
+                group.map(|group| Self::of_group(user, &group))
+            }
+        })
+    }
+
+    /// Lists the principals of the user's domain.
+    async fn all(request: &Request<'_>, held: &mut Held) -> MethodResult<Vec<Self>> {
+        /// A principal with the longest name and address, and its sort keys.
+        const PRINCIPAL_OCTETS: usize = 2048;
+        let directory = &request.context.services.directory;
+        let user = &request.user;
+        let domain = user.address.domain();
+        let mut all = vec![Self::everyone(user)];
+        for is_group in [false, true] {
+            let mut after = None;
+            for _ in 0..SEARCHED_PRINCIPALS / PAGE_ADDRESSES {
+                if is_group {
+                    let page = directory.groups(domain, after.as_deref(), PAGE_ADDRESSES).await?;
+                    all.extend(page.items.iter().map(|group| Self::of_group(user, group)));
+                    after = page.next;
+                } else {
+                    let page = directory.accounts(domain, after.as_deref(), PAGE_ADDRESSES).await?;
+                    all.extend(page.items.iter().map(|account| Self::of_account(account)));
+                    after = page.next;
+                }
+                held.grow_to(all.len() * PRINCIPAL_OCTETS).await?;
+                request.budget.pause().await;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns `accounts`. `owners` are the accounts that grant rights to the user.
+    async fn accounts(&self, request: &Request<'_>, owners: &[AccountId]) -> MethodResult {
+        let context = request.context;
+        let user = &request.user;
+        let object = match self.grantee {
+            Grantee::Account(id) if id == user.id => {
+                Some(session::own_account(user, context.message_octets()))
+            }
+            Grantee::Account(id) if owners.contains(&id) => {
+                match SharedAccount::read(context, user.id, id).await? {
+                    Some(shared) => Some(session::shared_account(context, user, &shared).await?),
+                    None => None,
+                }
+            }
+            _ => None,
+        };
+        Ok(object.map_or(Value::Null, |object| json!({&self.id: object})))
+    }
+}
+
+async fn current_state(request: &Request<'_>) -> MethodResult<String> {
+    let shares = session::shares_state(request.context, request.user.id).await?;
+    Ok(state::of_content(&(request.context.services.directory.version(), shares)))
+}
+
+pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
+    let given: GetArguments = arguments(given)?;
+    given.check(&PROPERTIES)?;
+    let state = current_state(request).await?;
+    let mut held = request.budget.hold(0).await?;
+    let mut principals = Vec::new();
+    match &given.ids {
+        None => principals = Principal::all(request, &mut held).await?,
+        Some(ids) => {
+            for id in ids.iter().collect::<HashSet<_>>() {
+                principals.extend(Principal::find(request, id).await?);
+            }
+        }
+    }
+    if principals.len() > JMAP_OBJECTS_IN_GET {
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
+    }
+    let owners = request.store().accounts_shared_with(request.user.id).await?;
+    let mut objects: Vec<Map<String, Value>> = Vec::with_capacity(principals.len());
+    for one in principals {
+        request.budget.pause().await;
+        let accounts =
+            if given.wants("accounts") { one.accounts(request, &owners).await? } else { Value::Null };
+        let object = json!({
+            "id": one.id, "type": one.kind, "name": one.name, "email": one.email,
+            "description": null, "timeZone": null, "capabilities": {}, "accounts": accounts,
+        });
+        held.add(memory_octets(&object)).await?;
+        objects.extend(object.as_object().cloned());
+    }
+    Ok(given.select(&ids::account(request.id()), &state, objects))
+}
+
+pub(crate) async fn changes(request: &Request<'_>, given: Value) -> MethodResult {
+    let ChangesArguments { since_state, .. } = ChangesArguments::parse(given)?;
+    match since_state == current_state(request).await? {
+        true => Ok(state::no_changes(&ids::account(request.id()), &since_state)),
+        false => Err(MethodError::new(ErrorType::CannotCalculateChanges)),
+    }
+}
+
+pub(crate) async fn set(request: &Request<'_>, given: Value) -> MethodResult {
+    let given: SetArguments = arguments(given)?;
+    let state = current_state(request).await?;
+    given.check(&state)?;
+    let results = SetResults::forbidding(given, "administrators manage the accounts and groups");
+    Ok(results.into_value(&ids::account(request.id()), &state, &state))
+}
+
+/// A condition. Its texts are case-folded, except the address.
+enum Condition {
+    Accounts(HashSet<AccountId>),
+    Text { text: String, in_name: bool, in_email: bool, address: Option<Address> },
+    Kind(String),
+    Never,
+}
+
+fn condition(name: &str, value: &Value) -> MethodResult<Condition> {
+    let text =
+        || value.as_str().filter(|text| text.len() <= FILTER_TEXT_OCTETS).ok_or_else(|| wrong_type(name));
+    Ok(match name {
+        "accountIds" => {
+            let ids = value
+                .as_array()
+                .filter(|ids| ids.len() <= JMAP_OBJECTS_IN_GET)
+                .ok_or_else(|| wrong_type(name))?;
+            Condition::Accounts(ids.iter().filter_map(|id| parse_account(id.as_str()?)).collect())
+        }
+        "email" | "name" | "text" => Condition::Text {
+            text: unicode_casemap(text()?),
+            in_name: name != "email",
+            in_email: name != "name",
+            address: text()?.parse().ok(),
+        },
+        "type" => Condition::Kind(text()?.to_owned()),
+        "timeZone" => text().map(|_| Condition::Never)?,
+        _ => return Err(unsupported()),
+    })
+}
+
+#[derive(Deserialize)]
+struct QueryArguments {
+    filter: Option<Value>,
+    sort: Option<Vec<Comparator>>,
+    #[serde(flatten)]
+    window: Window,
+}
+
+/// Returns the principals that a query compares: those of the domain, and those that its filter names.
+async fn candidates(
+    request: &Request<'_>,
+    filter: &Filter<Condition>,
+    reachable: &[AccountId],
+    held: &mut Held,
+) -> MethodResult<Vec<Principal>> {
+    let directory = &request.context.services.directory;
+    let mut all = Principal::all(request, held).await?;
+    let mut named: Vec<String> = reachable.iter().copied().map(ids::account).collect();
+    for condition in filter.conditions() {
+        if let Condition::Text { address: Some(address), .. } = condition {
+            named
+                .extend(directory.account_by_address(address).await?.map(|account| ids::account(account.id)));
+            let group = directory.group(address).await?.filter(|group| group.domain == request.user.domain);
+            named.extend(group.map(|group| principal_id(&request.user, Grantee::Group(group.id))));
+        }
+    }
+    let mut known: HashSet<String> = all.iter().map(|one| one.id.clone()).collect();
+    for id in named {
+        if known.insert(id.clone()) {
+            all.extend(Principal::find(request, &id).await?);
+        }
+    }
+    Ok(all)
+}
+
+pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
+    let QueryArguments { filter, sort, mut window } = arguments(given)?;
+    let filter = Filter::parse(filter.as_ref(), condition)?;
+    let sort = Comparator::checked(sort.as_deref(), &["name", "email"])?;
+    let state = current_state(request).await?;
+    let mut reachable = request.store().accounts_shared_with(request.user.id).await?;
+    reachable.push(request.user.id);
+    let mut held = request.budget.hold(0).await?;
+    let mut found = Vec::new();
+    for one in candidates(request, &filter, &reachable, &mut held).await? {
+        request.budget.pause().await;
+        let email = one.email.as_deref().unwrap_or_default();
+        let folded = [&*one.name, email].map(unicode_casemap);
+        let is_match = filter.matches(&|condition| match condition {
+            Condition::Accounts(ids) => {
+                matches!(one.grantee, Grantee::Account(id) if ids.contains(&id) && reachable.contains(&id))
+            }
+            Condition::Text { text, in_name, in_email, .. } => {
+                *in_name && folded[0].contains(text) || *in_email && folded[1].contains(text)
+            }
+            Condition::Kind(kind) => one.kind == kind,
+            Condition::Never => false,
+        });
+        if is_match {
+            let key =
+                |by: &Comparator| by.collation().key(if by.property == "name" { &one.name } else { email });
+            let keys: Vec<String> = sort.iter().map(key).collect();
+            held.add(keys.iter().map(String::len).sum()).await?;
+            let [name, _] = folded;
+            found.push((keys, (name, one.id)));
+        }
+    }
+    found.sort_by(|(keys, one), (other_keys, other)| {
+        let mut orders =
+            sort.iter().zip(keys.iter().zip(other_keys)).map(|(by, (a, b))| by.directed(a.cmp(b)));
+        orders.find(|order| order.is_ne()).unwrap_or_else(|| one.cmp(other))
+    });
+    let ids: Vec<String> = found.into_iter().map(|(_, (_, id))| id).collect();
+    // Clients pass all results to one `/get`.
+    let is_limited = window.limit_to(JMAP_OBJECTS_IN_GET);
+    let mut response = window.response(&ids::account(request.id()), &state, &ids)?;
+    if is_limited {
+        response["limit"] = JMAP_OBJECTS_IN_GET.into();
+    }
+    response["canCalculateChanges"] = false.into();
+    Ok(response)
+}
+
+pub(crate) async fn query_changes(_: &Request<'_>, _: Value) -> MethodResult {
+    Err(MethodError::new(ErrorType::CannotCalculateChanges))
+}
