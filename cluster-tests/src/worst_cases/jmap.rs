@@ -270,7 +270,9 @@ fn many_comparators(client: &JmapClient) -> Outcome {
         r#"["Email/query",{{"accountId":"{}","sort":[{sort}{{"property":"to"}}]}},"0"]"#,
         client.account
     );
-    first_error(&client.request(&format!(r#"{{"using":["urn:ietf:params:jmap:mail"],"methodCalls":[{call}]}}"#))?)
+    first_error(
+        &client.request(&format!(r#"{{"using":["urn:ietf:params:jmap:mail"],"methodCalls":[{call}]}}"#))?,
+    )
 }
 
 fn many_mailbox_conditions(client: &JmapClient) -> Outcome {

@@ -2,6 +2,7 @@
 
 pub(crate) mod incoming;
 pub(crate) mod jmap_objects;
+pub(crate) mod jmap_scripts;
 pub(crate) mod keys;
 pub(crate) mod load;
 pub(crate) mod mail;

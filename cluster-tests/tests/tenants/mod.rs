@@ -7,5 +7,6 @@ mod imap;
 mod imports;
 mod jmap;
 mod jmap_costs;
+mod jmap_sharing;
 mod scripts;
 mod sessions;

@@ -69,7 +69,8 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         copied.extend(id.filter(|_| created.is_ok()));
         results.create(request, key, created);
     }
-    let mut own = results.into_value(&ids::account(target.id), &old, &request.recent_mail().await?.email_state());
+    let mut own =
+        results.into_value(&ids::account(target.id), &old, &request.recent_mail().await?.email_state());
     let members = own.as_object_mut().expect("an object");
     members
         .retain(|name, _| !["updated", "destroyed", "notUpdated", "notDestroyed"].contains(&name.as_str()));
@@ -127,6 +128,5 @@ async fn copy_one(
         let error = SetError::new(ErrorType::AlreadyExists, "the account has this Email already");
         return Err(error.with("existingId", id.to_string()));
     }
-    new_email::add(request, mailboxes, NewMessage { flags, internal_date: received, ..message })
-        .await
+    new_email::add(request, mailboxes, NewMessage { flags, internal_date: received, ..message }).await
 }

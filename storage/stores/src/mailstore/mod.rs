@@ -51,11 +51,11 @@ pub use commands::append::AppendUid;
 pub use commands::changes::ChangedRange;
 pub use commands::copy_move::{CopyTarget, CopyUid};
 pub use commands::deleted::{DeletedMail, DeletedMessage};
+pub use commands::edit_mailboxes::MailboxChange;
+pub use commands::edit_messages::{CopyEdit, Editor, MessageEdit, NewCopy};
 pub use commands::identities::{
     IDENTITY_OCTETS, IdentityId, NamedAddress, STORED_IDENTITIES, StoredIdentity,
 };
-pub use commands::edit_mailboxes::MailboxChange;
-pub use commands::edit_messages::{CopyEdit, Editor, MessageEdit, NewCopy};
 pub use commands::import::IMPORT_LOOKUPS;
 pub use commands::known_states::{ListState, ObjectList};
 pub use commands::logins::RECENT_LOGINS;
