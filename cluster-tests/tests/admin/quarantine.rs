@@ -114,6 +114,25 @@ fn each_domain_has_its_own_quarantine() {
     }
 }
 
+#[test]
+fn users_lists_do_not_bypass_quarantine_rule() {
+    let names = NameServer::start();
+    names.add_text("spam.test", "v=spf1 ip4:127.0.0.1 -all");
+    let server = start(&names);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    server.cli(&["spam", "block", &ann, "spam.test"]);
+    server.cli(&["spam", "allow", &bob, "spam.test"]);
+    send_to(&server, "win@spam.test", &[&ann], SUBJECT);
+    send_to(&server, "win@spam.test", &[&ann, &bob], SUBJECT);
+    assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[0, 0]; 2]);
+
+    // The score is that of each account.
+    server.cli(&["domain", "set", DOMAIN, "--quarantine-score", "5"]);
+    let id = send_to(&server, "win@spam.test", &[&ann, &bob], "news");
+    assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[0, 0], [1, 0]]);
+    assert_eq!(json(&server, &["quarantine", "show", &id])["recipients"], json!([ann]));
+}
+
 fn change_settings(server: &TestServer, browser: &Browser) {
     browser.run(&format!("location.hash = '#/domains/{DOMAIN}'"));
     browser.await_text("Age limits of folders");

@@ -208,3 +208,19 @@ fn sender_cannot_forge_or_suppress_outside_mark() {
     let flags = flags(&server, "bob", "INBOX").concat();
     assert!(flags.contains("$External") && flags.contains("outside"), "{flags}");
 }
+
+#[test]
+fn mailbox_without_room_for_keywords_gets_mail() {
+    let server = TestServer::start(&["ann"]);
+    mail::deliver(&server, "ann", "first");
+    let mut wire = mail::log_in(&server, "ann");
+    command(&mut wire, "SELECT INBOX");
+    for hundred in 0..10 {
+        let keywords: Vec<String> = (0..100).map(|number| format!("k{hundred}x{number}")).collect();
+        command(&mut wire, &format!("STORE 1 FLAGS.SILENT ({})", keywords.join(" ")));
+    }
+    server.cli(&["domain", "set", DOMAIN, "--mark-external"]);
+    mail::deliver(&server, "ann", "second");
+    assert!(mail::messages(&server, "ann")[1].contains("X-External-Sender: yes"));
+    assert!(!flags(&server, "ann", "INBOX")[1].contains("$External"));
+}

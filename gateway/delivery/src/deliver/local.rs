@@ -14,8 +14,8 @@ use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_stores::bodies::{BodyStore, StagedBody};
 use sterna_storage_stores::mailstore::{
-    Arrival, BodyRef, BodySource, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget, NewMessage,
-    Quarantine, Quota, SpecialUse,
+    Arrival, BodyRef, BodySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget,
+    NewMessage, Quarantine, Quota, SpecialUse,
 };
 use sterna_storage_stores::queue::Entry;
 use sterna_storage_types::{
@@ -271,7 +271,7 @@ impl LocalDelivery {
             body,
             local_header: local_header(envelope, copy.recipient, message.is_edited).into(),
             summary: message.summary.clone(),
-            flags: with_keywords(place.flags, envelope, copy.domain),
+            flags: with_keywords(place.flags, envelope, copy),
             internal_date: envelope.origin.received,
         };
         let delivery = Delivery {
@@ -282,7 +282,7 @@ impl LocalDelivery {
             limits: Quota::default(),
             arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine }),
         };
-        let delivered = committing(Box::pin(self.mail.deliver(delivery))).await?;
+        let delivered = committing(Box::pin(self.deliver_marked(delivery))).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();
         let step = steps::step(name).with("recipient", recipient).with("reason", reason);
         let own = envelope.account_verdict(copy.account);
@@ -293,6 +293,18 @@ impl LocalDelivery {
         let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
         self.trace.record(if is_filed { step.in_mailbox(mailbox) } else { step }.of(copy.id));
         Ok(())
+    }
+
+    /// Stores a copy, without its keywords if the mailbox has no room for further ones.
+    async fn deliver_marked(&self, delivery: Delivery) -> Result<Delivered> {
+        let second = (!delivery.message.flags.keywords.is_empty()).then(|| delivery.clone());
+        match (self.mail.deliver(delivery).await, second) {
+            (Err(Error::TooLarge(_)), Some(mut second)) => {
+                second.message.flags.keywords.clear();
+                self.mail.deliver(second).await
+            }
+            (delivered, _) => delivered,
+        }
     }
 }
 
@@ -307,17 +319,17 @@ fn usual_mailbox(envelope: &Envelope, copy: &LocalCopy) -> (MailboxTarget, &'sta
 
 /// Returns the quarantine into which a copy goes, if any.
 fn quarantine(envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
-    let retention = envelope
-        .marks_in(copy.domain)?
-        .quarantine()
-        .filter(|_| envelope.is_junk_for(copy.account, copy.domain))?;
-    Some(Quarantine { reason: envelope.verdict_of(copy.account, copy.domain)?.reason.clone(), retention })
+    let marks = envelope.marks_in(copy.domain)?;
+    let verdict = envelope.verdict_of(copy.account, copy.domain)?;
+    marks.quarantine(verdict, &envelope.added_header_for(copy.account, copy.domain))
 }
 
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.
-fn with_keywords(mut flags: Flags, envelope: &Envelope, domain: DomainId) -> Flags {
+fn with_keywords(mut flags: Flags, envelope: &Envelope, copy: &LocalCopy) -> Flags {
+    let LocalCopy { account, domain, .. } = *copy;
     let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external);
-    let is_phishing = envelope.verdict.is_some() && is_impersonation(&envelope.added_header_in(domain));
+    let is_phishing =
+        envelope.verdict.is_some() && is_impersonation(&envelope.added_header_for(account, domain));
     let names = [is_external.then_some(EXTERNAL_KEYWORD), is_phishing.then_some(PHISHING_KEYWORD)];
     let marks: Vec<Keyword> = names.into_iter().flatten().filter_map(|name| name.parse().ok()).collect();
     if !marks.is_empty() {

@@ -27,7 +27,9 @@ pub(crate) async fn mark(directory: &Directory, envelope: &mut Envelope) -> Resu
             None => None,
         };
         let is_outside = submitter.is_none_or(|submitter| submitter.domain != id);
-        let marks = DomainMarks::new(&domain, is_outside, envelope.verdict_for(id));
+        let of_accounts = envelope.account_verdicts.iter().map(|one| &one.verdict);
+        let marks =
+            DomainMarks::new(&domain, is_outside, envelope.verdict_for(id).into_iter().chain(of_accounts));
         envelope.marks.extend(marks);
     }
     Ok(())

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sterna_gateway_checks::rules::QUARANTINE_SUFFIX;
-use sterna_gateway_checks::{Action, Verdict};
+use sterna_gateway_checks::{Action, Verdict, spam_fields};
 use sterna_gateway_message::header;
-use sterna_storage_stores::directory::Domain;
+use sterna_storage_stores::directory::{Domain, RuleAction};
+use sterna_storage_stores::mailstore::Quarantine;
 use sterna_storage_types::DomainId;
 
 /// Name of the header field that marks mail from outside the recipient's domain.
@@ -24,33 +25,48 @@ pub struct DomainMarks {
     pub domain: DomainId,
     /// Whether the copies are marked as mail from outside.
     pub is_external: bool,
-    /// Set if junk goes into quarantine, for this many days.
-    pub quarantine_days: Option<u32>,
+    /// Set if the message is junk for some account, and the domain has a quarantine.
+    quarantine: Option<QuarantinePolicy>,
+}
+
+/// A domain's settings for its quarantine. This type is stored with queued mail, so it must never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct QuarantinePolicy {
+    score_tenths: Option<u32>,
+    days: u32,
 }
 
 impl DomainMarks {
-    /// Returns the marks that a domain gives to a message, or `None` if it gives none.
-    pub(super) fn new(domain: &Domain, is_outside: bool, verdict: Option<&Verdict>) -> Option<Self> {
+    /// Returns the marks that a domain gives to a message, or `None` if it gives none. `verdicts` are all that
+    /// may apply to its accounts.
+    pub(super) fn new<'a>(
+        domain: &Domain,
+        is_outside: bool,
+        mut verdicts: impl Iterator<Item = &'a Verdict>,
+    ) -> Option<Self> {
         let is_external = domain.mark_external && is_outside;
-        let is_quarantined = verdict.is_some_and(|verdict| is_quarantined(domain, verdict));
-        let quarantine_days = is_quarantined.then_some(domain.quarantine_days);
-        (is_external || is_quarantined).then_some(Self { domain: domain.id, is_external, quarantine_days })
+        let score_tenths = domain.quarantine_score_tenths;
+        let has_rule = || domain.rules.iter().any(|rule| rule.action == RuleAction::Quarantine);
+        let is_used =
+            verdicts.any(|one| one.action == Action::Junk) && (score_tenths.is_some() || has_rule());
+        let quarantine = is_used.then_some(QuarantinePolicy { score_tenths, days: domain.quarantine_days });
+        (is_external || is_used).then_some(Self { domain: domain.id, is_external, quarantine })
     }
 
-    /// Returns how long junk stays in quarantine.
-    pub(super) fn quarantine(&self) -> Option<Duration> {
-        self.quarantine_days.map(|days| Duration::from_secs(24 * 60 * 60) * days)
+    /// Returns the quarantine for an account's copy, which has this verdict and this added header.
+    pub(super) fn quarantine(&self, verdict: &Verdict, added_header: &str) -> Option<Quarantine> {
+        let QuarantinePolicy { score_tenths, days } =
+            self.quarantine.filter(|_| verdict.action == Action::Junk)?;
+        // The verdict names only one reason, which a user could replace by blocking the sender.
+        let reasons = spam_fields::reasons(added_header.as_bytes()).unwrap_or_default();
+        let rule = reasons
+            .split([' ', '='])
+            .find(|code| code.contains("-rule-") && code.ends_with(QUARANTINE_SUFFIX));
+        let has_score = score_tenths
+            .is_some_and(|tenths| verdict.score_tenths >= tenths || verdict.reason == "milter-quarantine");
+        let reason = rule.or(has_score.then_some(verdict.reason.as_str()))?.to_owned();
+        Some(Quarantine { reason, retention: Duration::from_secs(24 * 60 * 60) * days })
     }
-}
-
-fn is_quarantined(domain: &Domain, verdict: &Verdict) -> bool {
-    let is_asked = match verdict.reason.as_str() {
-        // Without a quarantine, such mail goes to Junk.
-        "milter-quarantine" => domain.quarantine_score_tenths.is_some(),
-        reason => reason.contains("-rule-") && reason.ends_with(QUARANTINE_SUFFIX),
-    };
-    let has_score = domain.quarantine_score_tenths.is_some_and(|tenths| verdict.score_tenths >= tenths);
-    verdict.action == Action::Junk && (is_asked || has_score)
 }
 
 /// Removes the sender's own [`EXTERNAL_FIELD`] fields. Reads the whole header, however many fields it has.
