@@ -70,7 +70,12 @@ impl JmapClient {
 
     /// Like [`Self::log_in`], for an account in any domain.
     pub fn log_in_as(server: &TestServer, address: &str) -> Result<Self, String> {
-        let authorization = STANDARD.encode(format!("{address}:{PASSWORD}"));
+        Self::log_in_with(server, address, PASSWORD)
+    }
+
+    /// Like [`Self::log_in_as`], with another password.
+    pub fn log_in_with(server: &TestServer, address: &str, password: &str) -> Result<Self, String> {
+        let authorization = STANDARD.encode(format!("{address}:{password}"));
         let client = Self { port: server.port(Service::Http), authorization, account: String::new() };
         let (status, body) = client.send("GET /jmap/session", "", b"").response();
         let session = parsed(status, &body)?;

@@ -147,3 +147,25 @@ fn filter_and_note_work_together() {
     call(&ann, "SieveScript/set", json!({"onSuccessActivateScript": null}));
     assert!(all(&ann, KIND).iter().all(|script| script["isActive"] == false));
 }
+
+#[test]
+fn app_password_needs_managesieve_for_scripts() {
+    let server = TestServer::start(&["ann"]);
+    for (protocols, expected) in [("jmap", Err("forbidden".to_owned())), ("jmap,managesieve", Ok(true))] {
+        let arguments = [
+            "account",
+            "app-password",
+            &address("ann"),
+            "--add",
+            protocols,
+            "--protocols",
+            protocols,
+            "--json",
+        ];
+        let added: Value = serde_json::from_str(&server.cli(&arguments).stdout).expect("JSON");
+        let password = added["password"].as_str().expect("a password");
+        let ann = JmapClient::log_in_with(&server, &address("ann"), password).expect("a session");
+        let response = ann.call("SieveScript/set", json!({"create": {"a": script(&ann, "rules", "keep;")}}));
+        assert_eq!(response.map(|response| response["created"]["a"].is_object()), expected);
+    }
+}

@@ -18,7 +18,8 @@ use crate::support::mail;
 const KIND: &str = "EmailSubmission";
 const ANN: &str = "ann@example.test";
 const BOB: &str = "bob@example.test";
-const FIELDS: &str = "From: ann@example.test\r\nTo: bob@example.test\r\nSubject: plans";
+const FIELDS: &str =
+    "From: ann@example.test\r\nTo: bob@example.test\r\nSubject: plans\r\nDate: 1 Jan 2001 00:00 +0000";
 
 /// Returns a submission to bob that is held for so many seconds.
 fn held(submission: &Value, seconds: u32) -> Value {
@@ -177,7 +178,8 @@ fn cancelled_submission_leaves_no_trace_with_others() {
     let id = create_id(&ann, KIND, held(&message, 2));
     assert_eq!(destroy(&ann, "Email", message["emailId"].as_str().expect("an id")), Ok(()));
     assert_eq!(destroy(&ann, KIND, &id), Ok(()));
-    assert!(mail::wait_for_messages(&server, "bob", 1)[0].contains("DKIM-Signature: "));
+    let delivered = &mail::wait_for_messages(&server, "bob", 1)[0];
+    assert!(delivered.contains("DKIM-Signature: ") && !delivered.contains("Jan 2001"), "{delivered}");
     assert!(
         mail::wait_for_messages(&server, "archive", 1).iter().any(|copy| copy.contains("Subject: plans"))
     );

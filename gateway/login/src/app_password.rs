@@ -84,10 +84,9 @@ pub(super) fn check_restrictions(
     password: &AppPassword,
     protocol: Protocol,
 ) -> Result<(), LoginError> {
-    let protocols = &password.restrictions.protocols;
     let reason = if password.restrictions.is_expired(Timestamp::now()) {
         "expired"
-    } else if !protocols.is_empty() && !protocols.iter().any(|name| name == protocol.name()) {
+    } else if !password.restrictions.allows(protocol.name()) {
         "for other protocols"
     } else {
         return Ok(());

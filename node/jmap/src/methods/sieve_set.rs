@@ -5,14 +5,16 @@ use std::collections::HashMap;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_delivery::scripts::parse_within_budget;
+use sterna_gateway_login::Protocol;
 use sterna_gateway_sieve::{SIEVE_SCRIPT_OCTETS, Script};
 use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, ScriptId, check_script_name};
+use sterna_storage_types::Credential;
 
 use super::console_script::CONSOLE_SCRIPT;
 use super::scripts::{Scripts, ShownScript};
 use super::sieve_get::{LIST, hashes, object};
 use crate::objects::{SetArguments, SetResults};
-use crate::protocol::error::{MethodResult, SetError};
+use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::request::{Request, arguments};
@@ -30,6 +32,7 @@ struct Arguments {
 }
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+    check_credential(request).await?;
     // Bulwark deactivates a script with null, as drafts of the RFC did.
     let is_draft_form = given.get("onSuccessActivateScript").is_some_and(Value::is_null)
         && ["create", "update", "destroy", "onSuccessDeactivateScript"]
@@ -51,6 +54,20 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
             return Ok(results.into_value(&ids::account(request.id()), &old, &new));
         }
         attempt += 1;
+    }
+}
+
+/// Fails for an app password that does not work in ManageSieve. A script can go on forwarding mail after the password
+/// is deleted.
+async fn check_credential(request: &Request<'_>) -> MethodResult<()> {
+    let Credential::AppPassword(id) = request.credential else { return Ok(()) };
+    let password = request.context.services.directory.app_password(request.user.id, id).await?;
+    match password.is_some_and(|password| password.restrictions.allows(Protocol::ManageSieve.name())) {
+        true => Ok(()),
+        false => Err(MethodError::described(
+            ErrorType::Forbidden,
+            "filters need an app password that also works for ManageSieve",
+        )),
     }
 }
 

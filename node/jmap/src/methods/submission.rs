@@ -11,7 +11,7 @@ use sterna_gateway_message::{ImapEnvelope, header};
 use sterna_gateway_smtp::codec::Reply;
 use sterna_node_mailbox::line_ends;
 use sterna_storage_stores::submissions::{NewSubmission, UndoStatus};
-use sterna_storage_types::{QueueId, Timestamp};
+use sterna_storage_types::{QueueId, SystemFlag, Timestamp};
 
 use super::identity;
 use super::submission_envelope::{
@@ -57,16 +57,13 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let update: Map<String, Value> =
         update.into_iter().filter_map(|(key, patch)| Some((email(&key)?, patch))).collect();
     let destroy: Vec<String> = destroy.iter().filter_map(|key| email(key)).collect();
-    let implicit = match update.is_empty() && destroy.is_empty() {
-        true => None,
-        false => Some(
-            Box::pin(email::set::set(
-                request,
-                object_of([("update", update.into()), ("destroy", destroy.into())]),
-            ))
-            .await?,
-        ),
-    };
+    let mut implicit = None;
+    if !update.is_empty() || !destroy.is_empty() {
+        let arguments = object_of([("update", update.into()), ("destroy", destroy.into())]);
+        // An error here gets a response of its own, so that the client does not send the messages again.
+        implicit =
+            Some(Box::pin(email::set::set(request, arguments)).await.unwrap_or_else(MethodError::into_value));
+    }
     let own = results.into_value(&ids::account(request.id()), &old, &new);
     Ok(Responses { own, email_set: implicit })
 }
@@ -194,7 +191,7 @@ async fn create(request: &Request<'_>, object: Value) -> Result<Sent, SetError> 
     let memory = context.services.budget.reserve(octets + octets / 8, JMAP_WAIT).await;
     let memory = memory.map_err(MethodError::from)?;
     let stored = request.budget.hold(octets).await?;
-    let message = read(request, &email).await?;
+    let mut message = read(request, &email).await?;
     drop(stored);
     let section = &message[..header::length(&message)];
     let is_generated = envelope.is_none();
@@ -208,6 +205,9 @@ async fn create(request: &Request<'_>, object: Value) -> Result<Sent, SetError> 
     let stored = stored.ok_or_else(|| SetError::invalid(["envelope"], "the envelope is too large"))?;
     let (sender, parameters) = mail_from(&envelope.mail_from)?;
     let recipients = rcpt_to(&envelope.rcpt_to)?;
+    if parameters.hold.is_some() && email.flags().contains(SystemFlag::Draft) {
+        remove_date(&mut message);
+    }
     let thread = email.thread.to_string();
     let submission = NewSubmission {
         identity: identity_id,
@@ -243,6 +243,15 @@ async fn read(request: &Request<'_>, email: &Email) -> Result<Vec<u8>, SetError>
     let added = u64::from(email.record.local_header_octets);
     let message = reader.read_all(added..reader.len()).await?;
     Ok(line_ends::repaired(&message))
+}
+
+/// Removes the date on which a draft was saved. The submission service then adds the time of release, by which the
+/// recipients' programs sort.
+fn remove_date(message: &mut Vec<u8>) {
+    let date = header::fields(&message[..header::length(message)]).find(|field| field.is("Date"));
+    if let Some(range) = date.map(|field| field.offset..field.offset + field.raw.len()) {
+        message.drain(range);
+    }
 }
 
 /// Converts the SMTP replies of the submission service into a `SetError`. `is_generated` says whether the envelope

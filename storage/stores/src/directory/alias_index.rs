@@ -174,3 +174,42 @@ impl Directory {
         Ok(found)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::{Database, MemoryEngine};
+
+    use super::*;
+    use crate::directory::{Alias, NewAccount, NewDomain};
+
+    #[tokio::test]
+    async fn aliases_of_earlier_release_get_indexed() {
+        let database = Database::new(MemoryEngine::new());
+        let directory = Directory::open(database.clone()).await.expect("opens");
+        let address = |text: &str| text.parse::<Address>().expect("valid");
+        let ann = address("ann@a.example");
+        let mut aliases = Vec::new();
+        for alias in ["info@a.example", "sales@b.example"].map(address) {
+            let domain =
+                directory.create_domain(NewDomain::named(alias.domain().clone())).await.expect("created");
+            directory
+                .create_alias(&Alias { address: alias.clone(), targets: vec![ann.clone()] })
+                .await
+                .expect("created");
+            aliases.push((keys::alias_by_target(&ann, domain.id, &alias), alias));
+        }
+        let account = directory
+            .create_account(NewAccount::at(ann.clone()), |_, _| async { Ok(()) })
+            .await
+            .expect("created");
+        let mut tx = database.begin();
+        aliases.iter().for_each(|(key, _)| tx.clear(key.clone()));
+        tx.commit().await.expect("commits");
+        let listed = async || directory.addresses_of(&account, 10).await.expect("reads");
+        assert_eq!(listed().await, [ann.clone(), aliases[0].1.clone()]);
+        directory.index_aliases().await.expect("indexed");
+        assert_eq!(listed().await, [ann.clone(), aliases[0].1.clone(), aliases[1].1.clone()]);
+        directory.delete_domain(aliases[1].1.domain()).await.expect("deleted");
+        assert_eq!(database.begin().get(&aliases[1].0).await.expect("reads"), None);
+    }
+}

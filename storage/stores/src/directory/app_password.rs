@@ -51,6 +51,11 @@ impl Restrictions {
         *self == Self::default()
     }
 
+    /// Returns whether the password works in the protocol with this name.
+    pub fn allows(&self, protocol: &str) -> bool {
+        self.protocols.is_empty() || self.protocols.iter().any(|name| name == protocol)
+    }
+
     /// Returns whether the password has expired.
     pub fn is_expired(&self, now: Timestamp) -> bool {
         self.expires.is_some_and(|expires| expires <= now)

@@ -115,6 +115,7 @@ impl AccountRestore<'_> {
         // A backup that was made after the interruption has only the incomplete account.
         if !is_same_account(&old, &account) && self.directory.is_restore_unfinished(account.id).await? {
             self.restore_scripts(old.id, account.id).await?;
+            self.restore_identities(old.id, account.id).await?;
             self.restore_aliases(&old, &account).await?;
             self.directory.finish_restore(account.id).await?;
         }
@@ -217,6 +218,22 @@ impl AccountRestore<'_> {
             }
             if entry.is_active && !has_active {
                 self.directory.activate_script(account, Some(&script.name)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the identities that the account lacks, with their signatures.
+    async fn restore_identities(&self, old: AccountId, account: AccountId) -> Result<()> {
+        for (id, identity) in self.backup.mail.identities(old).await? {
+            match self
+                .mail
+                .change_identity(account, id, |present| Ok(present.or(Some(identity.clone()))))
+                .await
+            {
+                // The user's own identities have reached the limit.
+                Err(Error::OverQuota(_)) => {}
+                stored => stored?,
             }
         }
         Ok(())

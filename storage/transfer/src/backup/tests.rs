@@ -13,7 +13,7 @@ use sterna_storage_stores::directory::{
     Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
 };
 use sterna_storage_stores::mailstore::{
-    FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
+    FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota, StoredIdentity,
 };
 use sterna_storage_types::{
     AccountId, Address, DomainId, Error, Flags, Result, Secret, SystemFlag, Timestamp, Uid, UidSet,
@@ -290,6 +290,8 @@ async fn repeated_restore_completes_scripts_and_aliases() {
         directory.put_script(ann, &script(name, "keep;")).await.expect("stored");
     }
     directory.activate_script(ann, Some("main")).await.expect("active");
+    let identity = StoredIdentity { text_signature: "Ann".into(), ..StoredIdentity::default() };
+    home.mail.change_identity(ann, [1; 8], |_| Ok(Some(identity.clone()))).await.expect("stored");
     let personal = home.personal_alias(ann, None).await;
     let old = directory.account(ann).await.expect("reads").expect("exists");
     let backup = home.back_up().await;
@@ -304,6 +306,7 @@ async fn repeated_restore_completes_scripts_and_aliases() {
     assert_eq!(directory.active_script(ann).await.expect("reads").as_deref(), Some(&script("main", "keep;")));
     assert_eq!(directory.script(ann, "spare").await.expect("reads").as_deref(), Some("stop;"));
     assert_eq!(directory.personal_aliases(ann).await.expect("reads"), [personal]);
+    assert_eq!(home.mail.identities(ann).await.expect("reads"), [([1; 8], identity)]);
 
     // After a complete restore, a deleted script stays deleted.
     directory.delete_script(ann, "spare").await.expect("deleted");
