@@ -14,7 +14,7 @@ use crate::server::{PASSWORD, Service, TestServer, address};
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 /// The capabilities that each request names.
-const USING: &[&str] = &["core", "mail", "submission", "vacationresponse", "sieve", "quota", "blob"];
+const USING: &[&str] = &["core", "mail", "submission", "vacationresponse", "quota", "blob"];
 
 /// The client of one account.
 #[derive(Debug, Clone)]
@@ -35,10 +35,14 @@ pub struct WebSocket(BufReader<TcpStream>);
 
 /// Returns the text of a request with these calls. The id of each call is its position.
 pub fn request_text(calls: &[(&str, Value)]) -> String {
+    // Earlier releases refuse a request that names the capability for Sieve.
+    let sieve = calls.iter().any(|(name, _)| name.starts_with("SieveScript/")).then_some(&"sieve");
     let calls =
         calls.iter().enumerate().map(|(at, (name, arguments))| format!(r#"["{name}",{arguments},"{at}"]"#));
     let calls = calls.collect::<Vec<_>>().join(",");
-    let using = json!(USING.iter().map(|name| format!("urn:ietf:params:jmap:{name}")).collect::<Vec<_>>());
+    let using = json!(
+        USING.iter().chain(sieve).map(|name| format!("urn:ietf:params:jmap:{name}")).collect::<Vec<_>>()
+    );
     format!(r#"{{"@type":"Request","using":{using},"methodCalls":[{calls}]}}"#)
 }
 

@@ -125,7 +125,11 @@ fn shared_account_is_pushed_while_it_is_shared() {
     let mut events = Events::open(&ann, "*", "");
     let mut owner = mail::log_in(&server, "bob");
     mail::command(&mut owner, "SETACL INBOX ann lr");
-    events.until("the new share", |changed| changed[&bob.account]["Mailbox"].is_string());
+    let changes = events.until("the new share", |changed| changed[&bob.account]["Mailbox"].is_string());
+    assert!(
+        changes.iter().any(|changed| changed[&ann.account]["ShareNotification"].is_string()),
+        "{changes:?}"
+    );
     mail::deliver(&server, "bob", "for both");
     let changes = events.until("shared mail", |changed| changed[&bob.account]["EmailDelivery"].is_string());
     let types = changes.last().and_then(|changed| changed[&bob.account].as_object()).expect("an event");

@@ -55,6 +55,7 @@ fn submission_shows_status_of_each_recipient() {
     ];
     let server = outbound::server(&names, port);
     server.cli(&["alias", "add", "hidden@example.test", "secret@strict.test"]);
+    server.cli(&["group", "add", "staff@example.test", "--owner", ANN, "--member", BOB]);
     let ann = client(&server, "ann");
     let expected = [
         (ANN, "yes", "250 2."),
@@ -62,6 +63,7 @@ fn submission_shows_status_of_each_recipient() {
         ("b@strict.test", "no", "500 "),
         ("c@slow.test", "queued", "450 "),
         ("hidden@example.test", "no", "554 5.0.0 Not delivered"),
+        ("staff@example.test", "yes", "250 2."),
     ];
     let wanted = with_envelope(&submission(&ann, FIELDS), ANN, Value::Null, &expected.map(|(to, ..)| to));
     let id = create_id(&ann, KIND, wanted.clone());

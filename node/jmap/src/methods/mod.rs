@@ -1,9 +1,8 @@
 //! The methods for the other data types.
 //!
 //! In reading order: `share_with`, `share_notification`, `mailbox_get`, `mailbox_patch`, `mailbox_set`, `blob`,
-//! `blob_copy`, `list_query`, `derived_list`, `identity`,
-//! `submission_envelope`, `submission_get`, `submission`, `console_script`, `scripts`,
-//! `vacation`, `sieve_get`, `sieve_set`, `quota`.
+//! `blob_copy`; `list_query`, `derived_list`, `identity`; `submission_envelope`, `submission_get`, `submission`;
+//! `console_script`, `scripts`, `vacation`, `sieve_get`, `sieve_set`; `quota`.
 
 pub(crate) mod blob;
 pub(crate) mod blob_copy;

@@ -5,9 +5,10 @@ use serde_json::{Map, Value, json};
 use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::MailStore;
 
-use crate::objects::{ChangesArguments, GetArguments, Window};
+use crate::objects::{ChangesArguments, Comparator, GetArguments, Window};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
+use crate::protocol::filter::{self, Filter};
 use crate::protocol::ids;
 use crate::protocol::query_changes::QueryChanges;
 use crate::request::{MAIL, Request, arguments};
@@ -101,16 +102,29 @@ fn changes_between(account: &str, old: &str, new: &str) -> MethodResult {
     Ok(response)
 }
 
-/// Returns the ids of the quotas that match a filter (RFC 9425 §4.4).
-async fn results(
-    request: &Request<'_>,
-    filter: Option<&Map<String, Value>>,
-) -> MethodResult<Vec<&'static str>> {
+/// The arguments that select quotas (RFC 9425 §4.4).
+#[derive(Deserialize)]
+struct Selection {
+    filter: Option<Value>,
+    sort: Option<Vec<Comparator>>,
+}
+
+fn condition(name: &str, value: &Value) -> MethodResult<(String, String)> {
+    if !["name", "scope", "resourceType", "type"].contains(&name) {
+        return Err(filter::unsupported());
+    }
+    Ok((name.to_owned(), value.as_str().ok_or_else(|| filter::wrong_type(name))?.to_owned()))
+}
+
+/// Returns the ids of the selected quotas.
+async fn results(request: &Request<'_>, selection: &Selection) -> MethodResult<Vec<&'static str>> {
+    let filter = Filter::parse(selection.filter.as_ref(), condition)?;
+    Comparator::checked(selection.sort.as_deref(), &["name", "used"])?;
     let is_match = |object: &Map<String, Value>| {
-        filter.into_iter().flatten().all(|(name, wanted)| match (&**name, wanted.as_str()) {
-            ("type", Some(wanted)) => wanted == "Email",
-            ("name", Some(wanted)) => object["name"].as_str().is_some_and(|name| name.contains(wanted)),
-            (name, _) => object.get(name) == Some(wanted),
+        filter.matches(&|(name, wanted): &(String, String)| match name.as_str() {
+            "type" => wanted == "Email",
+            "name" => object["name"].as_str().is_some_and(|name| name.contains(wanted.as_str())),
+            name => object[name] == *wanted,
         })
     };
     Ok(objects(request).await?.iter().filter(|object| is_match(object)).map(|_| "Q0").collect())
@@ -121,12 +135,13 @@ async fn results(
 pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResult {
     #[derive(Deserialize)]
     struct Arguments {
-        filter: Option<Map<String, Value>>,
+        #[serde(flatten)]
+        selection: Selection,
         #[serde(flatten)]
         window: Window,
     }
     let given: Arguments = arguments(given)?;
-    let ids = results(request, given.filter.as_ref()).await?;
+    let ids = results(request, &given.selection).await?;
     let mut response = given.window.response(&ids::account(request.id()), &ids.len().to_string(), &ids)?;
     response["canCalculateChanges"] = true.into();
     Ok(response)
@@ -137,14 +152,15 @@ pub(crate) async fn query_changes(request: &mut Request<'_>, given: Value) -> Me
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Arguments {
-        filter: Option<Map<String, Value>>,
+        #[serde(flatten)]
+        selection: Selection,
         since_query_state: String,
         max_changes: Option<usize>,
         #[serde(default)]
         calculate_total: bool,
     }
     let given: Arguments = arguments(given)?;
-    let total = results(request, given.filter.as_ref()).await?.len();
+    let total = results(request, &given.selection).await?.len();
     let (removed, added) = match (given.since_query_state.as_str(), total) {
         ("0", 0) | ("1", 1) => (Vec::new(), Vec::new()),
         ("0", _) => (Vec::new(), vec![json!({ "id": "Q0", "index": 0 })]),

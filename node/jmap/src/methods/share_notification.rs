@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_storage_stores::mailstore::{Rights, ShareNotification};
-use sterna_storage_types::Timestamp;
+use sterna_storage_stores::mailstore::{MailStore, Rights, ShareNotification};
+use sterna_storage_types::{AccountId, Timestamp};
 
 use super::share_with::{rights_object, visible_account};
 use crate::objects::{ChangesArguments, Comparator, GetArguments, SetArguments, SetResults, Window};
@@ -95,6 +95,11 @@ async fn object(
         unreachable!("written as an object")
     };
     Ok(object)
+}
+
+/// Returns the state string.
+pub(crate) async fn state(store: &MailStore, user: AccountId) -> MethodResult<String> {
+    Ok(encode(&numbers(&store.share_notifications(user).await?)))
 }
 
 pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep_until};
 use super::states::States;
 use crate::methods::identity::Identities;
 use crate::methods::scripts::Scripts;
-use crate::methods::{quota, sieve_get, submission_get, vacation};
+use crate::methods::{quota, share_notification, sieve_get, submission_get, vacation};
 use crate::protocol::error::MethodResult;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::emails::Mail;
@@ -77,8 +77,8 @@ pub(crate) struct Feed {
     /// The sources when the identities were read; `None` if the directory has changed since.
     identities_read: Option<IdentitySources>,
     shared: Vec<AccountId>,
-    /// Changes with the user's subscriptions.
-    names_revision: Option<Bytes>,
+    /// The value of [`MailStore::names_revision`], once it is read.
+    names_revision: Option<Option<Bytes>>,
     next_check: Instant,
     retry_at: Option<Instant>,
 }
@@ -121,7 +121,7 @@ impl Feed {
             self.read_mail(Viewer::owner(user.id)).await?;
             let submissions = submission_get::state(&self.store, user.id).await?;
             self.states.set(user.id, "EmailSubmission", submissions);
-            self.read_subscriptions().await?;
+            self.read_names().await?;
             self.identity_sources.0 = self.store.identities_revision(user.id).await?;
         }
         if self.arm(Subject::Grants(user.domain)).await? || has_changed || self.directory_version.is_none() {
@@ -196,15 +196,16 @@ impl Feed {
         Ok(())
     }
 
-    /// Makes all shared accounts outdated if the user may have subscribed to one of their mailboxes, or unsubscribed.
-    async fn read_subscriptions(&mut self) -> Result<()> {
-        if self.shared.is_empty() {
-            return Ok(());
-        }
-        let revision = self.store.names_revision(self.user).await?;
-        if revision != std::mem::replace(&mut self.names_revision, revision.clone()) {
+    /// Reads the user's share notifications if they may have changed. Its subscriptions to shared mailboxes raise the same
+    /// revision, so all shared accounts are then read again too.
+    async fn read_names(&mut self) -> MethodResult<()> {
+        let user = self.user;
+        let revision = Some(self.store.names_revision(user).await?);
+        if revision != self.names_revision {
             self.watches
-                .retain(|subject, _| !matches!(subject, Subject::Account(account) if *account != self.user));
+                .retain(|subject, _| !matches!(subject, Subject::Account(account) if *account != user));
+            self.states.set(user, "ShareNotification", share_notification::state(&self.store, user).await?);
+            self.names_revision = revision;
         }
         Ok(())
     }

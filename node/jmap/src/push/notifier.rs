@@ -30,7 +30,7 @@ const PUSH_RETRY_FIRST: Duration = Duration::from_secs(5);
 /// Maximum delay between retries of a push message.
 const PUSH_RETRY_LONGEST: Duration = Duration::from_secs(60 * 60);
 /// Maximum accounts in one push message. With their states as hashes, they always fit.
-const PUSH_MESSAGE_ACCOUNTS: usize = 10;
+const PUSH_MESSAGE_ACCOUNTS: usize = 8;
 
 /// State that all notifiers of a node share.
 pub(crate) struct NotifierContext {

@@ -10,7 +10,7 @@ use sterna_storage_types::AccountId;
 use crate::protocol::ids;
 
 /// The types that are pushed. Accounts that are shared with the user have only the first four.
-pub(crate) const TYPES: [&str; 9] = [
+pub(crate) const TYPES: [&str; 10] = [
     "Email",
     "Thread",
     "Mailbox",
@@ -20,6 +20,7 @@ pub(crate) const TYPES: [&str; 9] = [
     "VacationResponse",
     "SieveScript",
     "Quota",
+    "ShareNotification",
 ];
 
 /// Octets of a hash of a state. A subscription stores one hash for each type of each account.
