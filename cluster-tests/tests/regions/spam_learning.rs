@@ -27,7 +27,10 @@ fn three_nodes_and_backup_mx_share_lessons() {
     let mut backup = node(&options("north"));
     join(&mut backup, &cluster.nodes[0]);
     let first = &cluster.nodes[0];
-    first.cli(&["spam", "block", &address("ann"), "bore.test"]);
+    wait_for("the data format of the new node", || {
+        let block = first.command(&["spam", "block", &address("ann"), "bore.test"]).output();
+        block.expect("runs").status.success().then_some(())
+    });
     fill(first, "ann", "INBOX", OFFERS, 50);
     fill(first, "ann", "INBOX", OFFICE, 200);
     let offer = body(OFFERS);
@@ -47,8 +50,7 @@ fn three_nodes_and_backup_mx_share_lessons() {
     assert!(moved.elapsed() < Duration::from_secs(60), "{:?}", moved.elapsed());
     assert!(verdicts.iter().all(|verdict| *verdict == at_backup), "{verdicts:?} {at_backup:?}");
 
-    // A change of the directory makes the backup node write its replica to disk. After a restart it has no cache.
-    first.add_account("bob");
+    // After a restart the backup node has no cache, and only its replica to read.
     backup.stop();
     cluster.nodes.iter_mut().for_each(TestServer::kill);
     backup.run();

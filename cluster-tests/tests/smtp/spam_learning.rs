@@ -98,8 +98,8 @@ fn contacts_replies_and_lists_come_before_content() {
     let old = "To: old@signed.test\r\n\r\nHello.";
     imap(&server, "ann", &[&format!("APPEND Sent {{{}+}}\r\n{old}", old.len())]);
     assert!(server.cli(&["spam", "learn", &ann]).stdout.contains("yes"));
-    let written = format!("From: {ann}\r\nMessage-ID: <question@ann.test>\r\n\r\nHello again.");
-    mail::submit(&server, "ann", &["friend@signed.test", "friend@unsigned.test"], &written);
+    let written = "Message-ID: <question@ann.test>\r\n\r\nHello again.\r\n";
+    mail::submit(&server, "ann", &["friend@signed.test", "friend@unsigned.test"], written);
     server.cli(&["spam", "allow", &ann, "Shop@signed.test", "unsigned.test", "gone@signed.test"]);
     server.cli(&["spam", "block", &ann, "@bore.test"]);
     server.cli(&["spam", "unlist", &ann, "gone@signed.test"]);

@@ -1,5 +1,5 @@
 //! Collects what users do on this node, and stores it every second. No command waits for it, and a crash loses
-//! at most that second's lessons.
+//! the lessons that are not stored yet.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
 use sterna_storage_stores::spam::{
     ExampleClass, Learner, Mark, MovedMessage, NewExample, PENDING_MOVES, SpamStore,
 };
-use sterna_storage_types::{AccountId, Address, MailboxId, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, Address, Error, MailboxId, Result, Timestamp, Uid};
 use tokio_util::sync::CancellationToken;
 
 use super::example::{LIMITS, Label, example, seconds};
@@ -21,6 +21,8 @@ use super::sender::contact_marks;
 
 /// Interval at which the lessons are stored.
 const INTAKE_INTERVAL: Duration = Duration::from_secs(1);
+/// That interval after a failure.
+const INTAKE_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum accounts whose lessons wait on a node. Lessons of further accounts are dropped.
 const INTAKE_ACCOUNTS: usize = 2000;
 /// Maximum contacts of one account that wait.
@@ -54,6 +56,17 @@ struct Batch {
     sent: Option<NewExample>,
 }
 
+impl Batch {
+    /// Adds later lessons. Above the limits, the earliest are dropped.
+    fn append(&mut self, later: Self) {
+        self.moves.extend(later.moves);
+        self.moves.drain(..self.moves.len().saturating_sub(2 * PENDING_MOVES));
+        self.contacts.extend(later.contacts);
+        self.contacts.drain(..self.contacts.len().saturating_sub(INTAKE_CONTACTS));
+        self.sent = later.sent.or(self.sent.take());
+    }
+}
+
 /// What is learned from a message once it has been sent.
 pub struct SentMessage {
     account: AccountId,
@@ -81,20 +94,18 @@ impl Intake {
         Self(Arc::new(Shared { store, mail, directory, batches: Mutex::default(), recent_senders }))
     }
 
-    fn change(&self, account: AccountId, change: impl FnOnce(&mut Batch)) {
+    fn add(&self, account: AccountId, batch: Batch) {
         let mut batches = self.0.batches.lock();
-        if self.0.store.is_writable() && (batches.len() < INTAKE_ACCOUNTS || batches.contains_key(&account)) {
-            change(batches.entry(account).or_default());
+        if batches.len() < INTAKE_ACCOUNTS || batches.contains_key(&account) {
+            batches.entry(account).or_default().append(batch);
         }
     }
 
     /// Notes that a person has moved or copied messages, which have these UIDs in `to`.
     pub(crate) fn moved(&self, account: AccountId, from: MailboxId, to: MailboxId, uids: &[Uid]) {
         let newest = &uids[uids.len().saturating_sub(PENDING_MOVES)..];
-        self.change(account, |Batch { moves, .. }| {
-            moves.extend(newest.iter().map(|uid| (from, to, *uid)));
-            moves.drain(..moves.len().saturating_sub(2 * PENDING_MOVES));
-        });
+        let moves = newest.iter().map(|uid| (from, to, *uid)).collect();
+        self.add(account, Batch { moves, ..Batch::default() });
     }
 
     /// Reads a message that an account is about to send.
@@ -117,18 +128,15 @@ impl Intake {
         if example.is_some() {
             self.0.recent_senders.insert(account, ());
         }
-        self.change(account, |batch| {
-            batch.contacts.extend(contacts.into_iter().take(INTAKE_CONTACTS - batch.contacts.len()));
-            batch.sent = example.or(batch.sent.take());
-        });
+        self.add(account, Batch { moves: VecDeque::new(), contacts, sent: example });
     }
 
     /// Stores the lessons at intervals, and once more when `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         let store = async {
             while !stop.is_cancelled() {
-                stop.run_until_cancelled(tokio::time::sleep(INTAKE_INTERVAL)).await;
-                self.store_all().await;
+                let interval = if self.store_all().await { INTAKE_INTERVAL } else { INTAKE_RETRY_INTERVAL };
+                stop.run_until_cancelled(tokio::time::sleep(interval)).await;
             }
             self.store_all().await;
         };
@@ -142,23 +150,38 @@ impl Intake {
         }
     }
 
-    async fn store_all(&self) {
-        let batches = std::mem::take(&mut *self.0.batches.lock());
-        let stored = stream::iter(batches).map(|(account, batch)| self.store(account, batch));
-        let results: Vec<_> = stored.buffer_unordered(INTAKE_CONCURRENCY).collect().await;
-        if let Some(error) = results.into_iter().find_map(Result::err) {
-            tracing::warn!(%error, "cannot store lessons for the spam filter, lessons dropped");
+    /// Returns whether nothing has failed. Lessons wait during an outage, and while the data format of a node is
+    /// older or unknown, as just after it has joined.
+    async fn store_all(&self) -> bool {
+        if !self.0.store.is_writable() {
+            return true;
         }
+        let batches = std::mem::take(&mut *self.0.batches.lock());
+        let stored = stream::iter(batches).map(|(account, batch)| self.store_or_keep(account, batch));
+        let results: Vec<_> = stored.buffer_unordered(INTAKE_CONCURRENCY).collect().await;
+        let Some(error) = results.into_iter().find_map(Result::err) else { return true };
+        tracing::warn!(%error, is_retried = error.is_temporary(), "cannot store lessons for the spam filter");
+        false
     }
 
-    async fn store(&self, account: AccountId, batch: Batch) -> Result<()> {
+    async fn store_or_keep(&self, account: AccountId, mut batch: Batch) -> Result<()> {
+        let stored = self.store(account, &batch).await;
+        if stored.as_ref().is_err_and(Error::is_temporary) {
+            let later = self.0.batches.lock().remove(&account);
+            batch.append(later.unwrap_or_default());
+            self.add(account, batch);
+        }
+        stored
+    }
+
+    async fn store(&self, account: AccountId, batch: &Batch) -> Result<()> {
         let Shared { store, mail, directory, .. } = &*self.0;
         let Some(found) = directory.account(account).await? else { return Ok(()) };
         let learner = Learner { account, domain: found.domain };
         if !batch.contacts.is_empty() {
             store.add_contacts(learner, &batch.contacts).await?;
         }
-        if let Some(mut sent) = batch.sent {
+        if let Some(mut sent) = batch.sent.clone() {
             sent.entry.time_s = seconds(store.now().await?);
             store.add_examples(learner, &[sent], LIMITS).await?;
         }
@@ -172,7 +195,7 @@ impl Intake {
             let is_junk = is_moved_as_junk(uses.get(&from).copied(), uses.get(&mailbox).copied())?;
             Some(MovedMessage { mailbox, uid, is_junk })
         };
-        let moved: Vec<_> = batch.moves.into_iter().filter_map(lesson).collect();
+        let moved: Vec<_> = batch.moves.iter().copied().filter_map(lesson).collect();
         if moved.is_empty() { Ok(()) } else { store.add_moves(learner, &moved).await }
     }
 }

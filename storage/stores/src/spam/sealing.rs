@@ -82,7 +82,7 @@ impl Sealer {
 
     async fn renew(&self, tx: &mut Transaction, domain: DomainId) -> Result<DomainKeys> {
         if !tx.may_write(DataFormat::SPAM_LEARNING) {
-            return Err(Error::Invalid("the spam filter learns once all nodes run this release".into()));
+            return Err(Error::Unavailable("the spam filter waits until all nodes run this release".into()));
         }
         let key = keys::domain_keys(domain);
         let cluster_key = self.cluster_key.snapshot();
