@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from jmap_users import NODES, MethodError, Object, User, cli, deliver, ok
 
@@ -333,7 +333,7 @@ class Operations:
 
     def appender(self, message: bytes, at: int) -> Callable[[], object]:
         flags = "(" + " ".join(flag for flag in FLAGS if rng.random() < 0.25) + ")"
-        date = datetime.fromtimestamp(1_700_000_000 + rng.randrange(50) * 60, timezone.utc)
+        date = datetime.fromtimestamp(1_700_000_000 + rng.randrange(50) * 60, UTC)
         name = self.mailbox()[1]
         return lambda: ok(ann.imap(at).append(name, flags, date, message))
 

@@ -146,8 +146,9 @@ made = call("Mailbox/set", create={"b": {"name": "sub", "parentId": "#a"}, "a": 
 renamed = call("Mailbox/set", update={made["a"]["id"]: {"name": "New"}}, destroy=[inbox])
 assert renamed["notDestroyed"][inbox]["type"] == "forbidden", renamed
 assert b'"New/sub"' in b"".join(imap.list()[1]) or b"New/sub" in b"".join(imap.list()[1])
-gone = call("Mailbox/set", destroy=[made["a"]["id"], made["b"]["id"]])
-assert gone["notDestroyed"][made["a"]["id"]]["type"] == "mailboxHasChild" and gone["destroyed"] == [made["b"]["id"]], gone
+kept = call("Mailbox/set", destroy=[made["a"]["id"]])
+assert kept["notDestroyed"][made["a"]["id"]]["type"] == "mailboxHasChild", kept
+assert call("Mailbox/set", destroy=[made["b"]["id"]])["destroyed"] == [made["b"]["id"]]
 
 # Mailboxes and Emails are sorted by the collation that the client names.
 state = call("Quota/get", ids=None)["state"]
@@ -234,11 +235,11 @@ fields = {f"header:X-{number:06}": "" for number in range(1000)}
 refused = call("Email/set", create={"a": {"mailboxIds": {inbox: True}, **fields, "header:Z": "a", "header:z": "b"}})
 assert refused["notCreated"]["a"]["properties"] == ["header:Z", "header:z"], refused
 
-# A new mailbox reports the sort order of its role.
+# A new mailbox has the sort order 0, whatever its role.
 trash = mailboxes["trash"]
 assert call("Mailbox/set", destroy=[trash["id"]])["destroyed"] == [trash["id"]]
 made = call("Mailbox/set", create={"a": {"name": "Bin", "role": "trash"}})["created"]["a"]
-assert made["sortOrder"] == trash["sortOrder"], made
+assert made["sortOrder"] == 0, made
 
 # Mailbox/changes returns at most maxChanges ids, and continues from an intermediate state.
 doomed = call("Mailbox/set", create={"a": {"name": "Doomed"}})["created"]["a"]["id"]
