@@ -262,6 +262,24 @@ def other_customer() -> None:
     assert ann.call("ShareNotification/get")["list"] == []
 
 
+def unlisted_principals() -> None:
+    def names(user: User) -> set[str]:
+        return {one["email"] for one in user.call("Principal/get")["list"]} - {None}
+
+    assert names(ann) == {ann.address} and ann.call("Principal/query", filter={"text": "bob"})["ids"] == []
+    (found,) = ann.call("Principal/query", filter={"email": bob.address})["ids"]
+    assert ann.call("Principal/get", ids=[found])["list"][0]["email"] == bob.address
+    work = new_mailbox(ann, "Work", shareWith={found: rights("mayReadItems")})
+    assert list(mailboxes(ann)["Work"]["shareWith"]) == [found] and names(bob) == {ann.address, bob.address}
+    owner = bob.session()["accounts"][ann.id]["accountCapabilities"][URN + "principals:owner"]["principalId"]
+    assert bob.call("ShareNotification/get")["list"][0]["changedBy"]["principalId"] == owner
+    assert list(bob.call("Principal/get", ids=[owner])["list"][0]["accounts"]) == [ann.id]
+    for guess in [cy.id, found.replace(bob.id, cy.id)]:
+        assert ann.call("Principal/get", ids=[guess])["notFound"] == [guess]
+        patch = {"shareWith/" + guess: rights("mayReadItems")}
+        assert outcome(ann, "Mailbox", update={work: patch}) == "invalidProperties"
+
+
 def across_domains() -> None:
     eve = add_eve()
     assert ann.call("Principal/query", filter={"email": eve.address})["ids"] == [eve.id]

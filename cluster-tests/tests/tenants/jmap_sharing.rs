@@ -15,3 +15,9 @@ fn other_customer_reaches_no_account_or_principal() {
     require!(needs::program("python3"));
     scenario("other_customer", "");
 }
+
+#[test]
+fn unlisted_principals_are_found_only_by_address() {
+    require!(needs::program("python3"));
+    scenario("unlisted_principals", "[sharing]\nlist_principals = false\n");
+}

@@ -40,6 +40,8 @@ pub struct JmapConfig {
     pub message_octets: u64,
     /// Whether queries use the search index.
     pub search_index: bool,
+    /// Whether a user may list the accounts and groups of its domain.
+    pub list_principals: bool,
     /// Networks from which logins without TLS are allowed.
     pub trusted_networks: Vec<Network>,
     /// Origins of web pages that count as this site when they upload a file.

@@ -13,7 +13,8 @@ use sterna_storage_types::{AccountId, Address};
 
 use super::session;
 use crate::accounts::SharedAccount;
-use crate::methods::share_with::{everyone_id, grantee_of, principal_id, visible_account};
+use crate::methods::principal_ids::PrincipalIds;
+use crate::methods::share_with::visible_account;
 use crate::objects::{
     ChangesArguments, Comparator, FILTER_TEXT_OCTETS, GetArguments, JMAP_OBJECTS_IN_GET, SetArguments,
     SetResults, Window,
@@ -36,64 +37,82 @@ const SEARCHED_PRINCIPALS: usize = 10_000;
 /// Number of addresses that a query reads from the directory at once.
 const PAGE_ADDRESSES: usize = 500;
 
+/// Memory of a principal with the longest name and address, in octets.
+const PRINCIPAL_OCTETS: usize = 2048;
+
 struct Principal {
     grantee: Grantee,
-    id: String,
     kind: &'static str,
     name: String,
     email: Option<String>,
 }
 
 impl Principal {
-    fn new(user: &Account, grantee: Grantee, kind: &'static str, name: &str, address: &Address) -> Self {
+    fn new(grantee: Grantee, kind: &'static str, name: &str, address: &Address) -> Self {
         let name = if name.is_empty() { address.to_string() } else { name.to_owned() };
-        Self { grantee, id: principal_id(user, grantee), kind, name, email: Some(address.to_string()) }
+        Self { grantee, kind, name, email: Some(address.to_string()) }
     }
 
     fn of_account(account: &Account) -> Self {
         let kind = if account.shared { "group" } else { "individual" };
-        Self::new(account, Grantee::Account(account.id), kind, &account.name, &account.address)
+        Self::new(Grantee::Account(account.id), kind, &account.name, &account.address)
     }
 
-    fn of_group(user: &Account, group: &AddressGroup) -> Self {
-        Self::new(user, Grantee::Group(group.id), "group", &group.name, &group.address)
+    fn of_group(group: &AddressGroup) -> Self {
+        Self::new(Grantee::Group(group.id), "group", &group.name, &group.address)
     }
 
-    fn everyone(user: &Account) -> Self {
-        let name = format!("Everyone at {}", user.address.domain());
-        Self { grantee: Grantee::Domain, id: everyone_id(user), kind: "group", name, email: None }
-    }
-
-    /// Returns the principal with this id, if the user may see it.
-    async fn find(request: &Request<'_>, id: &str) -> MethodResult<Option<Self>> {
+    /// Returns the principal of a grantee, if it exists and the user may see it.
+    async fn find(request: &Request<'_>, grantee: Grantee) -> MethodResult<Option<Self>> {
         let user = &request.user;
-        Ok(match grantee_of(user, id) {
-            None => None,
-            Some(Grantee::Domain) => Some(Self::everyone(user)),
-            Some(Grantee::Account(id)) => {
+        Ok(match grantee {
+            Grantee::Domain => {
+                let name = format!("Everyone at {}", user.address.domain());
+                Some(Self { grantee, kind: "group", name, email: None })
+            }
+            Grantee::Account(id) => {
                 visible_account(request, user, id).await?.map(|one| Self::of_account(&one))
             }
-            Some(Grantee::Group(id)) => {
+            Grantee::Group(id) => {
                 let group = request.context.services.directory.group_by_id(user.domain, id).await?;
-                group.map(|group| Self::of_group(user, &group))
+                group.as_ref().map(Self::of_group)
             }
         })
     }
 
-    /// Lists the principals of the user's domain.
-    async fn all(request: &Request<'_>, held: &mut Held) -> MethodResult<Vec<Self>> {
-        /// A principal with the longest name and address, and its sort keys.
-        const PRINCIPAL_OCTETS: usize = 2048;
+    /// Returns the principals that the user may list, and those that are `named`. `owners` are the accounts that
+    /// grant rights to the user.
+    async fn all(
+        request: &Request<'_>,
+        owners: &[AccountId],
+        mut named: Vec<Grantee>,
+        held: &mut Held,
+    ) -> MethodResult<Vec<Self>> {
+        let is_listed = request.context.config.list_principals;
+        let mut all = if is_listed { Self::of_domain(request, held).await? } else { Vec::new() };
+        named.extend([Grantee::Domain, Grantee::Account(request.user.id)]);
+        named.extend(owners.iter().copied().map(Grantee::Account));
+        let mut known: HashSet<Grantee> = all.iter().map(|one| one.grantee).collect();
+        for grantee in named {
+            if known.insert(grantee) {
+                held.add(PRINCIPAL_OCTETS).await?;
+                all.extend(Self::find(request, grantee).await?);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Lists the accounts and groups of the user's domain.
+    async fn of_domain(request: &Request<'_>, held: &mut Held) -> MethodResult<Vec<Self>> {
         let directory = &request.context.services.directory;
-        let user = &request.user;
-        let domain = user.address.domain();
-        let mut all = vec![Self::everyone(user)];
+        let domain = request.user.address.domain();
+        let mut all = Vec::new();
         for is_group in [false, true] {
             let mut after = None;
             for _ in 0..SEARCHED_PRINCIPALS / PAGE_ADDRESSES {
                 if is_group {
                     let page = directory.groups(domain, after.as_deref(), PAGE_ADDRESSES).await?;
-                    all.extend(page.items.iter().map(|group| Self::of_group(user, group)));
+                    all.extend(page.items.iter().map(Self::of_group));
                     after = page.next;
                 } else {
                     let page = directory.accounts(domain, after.as_deref(), PAGE_ADDRESSES).await?;
@@ -114,19 +133,16 @@ impl Principal {
     async fn accounts(&self, request: &Request<'_>, owners: &[AccountId]) -> MethodResult {
         let context = request.context;
         let user = &request.user;
-        let object = match self.grantee {
-            Grantee::Account(id) if id == user.id => {
-                Some(session::own_account(user, context.message_octets()))
-            }
-            Grantee::Account(id) if owners.contains(&id) => {
-                match SharedAccount::read(context, user.id, id).await? {
-                    Some(shared) => Some(session::shared_account(context, user, &shared).await?),
-                    None => None,
-                }
-            }
+        let Grantee::Account(id) = self.grantee else { return Ok(Value::Null) };
+        let object = match id {
+            _ if id == user.id => Some(session::own_account(user, context.message_octets())),
+            _ if owners.contains(&id) => match SharedAccount::read(context, user.id, id).await? {
+                Some(shared) => Some(session::shared_account(context, user, &shared).await?),
+                None => None,
+            },
             _ => None,
         };
-        Ok(object.map_or(Value::Null, |object| json!({&self.id: object})))
+        Ok(object.map_or(Value::Null, |object| json!({ids::account(id): object})))
     }
 }
 
@@ -140,26 +156,30 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     given.check(&PROPERTIES)?;
     let state = current_state(request).await?;
     let mut held = request.budget.hold(0).await?;
+    let owners = request.store().accounts_shared_with(request.user.id).await?;
+    let principal_ids = PrincipalIds::of(request.context, request.user.id).await?;
     let mut principals = Vec::new();
     match &given.ids {
-        None => principals = Principal::all(request, &mut held).await?,
+        None => principals = Principal::all(request, &owners, Vec::new(), &mut held).await?,
         Some(ids) => {
-            for id in ids.iter().collect::<HashSet<_>>() {
-                principals.extend(Principal::find(request, id).await?);
+            let named: HashSet<_> =
+                ids.iter().filter_map(|id| principal_ids.grantee(&request.user, id)).collect();
+            for grantee in named {
+                principals.extend(Principal::find(request, grantee).await?);
             }
         }
     }
     if principals.len() > JMAP_OBJECTS_IN_GET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let owners = request.store().accounts_shared_with(request.user.id).await?;
     let mut objects: Vec<Map<String, Value>> = Vec::with_capacity(principals.len());
     for one in principals {
         request.budget.pause().await;
         let accounts =
             if given.wants("accounts") { one.accounts(request, &owners).await? } else { Value::Null };
         let object = json!({
-            "id": one.id, "type": one.kind, "name": one.name, "email": one.email,
+            "id": principal_ids.id(&request.user, one.grantee),
+            "type": one.kind, "name": one.name, "email": one.email,
             "description": null, "timeZone": null, "capabilities": {}, "accounts": accounts,
         });
         held.add(memory_octets(&object)).await?;
@@ -223,31 +243,18 @@ struct QueryArguments {
     window: Window,
 }
 
-/// Returns the principals that a query compares: those of the domain, and those that its filter names.
-async fn candidates(
-    request: &Request<'_>,
-    filter: &Filter<Condition>,
-    reachable: &[AccountId],
-    held: &mut Held,
-) -> MethodResult<Vec<Principal>> {
+/// Returns the accounts and groups whose whole address is in a filter.
+async fn named_in(request: &Request<'_>, filter: &Filter<Condition>) -> MethodResult<Vec<Grantee>> {
     let directory = &request.context.services.directory;
-    let mut all = Principal::all(request, held).await?;
-    let mut named: Vec<String> = reachable.iter().copied().map(ids::account).collect();
+    let mut named = Vec::new();
     for condition in filter.conditions() {
         if let Condition::Text { address: Some(address), .. } = condition {
-            named
-                .extend(directory.account_by_address(address).await?.map(|account| ids::account(account.id)));
+            named.extend(directory.account_by_address(address).await?.map(|one| Grantee::Account(one.id)));
             let group = directory.group(address).await?.filter(|group| group.domain == request.user.domain);
-            named.extend(group.map(|group| principal_id(&request.user, Grantee::Group(group.id))));
+            named.extend(group.map(|group| Grantee::Group(group.id)));
         }
     }
-    let mut known: HashSet<String> = all.iter().map(|one| one.id.clone()).collect();
-    for id in named {
-        if known.insert(id.clone()) {
-            all.extend(Principal::find(request, &id).await?);
-        }
-    }
-    Ok(all)
+    Ok(named)
 }
 
 pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
@@ -259,7 +266,9 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     reachable.push(request.user.id);
     let mut held = request.budget.hold(0).await?;
     let mut found = Vec::new();
-    for one in candidates(request, &filter, &reachable, &mut held).await? {
+    let principal_ids = PrincipalIds::of(request.context, request.user.id).await?;
+    let named = named_in(request, &filter).await?;
+    for one in Principal::all(request, &reachable, named, &mut held).await? {
         request.budget.pause().await;
         let email = one.email.as_deref().unwrap_or_default();
         let folded = [&*one.name, email].map(unicode_casemap);
@@ -279,7 +288,7 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
             let keys: Vec<String> = sort.iter().map(key).collect();
             held.add(keys.iter().map(String::len).sum()).await?;
             let [name, _] = folded;
-            found.push((keys, (name, one.id)));
+            found.push((keys, (name, principal_ids.id(&request.user, one.grantee))));
         }
     }
     found.sort_by(|(keys, one), (other_keys, other)| {

@@ -8,7 +8,9 @@ use sterna_storage_types::AccountId;
 use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS};
 use crate::accounts::SharedAccount;
 use crate::context::JmapContext;
+use crate::methods::principal_ids::PrincipalIds;
 use crate::methods::share_with::MAIL_SHARE;
+use crate::objects::object_of;
 use crate::protocol::error::MethodResult;
 use crate::protocol::ids;
 use crate::protocol::request_budget::RequestBudget;
@@ -47,13 +49,13 @@ pub(crate) fn session(context: &JmapContext, account: &Account, base: &str) -> V
 pub(super) fn own_account(user: &Account, message_octets: u64) -> Value {
     let mut capabilities = capabilities::account(message_octets);
     capabilities[PRINCIPALS] = json!({"currentUserPrincipalId": ids::account(user.id)});
-    capabilities[OWNER] = owner(user, user);
+    capabilities[OWNER] = owner(user, ids::account(user.id));
     let name = user.address.to_string();
     json!({"name": name, "isPersonal": true, "isReadOnly": false, "accountCapabilities": capabilities})
 }
 
-fn owner(user: &Account, owner: &Account) -> Value {
-    json!({"accountIdForPrincipal": ids::account(user.id), "principalId": ids::account(owner.id)})
+fn owner(user: &Account, principal: String) -> Value {
+    object_of([("accountIdForPrincipal", ids::account(user.id).into()), ("principalId", principal.into())])
 }
 
 /// Returns the Account object of an account that shares mailboxes with the user.
@@ -70,7 +72,7 @@ pub(super) async fn shared_account(
     let top_level = store.top_level_rights(user.id, account.id).await?;
     kept[MAIL]["mayCreateTopLevelMailbox"] = top_level.contains(Rights::CREATE).into();
     if account.domain == user.domain || store.shares_across_domains() {
-        kept[OWNER] = owner(user, account);
+        kept[OWNER] = owner(user, PrincipalIds::of(context, user.id).await?.of_account(account));
     }
     let name = account.address.to_string();
     Ok(

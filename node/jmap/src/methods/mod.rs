@@ -1,7 +1,7 @@
 //! The methods for the other data types.
 //!
-//! In reading order: `share_with`, `share_notification`, `mailbox_get`, `mailbox_patch`, `mailbox_set`, `blob`,
-//! `blob_copy`; `list_query`, `derived_list`, `identity`; `submission_envelope`, `submission_get`, `submission`;
+//! In reading order: `principal_ids`, `share_with`, `share_notification`, `mailbox_get`, `mailbox_patch`,
+//! `mailbox_set`, `blob`, `blob_copy`; `list_query`, `derived_list`, `identity`; `submission_envelope`, `submission_get`, `submission`;
 //! `console_script`, `scripts`, `vacation`, `sieve_get`, `sieve_set`; `quota`.
 
 pub(crate) mod blob;
@@ -13,6 +13,7 @@ mod list_query;
 pub(crate) mod mailbox_get;
 pub(crate) mod mailbox_patch;
 pub(crate) mod mailbox_set;
+pub(crate) mod principal_ids;
 pub(crate) mod quota;
 pub(crate) mod scripts;
 pub(crate) mod share_notification;

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use sterna_storage_stores::mailstore::{MailStore, Rights, ShareNotification};
 use sterna_storage_types::{AccountId, Timestamp};
 
+use super::principal_ids::PrincipalIds;
 use super::share_with::{rights_object, visible_account};
 use crate::objects::{ChangesArguments, Comparator, GetArguments, SetArguments, SetResults, Window};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
@@ -62,6 +63,7 @@ fn decode(state: &str) -> MethodResult<Numbers> {
 
 async fn object(
     request: &Request<'_>,
+    principals: &PrincipalIds,
     number: u64,
     one: &ShareNotification,
 ) -> MethodResult<Map<String, Value>> {
@@ -73,7 +75,7 @@ async fn object(
         Some(user) => json!({
             "name": if user.name.is_empty() { user.address.to_string() } else { user.name.clone() },
             "email": user.address.to_string(),
-            "principalId": visible_account(request, &request.user, user.id).await?.map(|user| ids::account(user.id)),
+            "principalId": visible_account(request, &request.user, user.id).await?.map(|one| principals.of_account(&one)),
         }),
         None => {
             let name = if one.changed_by.is_some() { "Deleted account" } else { "Administrator" };
@@ -106,9 +108,10 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     let given: GetArguments = arguments(given)?;
     given.check(&PROPERTIES)?;
     let list = request.store().share_notifications(request.id()).await?;
+    let principals = PrincipalIds::of(request.context, request.user.id).await?;
     let mut objects = Vec::with_capacity(list.len());
     for (number, one) in &list {
-        objects.push(object(request, *number, one).await?);
+        objects.push(object(request, &principals, *number, one).await?);
     }
     Ok(given.select(&ids::account(request.id()), &encode(&numbers(&list)), objects))
 }

@@ -11,12 +11,11 @@ use sterna_storage_stores::mailstore::{
 };
 use sterna_storage_types::{AccountId, Result};
 
+use super::principal_ids::PrincipalIds;
 use crate::protocol::error::{MethodResult, SetError};
-use crate::protocol::ids;
 use crate::protocol::json_size::memory_octets;
 use crate::protocol::patch::{Patch, invalid_patch};
 use crate::protocol::request_budget::Output;
-use crate::protocol::rights::parse_account;
 use crate::request::Request;
 use crate::store::folders::{Folder, Folders};
 
@@ -53,27 +52,6 @@ pub(crate) fn my_rights(request: &Request<'_>, folder: &Folder) -> Value {
     object
 }
 
-/// The id of the Principal that stands for all accounts of a domain.
-pub(crate) fn everyone_id(member: &Account) -> String {
-    format!("D{}", member.domain.0)
-}
-
-/// Returns the id of the Principal of a grantee in the lists of `owner`. That of an account is its account id.
-pub(crate) fn principal_id(owner: &Account, grantee: Grantee) -> String {
-    match grantee {
-        Grantee::Account(id) => ids::account(id),
-        Grantee::Domain => everyone_id(owner),
-        Grantee::Group(id) => format!("G{id}"),
-    }
-}
-
-/// Parses the output of [`principal_id`].
-pub(crate) fn grantee_of(owner: &Account, id: &str) -> Option<Grantee> {
-    let group = || id.strip_prefix('G')?.parse().ok().map(Grantee::Group);
-    let grantee = parse_account(id).map(Grantee::Account).or_else(group).unwrap_or(Grantee::Domain);
-    (principal_id(owner, grantee) == id).then_some(grantee)
-}
-
 async fn exists(directory: &Directory, owner: &Account, grantee: Grantee) -> Result<bool> {
     Ok(match grantee {
         Grantee::Account(id) => directory.account(id).await?.is_some(),
@@ -98,16 +76,16 @@ async fn grants(request: &Request<'_>, acl: &Acl) -> Result<HashMap<Grantee, Rig
     Ok(grants)
 }
 
-fn to_value(owner: &Account, grants: &HashMap<Grantee, Rights>) -> Value {
-    let entries =
-        grants.iter().map(|(grantee, rights)| (principal_id(owner, *grantee), rights_object(*rights)));
+fn to_value(ids: &PrincipalIds, owner: &Account, grants: &HashMap<Grantee, Rights>) -> Value {
+    let entries = grants.iter().map(|(grantee, rights)| (ids.id(owner, *grantee), rights_object(*rights)));
     if grants.is_empty() { Value::Null } else { entries.collect() }
 }
 
 /// Returns `shareWith` of one mailbox, or of a new top-level mailbox.
 pub(super) async fn share_with(request: &Request<'_>, name: Option<&MailboxName>) -> Result<Value> {
     let acl = request.store().acl(request.id(), name).await?;
-    Ok(to_value(&request.account, &grants(request, &acl).await?))
+    let ids = PrincipalIds::of(request.context, request.user.id).await?;
+    Ok(to_value(&ids, &request.account, &grants(request, &acl).await?))
 }
 
 /// Returns `shareWith` of those wanted mailboxes that the user may share, by id. Reads each list only once.
@@ -162,14 +140,15 @@ pub(super) async fn patched(
 ) -> Result<Sharing, SetError> {
     let owner = &request.account;
     let old = grants(request, &request.store().acl(request.id(), name).await?).await?;
-    let wanted = apply(to_value(owner, &old), patches)?;
+    let ids = PrincipalIds::of(request.context, request.user.id).await?;
+    let wanted = apply(to_value(&ids, owner, &old), patches)?;
     let invalid = |why: &str| SetError::invalid(["shareWith"], why);
     if wanted.len() > ACL_ENTRIES {
         return Err(invalid("too many principals"));
     }
     let mut new = HashMap::new();
     for (id, object) in &wanted {
-        let grantee = grantee_of(owner, id).ok_or_else(|| invalid("there is no such principal"))?;
+        let grantee = ids.grantee(owner, id).ok_or_else(|| invalid("there is no such principal"))?;
         if grantee == Grantee::Account(owner.id) {
             return Err(invalid("the owner always has all rights"));
         }
@@ -191,7 +170,7 @@ pub(super) async fn patched(
         changes.push(change(true, RightsChange::Remove(*rights)));
         changes.push(change(false, RightsChange::Replace(*rights)));
     }
-    let result = to_value(owner, &new);
+    let result = to_value(&ids, owner, &new);
     let is_as_wanted = result.as_object().map_or(wanted.is_empty(), |result| *result == wanted);
     Ok(Sharing { changes, corrected: (!is_as_wanted).then_some(result) })
 }

@@ -33,6 +33,7 @@ pub(super) fn build(
         recipients: config.smtp.recipients,
         message_octets: config.smtp.message_octets,
         search_index: config.search.index,
+        list_principals: config.sharing.list_principals,
         trusted_networks: config.login.trusted_networks.clone(),
         upload_origins: config.http.upload_origins.clone(),
         cors_origins: config.http.cors_origins.clone(),

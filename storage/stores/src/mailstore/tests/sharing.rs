@@ -154,7 +154,11 @@ async fn deletion_removes_grants() {
         fixture.share(name, Grantee::Domain, "l").await;
     }
     fixture.store.delete_mailbox(ACCOUNT, &named("Shared")).await.expect("deletes");
-    assert_eq!(fixture.keys_of_sharing().await, 8, "a list, two revisions, two grants, two notifications, their count");
+    assert_eq!(
+        fixture.keys_of_sharing().await,
+        8,
+        "a list, two revisions, two grants, two notifications, their count"
+    );
     fixture.store.delete_account(BOB).await.expect("deletes");
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
     let acl = fixture.store.acl(ACCOUNT, Some(&MailboxName::inbox())).await.expect("reads");
