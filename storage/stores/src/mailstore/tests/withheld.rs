@@ -9,6 +9,11 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const ALL: CopyFilter<'static> = CopyFilter { has_account: &|_, _| true, is_archived: |_| false };
 
 impl Fixture {
+    /// Returns a store that keeps expunged messages for the usual time.
+    async fn with_restore_window() -> Self {
+        Self::over(Database::new(MemoryEngine::new()), MailStoreConfig::default()).await
+    }
+
     /// Delivers a copy of a message, and returns the message's newest body.
     async fn arrive(&self, id: QueueId, quarantine_days: Option<u32>) -> DeliveredBody {
         let quarantine =
@@ -33,7 +38,7 @@ impl Fixture {
 #[tokio::test]
 async fn quarantine_expires_and_leaves_no_keys() {
     for days in [3, 30] {
-        let fixture = Fixture::new().await;
+        let fixture = Fixture::with_restore_window().await;
         let body = fixture.arrive(QueueId::new(Timestamp::now()), Some(days)).await;
         let listed = async || {
             let page =
@@ -67,7 +72,7 @@ async fn legal_hold_keeps_recalled_message() {
 
 #[tokio::test]
 async fn copy_delivered_after_recall_is_withheld() {
-    let fixture = Fixture::new().await;
+    let fixture = Fixture::with_restore_window().await;
     let store = &fixture.store;
     let id = QueueId::new(Timestamp::now());
     let first = fixture.arrive(id, None).await;
