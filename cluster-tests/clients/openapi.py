@@ -72,6 +72,12 @@ check("POST", "/accounts/{address}/mailboxes", 200, {"name": "Work"}, address=an
 check("POST", "/accounts/{address}/import/lookup", 200, {"ids": ["0" * 32]}, address=ann)
 check("POST", "/accounts/{address}/app-passwords", 201, {"name": "Phone"}, address=ann)
 check("POST", "/accounts/{address}/deleted/{mailbox}/restore", 200, {"since": 0}, address=ann, mailbox="1")
+check("POST", "/domains/{name}/spam/learn", 200, name="example.test")
+check("POST", "/accounts/{address}/spam/learn", 200, address=ann)
+check("POST", "/accounts/{address}/spam/explain", 200, {"message_base64": "SGVsbG8u"}, address=ann)
+check("PATCH", "/accounts/{address}/senders", 200, {"allow": [bob], "block": ["far.test"]}, address=ann)
+check("DELETE", "/accounts/{address}/spam", 200, address=ann)
+check("DELETE", "/domains/{name}/spam", 200, name="example.test")
 check("PUT", "/accounts/{address}/hold", 200, {"reason": "a case"}, address=ann)
 check("POST", "/accounts/{address}/rename", 200, {"address": "Bob@example.test"}, address=bob)
 check("PATCH", "/settings", 200, {"postmaster": ann})
@@ -95,6 +101,8 @@ for route, path in document["paths"].items():
     given = {**samples, "name": "main"} if "/accounts/{address}/scripts" in route else samples
     if route == "/aliases/{address}":
         given = {**samples, "address": "all@example.test"}
+    if route.endswith("/messages/{id}/spam"):
+        given = {**samples, "id": "1"}
     if route.startswith("/groups/"):
         given = {**samples, "address": "news@example.test"}
     check("GET", route, missing.get(route, 200), **given)
