@@ -232,7 +232,7 @@ impl Deliverer {
                 false => self.inner.queue.put(tx, &entry)?,
             }
             let submitted = Submitted { submission: submission.as_deref(), sent };
-            Box::pin(submission_status::begin(tx, &self.inner.queue, &entry, &envelope, submitted)).await?;
+            Box::pin(submission_status::begin(tx, &self.inner.queue, id, &envelope, submitted)).await?;
             for copy in &copies {
                 queue_id::reserve(tx, copy).await?;
                 self.inner.bodies.add_reference(tx, staged.id, Owner::Queue(copy.id));

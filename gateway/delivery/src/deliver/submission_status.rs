@@ -4,9 +4,9 @@
 use std::collections::HashSet;
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_stores::queue::{Entry, Queue, SentRecipients};
+use sterna_storage_stores::queue::{Queue, SentRecipients};
 use sterna_storage_stores::submissions::{
-    self, DeliveryOutcome, DeliveryStatus, NewSubmission, STATUS_TEXTS_OCTETS, Scheduled,
+    self, DeliveryOutcome, DeliveryStatus, NewSubmission, STATUS_TEXTS_OCTETS,
 };
 use sterna_storage_types::{QueueId, Result};
 
@@ -24,19 +24,16 @@ pub(super) struct Submitted<'a> {
 pub(super) async fn begin(
     tx: &mut Transaction,
     queue: &Queue,
-    entry: &Entry,
+    id: QueueId,
     envelope: &Envelope,
     submitted: Submitted<'_>,
 ) -> Result<()> {
     if let Some(account) = envelope.origin.account.filter(|_| envelope.is_scheduled()) {
-        let recipients = submitted.sent.map_or(0, |sent| sent.recipients);
-        let max_recipients = submitted.sent.map_or(u32::MAX, |sent| sent.max_per_day);
-        let counted = Scheduled { octets: entry.body_size, recipients };
-        queue.schedule(tx, entry.id, account, counted, max_recipients).await?;
+        queue.schedule(tx, id, account, submitted.sent).await?;
     }
     if let (Some(tracked), Some(new)) = (&envelope.submission, submitted.submission) {
-        queue.set_submitter(tx, entry.id, tracked.account).await?;
-        submissions::add(tx, tracked.account, entry.id, new, statuses(envelope, tracked)).await?;
+        queue.set_submitter(tx, id, tracked.account).await?;
+        submissions::add(tx, tracked.account, id, new, statuses(envelope, tracked)).await?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result};
 
 use super::claim::{Claim, claimed_header};
 use super::entry::{self, EntryHeader};
+use super::sent::SentRecipients;
 use super::store::Queue;
 use crate::submissions::{Scheduled, UndoStatus, scheduled, write};
 
@@ -20,17 +21,18 @@ impl Queue {
     }
 
     /// Makes an entry that this transaction has added wait for its release. Fails with `Denied` if the account has
-    /// too much waiting mail. `max_recipients` is its daily limit of external recipients.
+    /// too much waiting mail. `sent` has the external recipients of the entry, if they are limited.
     pub async fn schedule(
         &self,
         tx: &mut Transaction,
         id: QueueId,
         account: AccountId,
-        counted: Scheduled,
-        max_recipients: u32,
+        sent: Option<SentRecipients>,
     ) -> Result<()> {
-        scheduled::add(tx, account, id, counted, max_recipients).await?;
         let head = EntryHeader { submitter: Some(account), is_scheduled: true, ..entry::head(tx, id).await? };
+        let counted =
+            Scheduled { octets: head.body_size, recipients: sent.map_or(0, |sent| sent.recipients) };
+        scheduled::add(tx, account, id, counted, sent.map_or(u32::MAX, |sent| sent.max_per_day)).await?;
         tx.set(entry::head_key(id), head.encode());
         Ok(())
     }
@@ -87,12 +89,7 @@ mod tests {
         let queue = fixture.queue(false).await;
         for is_cancelled_first in [true, false] {
             let id = fixture.put(&queue, 0, 0, Bytes::new()).await.id;
-            let counted = Scheduled { octets: 1, recipients: 0 };
-            fixture
-                .db
-                .run(async |tx| queue.schedule(tx, id, ANN, counted, 0).await)
-                .await
-                .expect("scheduled");
+            fixture.db.run(async |tx| queue.schedule(tx, id, ANN, None).await).await.expect("scheduled");
             let claim = queue.claim_due(queue.now(), 1).await.expect("claims").remove(0);
             let mut release = fixture.db.begin();
             let payload = Bytes::new();

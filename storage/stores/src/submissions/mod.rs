@@ -18,6 +18,6 @@ pub use records::{
     ChangeKind, DeliveryOutcome, DeliveryStatus, LogPosition, NewSubmission, SubmissionChange,
     SubmissionRecord, UndoStatus,
 };
-pub use scheduled::Scheduled;
+pub(crate) use scheduled::Scheduled;
 pub use store::{SubmissionDetails, SubmissionStore};
 pub use write::{STATUS_TEXTS_OCTETS, add, set_statuses};

@@ -16,11 +16,11 @@ const SCHEDULED_OCTETS: u64 = 500 << 20;
 
 /// What a waiting message counts for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Scheduled {
+pub(crate) struct Scheduled {
     /// Size of the message.
-    pub octets: u64,
+    pub(crate) octets: u64,
     /// Number of its recipients at other systems.
-    pub recipients: u32,
+    pub(crate) recipients: u32,
 }
 
 impl Record for Scheduled {
