@@ -94,6 +94,7 @@ samples = {"address": ann, "name": "new.test", "id": "38M3ASWA0JFQCZ25", "mailbo
 missing = {"/queue/{id}": 404, "/trace/{id}": 404, "/cluster": 400, "/region/held": 400, "/session": 400}
 missing["/region/drill"] = 400
 missing["/move"] = 400
+missing["/quarantine/{id}"] = 404
 missing["/backups"] = (200, 400)
 for route, path in document["paths"].items():
     if "get" not in path or route == "/openapi.json" or route.endswith("/{mailbox}/messages"):
