@@ -44,7 +44,9 @@ const HELD_BODY_DELETION_DELAY: Duration = Duration::from_secs(10 * 60);
 /// Interval at which a backup region writes changes of the directory to the files of its replica.
 const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which it writes the replica in any case. The spam filter's records change no version.
-const REPLICA_REFRESH_INTERVAL: Duration = Duration::from_secs(5 * 60);
+const REPLICA_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
+/// How long the shutdown waits for the last write of the replica.
+const REPLICA_PERSIST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval for removing expired results of idempotent operations, and old entries of the message trace.
 pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -55,6 +57,7 @@ pub(super) const FOLDER: &str = "holding";
 pub(super) struct BackupRegion {
     mx: BackupMx,
     answering: Answering,
+    cluster: Arc<ClusterNode>,
     directory: Directory,
     connections: Vec<(&'static str, ConnectionLimits)>,
     tasks: TaskTracker,
@@ -115,7 +118,16 @@ impl BackupRegion {
         let connections = ports.iter().map(BoundListener::connections).collect();
         let tasks = TaskTracker::new();
         let stop = CancellationToken::new();
-        let region = Self { mx, answering, directory, connections, tasks, stop, api: None };
+        let region = Self {
+            mx,
+            answering,
+            cluster: Arc::clone(cluster),
+            directory,
+            connections,
+            tasks,
+            stop,
+            api: None,
+        };
         region.spawn_workers(cluster, sessions);
         listeners::serve(ports, &drain);
         drain.spawn(region.mx.clone().run(drain.clone()));
@@ -187,13 +199,16 @@ impl BackupRegion {
         self.connections.clone()
     }
 
-    /// Closes the holding store. All sessions must have ended.
+    /// Closes the holding store, and writes the replica of the directory to disk. All sessions must have ended.
     pub(super) async fn close(self) {
         drop(self.answering);
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
         self.mx.store().database().close().await;
+        if let Some(group) = self.cluster.config_group() {
+            let _ = tokio::time::timeout(REPLICA_PERSIST_TIMEOUT, group.persist_replica_and_wait()).await;
+        }
     }
 }
 
