@@ -5,6 +5,7 @@ The server has the accounts ann, bob and cy.
 
 import json
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 from jmap_users import SETUP, URN, Object, User, cli, ok
 
@@ -137,6 +138,12 @@ def shared_folders() -> None:
     ok(bob.imap().select(f'"Other Users/{ann.address}/Work"'))
     assert ok(bob.imap().search(None, "SEEN")) == [b"1"]
     ok(bob.imap().unselect())
+    share("Sent", bob, "lrswite")
+    share("Work", bob, "lrswite")
+    for place in [sent, work]:
+        assert outcome(bob, "Email", ann.id, update={both["id"]: {"mailboxIds": {place: True}}}) is None
+        assert email(bob, both["id"], ann.id) == ({place}, {"$seen", "$flagged"})
+        assert email(ann, both["id"]) == ({inbox, place}, {"$flagged"})
     share("Work", bob, "lrte")
     assert outcome(bob, "Email", ann.id, destroy=[both["id"]]) is None
     assert email(ann, both["id"])[0] == {inbox}
@@ -317,6 +324,15 @@ def atomic_emails() -> None:
     assert outcome(ann, "Email", update={large: {"keywords": {"b": True}}}) is None
     assert ann.call("Email/set", destroy=[large, large])["destroyed"] == [large]
     assert modseq() == before + 3
+
+    # Clients that move an Email at the same time leave it in one mailbox.
+    def move(place: str) -> object:
+        return outcome(ann, "Email", update={small: {"mailboxIds": {place: True}}})
+
+    with ThreadPoolExecutor(3) as pool:
+        for _ in range(5):
+            assert list(pool.map(move, [inbox, archive, trash])) == [None] * 3
+            assert len(email(ann, small)[0]) == 1
 
 
 def patches() -> None:
