@@ -6,9 +6,9 @@ use std::collections::{HashMap, HashSet};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_storage_stores::mailstore::EmailCounts;
+use sterna_storage_stores::mailstore::{EmailCounts, Rights};
 
-use super::share_with::{MAIL_SHARE, my_rights, share_with_all};
+use super::share_with::{MAIL_SHARE, my_rights, share_with, share_with_all};
 use crate::objects::{ChangesArguments, Comparator, FILTER_TEXT_OCTETS, GetArguments, Window};
 use crate::protocol::collation::Collation;
 use crate::protocol::error::{MethodError, MethodResult};
@@ -77,16 +77,17 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
-/// Returns the properties of a mailbox that the call has just created. The mailbox exists, so this cannot fail:
-/// after an error, the id and the counts are all that it returns.
-pub(super) async fn describe_new(request: &mut Request<'_>, id: &str) -> Map<String, Value> {
-    let is_known = |name: &&str| !COUNTS.contains(name) && (*name != "shareWith" || request.uses(MAIL_SHARE));
-    let properties: Vec<&str> = PROPERTIES.into_iter().filter(is_known).collect();
-    let response = get(request, json!({"ids": [id], "properties": properties})).await.unwrap_or_default();
-    let mut object = response["list"][0].as_object().cloned().unwrap_or_default();
-    object.extend(COUNTS.map(|name| (name.to_owned(), 0.into())));
-    object.insert("id".to_owned(), id.into());
-    object
+/// Returns the properties of a mailbox that the call has just created.
+pub(super) async fn describe_new(request: &Request<'_>, folder: &Folder) -> MethodResult<Map<String, Value>> {
+    let mut object = object(request, folder, EmailCounts::default());
+    if request.uses(MAIL_SHARE) {
+        let shares = match folder.rights.contains(Rights::ADMINISTER) {
+            true => Box::pin(share_with(request, Some(&folder.mailbox.name))).await?,
+            false => Value::Null,
+        };
+        object.insert("shareWith".to_owned(), shares);
+    }
+    Ok(object)
 }
 
 fn object(request: &Request<'_>, folder: &Folder, counts: EmailCounts) -> Map<String, Value> {

@@ -10,7 +10,7 @@ use sterna_storage_stores::mailstore::{MAILBOX_NAME_LEVELS, Rights};
 use super::mailbox_get::{self, COUNTS};
 use super::mailbox_patch::{Plan, SETTABLE};
 use crate::objects::{SetArguments, SetResults};
-use crate::protocol::error::{MethodResult, SetError};
+use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::protocol::patch::{Patch, check_unchanged};
@@ -74,8 +74,8 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
                 }
                 Err(Failure::Refused(error)) => Err(error),
                 Ok(value) => {
-                    folders = request.folders().await?;
-                    Ok(value)
+                    folders = request.folders().await.map_err(after_change)?;
+                    Ok(completed(request, &folders, &one.operation, value).await.map_err(after_change)?)
                 }
             };
             report(request, &mut results, one, result);
@@ -84,7 +84,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
             if !Box::pin(exchange(request, &folders, &mut waiting, &mut results)).await {
                 break;
             }
-            folders = request.folders().await?;
+            folders = request.folders().await.map_err(after_change)?;
         }
     }
     for one in waiting {
@@ -93,6 +93,30 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     }
     let new = request.recent_mail().await?.mailbox_state().encode();
     Ok(results.into_value(&ids::account(request.id()), &old, &new))
+}
+
+/// Any other error would tell the client that nothing has changed (RFC 8620 §3.6.2).
+fn after_change(_: MethodError) -> MethodError {
+    MethodError::described(ErrorType::ServerPartialFail, "cannot read the mailboxes after a change")
+}
+
+/// Adds to the result of a creation the properties that the client has left out.
+async fn completed(
+    request: &Request<'_>,
+    folders: &Folders,
+    operation: &Operation,
+    mut result: Value,
+) -> MethodResult {
+    if let Operation::Create(patches) = operation
+        && let Some(folder) = result["id"].as_str().and_then(|id| folders.find(id))
+    {
+        for (name, value) in mailbox_get::describe_new(request, folder).await? {
+            if patches.iter().all(|patch| patch.property() != name) {
+                result[name] = value;
+            }
+        }
+    }
+    Ok(result)
 }
 
 /// Returns the operations of a call, and reports those whose form is invalid.
@@ -167,7 +191,7 @@ fn report(
 
 /// Runs an operation. `blocked` are the earlier operations that still wait.
 async fn run(
-    request: &mut Request<'_>,
+    request: &Request<'_>,
     folders: &Folders,
     one: &Waiting,
     blocked: &[Waiting],
@@ -216,15 +240,12 @@ async fn unblocked_plan(
     }
 }
 
-async fn create(request: &mut Request<'_>, folders: &Folders, patches: &[Patch]) -> Result<Value, Failure> {
+async fn create(request: &Request<'_>, folders: &Folders, patches: &[Patch]) -> Result<Value, Failure> {
     let plan = unblocked_plan(request, folders, None, patches).await?;
     let mailbox = request.store().create_mailbox_with(request.user.id, request.id(), &plan.change).await?;
     let id = sterna_gateway_message::mailbox_id(request.id(), mailbox.uid_validity);
-    let mut created = mailbox_get::describe_new(request, &id).await;
-    for patch in patches {
-        created.remove(patch.property());
-    }
-    created.extend(plan.corrected);
+    let mut created = plan.corrected;
+    created.insert("id".to_owned(), id.into());
     Ok(created.into())
 }
 
