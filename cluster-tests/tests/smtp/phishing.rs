@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
-use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, PASSWORD, TestServer, address};
 
 use crate::support::incoming::{checking_server, flags, send, trace_with};
 use crate::support::mail::{self, command};
@@ -223,4 +223,45 @@ fn mailbox_without_room_for_keywords_gets_mail() {
     mail::deliver(&server, "ann", "second");
     assert!(mail::messages(&server, "ann")[1].contains("X-External-Sender: yes"));
     assert!(!flags(&server, "ann", "INBOX")[1].contains("$External"));
+}
+
+#[test]
+fn mail_from_another_domains_script_is_marked() {
+    const EVE: &str = "eve@other.test";
+    let server = TestServer::start(&["ann", "bob", "cid"]);
+    server.cli(&["domain", "set", DOMAIN, "--mark-external"]);
+    let token = ApiCaller::token(&server);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD }));
+    let activate = |account: &str, script: &str| {
+        let text = format!("require [\"editheader\", \"enotify\", \"vacation\", \"imap4flags\"]; {script}");
+        token.ok("PUT", &format!("/accounts/{account}/scripts/main"), &json!({ "text": text }));
+        token.ok("PUT", &format!("/accounts/{account}/active-script"), &json!({ "name": "main" }));
+    };
+    let [ann, bob, cid] = ["ann", "bob", "cid"].map(address);
+    activate(&bob, "if header :is \"X-External-Sender\" \"yes\" { setflag \"outside\"; }");
+    let edits = "addheader \"Subject\" \"edited\"; addheader \"X-External-Sender\" \"no\";";
+    for (script, receiver, count, expected) in [
+        (format!("redirect \"{bob}\";"), "bob", 1, "outside"),
+        (format!("{edits} redirect \"{bob}\";"), "bob", 2, "outside"),
+        (format!("{edits} redirect \"{ann}\";"), "ann", 1, "Subject: edited"),
+        (format!("notify \"mailto:{ann}\";"), "ann", 2, "auto-notified"),
+        ("vacation \"away\";".to_owned(), "ann", 3, "auto-replied"),
+    ] {
+        activate(EVE, &script);
+        mail::submit(&server, "ann", &[EVE, &cid], &format!("To: {EVE}\r\n\r\nHello.\r\n"));
+        let copy = mail::wait_for_messages(&server, receiver, count).remove(count - 1);
+        let got = flags(&server, receiver, "INBOX").remove(count - 1) + &copy;
+        assert!(got.contains("$External") && got.contains(expected), "{script}: {got}");
+        let fields: Vec<&str> = copy.lines().filter(|line| line.starts_with("X-External-Sender")).collect();
+        assert_eq!(fields, ["X-External-Sender: yes"], "{script}");
+    }
+    let direct =
+        mail::wait_for_messages(&server, "cid", 5).concat() + &flags(&server, "cid", "INBOX").concat();
+    assert!(!direct.contains("External"), "{direct}");
+
+    activate(&cid, "vacation \"away\";");
+    mail::submit(&server, "ann", &[&cid], &format!("To: {cid}\r\n\r\nHello.\r\n"));
+    let own = mail::wait_for_messages(&server, "ann", 4).remove(3);
+    assert!(!own.contains("External"), "{own}");
 }

@@ -9,7 +9,7 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
 use super::routes::{Route, Routes};
-use super::{expand, metrics};
+use super::{expand, marking, metrics};
 
 /// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {
@@ -53,12 +53,13 @@ impl AutomaticMail {
         }
         let wanted = expand::ResolvedRecipient { notify: Some(Notify::NEVER), ..wanted };
         let recipients = expand::expand(&[wanted], deliverer.now());
-        let envelope = Envelope {
+        let mut envelope = Envelope {
             smtp_utf8,
             added_header: signatures,
             routes: Some(Routes::new(route)),
             ..Envelope::new(sender, recipients, body_domain, Origin::here(written))
         };
+        marking::mark(directory, &mut envelope).await?;
         let id = QueueId::new(written);
         deliverer
             .accept(PreparedMessage {

@@ -25,7 +25,8 @@ use tokio::sync::OnceCell;
 
 use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation};
 use super::failure::RecipientFailure;
-use super::marks::{EXTERNAL_KEYWORD, PHISHING_KEYWORD};
+use super::marking::is_marked_redirect;
+use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, PHISHING_KEYWORD, remove_forged};
 use super::metrics;
 use crate::trace::{Trace, steps};
 
@@ -214,7 +215,9 @@ impl LocalDelivery {
             let store_edited = async {
                 let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect();
                 let domain = envelope.header_domain(copy.recipient, copy.domain);
-                let edited = edited(&envelope.added_header_for(copy.account, domain), message, edits).await?;
+                let added_header = envelope.added_header_for(copy.account, domain);
+                let is_marked = is_marked_redirect(envelope, copy.recipient);
+                let edited = edited(&added_header, message, edits, is_marked).await?;
                 self.store_or_keep(envelope, &edited, &copy, place).await
             };
             copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;
@@ -327,7 +330,8 @@ fn quarantine(envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.
 fn with_keywords(mut flags: Flags, envelope: &Envelope, copy: &LocalCopy) -> Flags {
     let LocalCopy { account, domain, .. } = *copy;
-    let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external);
+    let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external)
+        || is_marked_redirect(envelope, copy.recipient);
     let is_phishing =
         envelope.verdict.is_some() && is_impersonation(&envelope.added_header_for(account, domain));
     let names = [is_external.then_some(EXTERNAL_KEYWORD), is_phishing.then_some(PHISHING_KEYWORD)];
@@ -339,11 +343,21 @@ fn with_keywords(mut flags: Flags, envelope: &Envelope, copy: &LocalCopy) -> Fla
     flags
 }
 
-/// Returns the message with a changed header, for one copy.
-async fn edited(added_header: &str, message: &LocalMessage, edits: Vec<HeaderEdit>) -> Result<LocalMessage> {
+/// Returns the message with a changed header, for one copy. With `is_marked` it lacks the mark of outside mail in
+/// any form, because [`local_header`] has it.
+async fn edited(
+    added_header: &str,
+    message: &LocalMessage,
+    edits: Vec<HeaderEdit>,
+    is_marked: bool,
+) -> Result<LocalMessage> {
     let added_header = added_header.to_owned();
     let changed = offload::run(message.octets.clone(), move |octets| {
-        sieve::apply_edits(added_header.as_bytes(), octets, &edits)
+        let mut changed = sieve::apply_edits(added_header.as_bytes(), octets, &edits);
+        if is_marked {
+            remove_forged(&mut changed);
+        }
+        changed
     });
     let changed =
         changed.await.map_err(|_| Error::Unavailable("cannot change the message's header".into()))?;
@@ -382,6 +396,9 @@ fn local_header(envelope: &Envelope, position: usize, is_edited: bool) -> String
     let own_header = envelope.list_copy(position).map_or("", |copy| &copy.header);
     // An edited message contains the added header already.
     let added_header = match recipient.target {
+        _ if is_edited && is_marked_redirect(envelope, position) => {
+            format!("{EXTERNAL_FIELD}: yes\r\n").into()
+        }
         _ if is_edited => "".into(),
         DeliveryTarget::Local { account, domain } => envelope.added_header_for(account, domain),
         DeliveryTarget::Remote => envelope.added_header.as_str().into(),
