@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
-use sterna_cluster_tests::host::{TIMEOUT, wait_within};
+use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
 
@@ -169,4 +169,23 @@ fn recall_keeps_archive_and_held_mail() {
     let texts: Vec<_> =
         exported.map(|file| fs::read_to_string(file.expect("listed").path()).expect("read")).collect();
     assert!(texts.len() == 1 && texts[0].contains("Subject: Password"), "{texts:?}");
+}
+
+#[test]
+fn notification_is_traced_and_recalled() {
+    let (server, token) = start(&["ann", "bob"]);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    let script = format!("require \"enotify\"; notify \"mailto:{ann}\";");
+    token.ok("PUT", &format!("/accounts/{bob}/scripts/main"), &json!({ "text": script }));
+    token.ok("PUT", &format!("/accounts/{bob}/active-script"), &json!({ "name": "main" }));
+    send(&server, PHISHER, &[&bob], MESSAGE);
+    let copy = mail::wait_for_messages(&server, "ann", 1).remove(0);
+    let message_id = copy.lines().find_map(|line| line.strip_prefix("Message-ID: ")).expect("an id");
+    wait_for("the notification in the trace", || {
+        let found = server.command(&["trace", "--recipient", &ann, "--json"]).output().expect("runs");
+        String::from_utf8_lossy(&found.stdout).contains(message_id.trim_matches(['<', '>'])).then_some(())
+    });
+    assert_eq!(json(&server, &["recall", "--message-id", message_id, "--dry-run"])["copies"], 1);
+    assert_eq!(json(&server, &["recall", "--sender", &bob])["copies"], 1);
+    assert_eq!([count(&token, &ann), count(&token, &bob)], [0, 1]);
 }
