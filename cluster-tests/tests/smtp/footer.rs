@@ -123,3 +123,27 @@ fn jmap_submission_gets_footer() {
     let copy = mail::wait_for_messages(&server, "bob", 1).remove(0);
     assert!(copy.ends_with("\r\n\r\nHello.\r\n\r\nExample Ltd\r\n"), "{copy}");
 }
+
+#[test]
+fn footer_follows_the_last_text() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let message = "Content-Type: multipart/mixed; boundary=m\r\n\r\n--m\r\n\r\nfirst\r\n--m\r\n\
+         Content-Type: image/png\r\nContent-Disposition: inline\r\n\r\nxx\r\n--m\r\n\r\nlast\r\n--m\r\n\
+         Content-Disposition: inline; filename=a.txt\r\n\r\nfile\r\n--m--\r\n";
+    sent(&server, CUSTOMER, message);
+    let texts = ["1", "3", "4"].map(|part| decoded(&server, part));
+    assert_eq!(texts, ["first)", &format!("last\n\n{FOOTER}\n)"), "file)"]);
+}
+
+#[test]
+fn bogus_signature_does_not_suppress_footer() {
+    let names = NameServer::start();
+    let server = start(&names);
+    for (value, has_footer) in
+        [("x", true), ("b=; bh=; d=", true), ("v=1; d=a.test;\r\n bh=eA==; b = eA==", false)]
+    {
+        sent(&server, CUSTOMER, &format!("DKIM-Signature: {value}\r\n\r\nHello.\r\n"));
+        assert_eq!(decoded(&server, "1").contains(FOOTER), has_footer, "{value}");
+    }
+}

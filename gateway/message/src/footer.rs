@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::part_encoding::{as_usize, encode_content, with_encoding};
 use super::structure::{Kind, Part, Structure};
-use super::{charset, header, parse, transfer_encoding};
+use super::{charset, header, parameter, parse, transfer_encoding};
 
 /// Maximum size of the text parts of a message that gets a footer, in octets.
 pub const FOOTER_TEXT_OCTETS: usize = 4 << 20;
@@ -35,7 +35,7 @@ pub struct Replacement {
 /// signed, encrypted or resent, or has no text that can be changed safely.
 pub fn replacements(message: &[u8], footer: &str) -> Vec<Replacement> {
     let section = &message[..header::length(message)];
-    if header::fields(section).any(|field| field.is("DKIM-Signature") || field.is("Resent-From")) {
+    if header::fields(section).any(|field| is_dkim_signature(&field) || field.is("Resent-From")) {
         return Vec::new();
     }
     let (structure, _) = parse::parse(message);
@@ -60,6 +60,16 @@ pub fn replacements(message: &[u8], footer: &str) -> Vec<Replacement> {
     changes
 }
 
+/// Returns whether a field has the name and the essential tags of a signature (RFC 6376 §3.5).
+fn is_dkim_signature(field: &header::Field<'_>) -> bool {
+    let has_tag = |name: &str| {
+        let tags = field.value.split(|octet| *octet == b';');
+        tags.filter_map(|tag| tag.trim_ascii().strip_prefix(name.as_bytes())?.trim_ascii().strip_prefix(b"="))
+            .any(|value| !value.is_empty())
+    };
+    field.is("DKIM-Signature") && ["b", "bh", "d"].into_iter().all(has_tag)
+}
+
 /// Returns whether a part of the message is signed or encrypted. Attached messages do not count.
 fn is_protected(structure: &Structure<'_>) -> bool {
     let mut index = 0;
@@ -72,7 +82,8 @@ fn is_protected(structure: &Structure<'_>) -> bool {
     false
 }
 
-/// Adds the parts that a mail program shows as the text of the part at `index`. The parser limits the depth.
+/// Adds the parts that a mail program shows as the last text of the part at `index`. The parser limits the
+/// depth.
 fn find_texts(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
     let part = &structure.parts()[index];
     if part.is_attachment() {
@@ -83,10 +94,34 @@ fn find_texts(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
             return texts.push(index);
         }
         Kind::Multipart if part.is_type("multipart", "alternative") => usize::MAX,
-        Kind::Multipart if part.is_type("multipart", "mixed") || part.is_type("multipart", "related") => 1,
+        Kind::Multipart if part.is_type("multipart", "related") => 1,
+        Kind::Multipart if part.is_type("multipart", "mixed") => {
+            return find_last_text(structure, index, texts);
+        }
         _ => 0,
     };
     structure.children(index).take(shown).for_each(|child| find_texts(structure, child, texts));
+}
+
+/// Adds the last text among the children of a part. A file that is shown inline is no text, unless it comes first.
+fn find_last_text(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
+    let start = texts.len();
+    for child in structure.children(index) {
+        if child == index + 1 || !has_file_name(&structure.parts()[child]) {
+            let end = texts.len();
+            find_texts(structure, child, texts);
+            if texts.len() > end {
+                texts.drain(start..end);
+            }
+        }
+    }
+}
+
+fn has_file_name(part: &Part<'_>) -> bool {
+    let has =
+        |parameters, names: [&str; 2]| names.iter().any(|name| parameter::find(parameters, name).is_some());
+    has(&part.parameters, ["name", "name*"])
+        || part.disposition.as_ref().is_some_and(|(_, parameters)| has(parameters, ["filename", "filename*"]))
 }
 
 struct TextPart<'a> {
