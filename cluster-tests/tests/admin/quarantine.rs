@@ -181,3 +181,24 @@ fn console_releases_recalls_and_restores() {
     assert_eq!(counts(&server, "ann"), [1, 0]);
     change_settings(&server, &browser);
 }
+
+#[test]
+fn recalled_message_is_not_released() {
+    let names = NameServer::start();
+    let server = start(&names);
+    server.cli(&["domain", "set", DOMAIN, "--quarantine-days", "30"]);
+    let id = send_to(&server, "win@spam.test", &[&address("ann")], SUBJECT);
+    server.cli(&["recall", &id]);
+    run(&mut server.command(&["quarantine", "release", &id])).failed();
+    assert_eq!(counts(&server, "ann"), [0, 0]);
+    let recalled = &json(&server, &["recall", "--list"])[0];
+    assert_eq!(recalled["from"], "win@spam.test");
+    let quarantined = &json(&server, &["quarantine", "list"])[0];
+    let [end, recall_end] = [quarantined, recalled].map(|one| one["expires"].as_i64().expect("a time"));
+    assert!(end.abs_diff(recall_end) < 60_000, "{quarantined} {recalled}");
+
+    server.cli(&["recall", "--restore", &id]);
+    assert_eq!(counts(&server, "ann"), [0, 0]);
+    assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
+    assert_eq!(counts(&server, "ann"), [1, 0]);
+}

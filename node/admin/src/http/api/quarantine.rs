@@ -3,7 +3,7 @@
 use axum::Json;
 use futures::FutureExt as _;
 use sterna_node_api::{Empty, Page, PageQuery, QuarantinedView, RecallView, ReleaseRequest, WithheldView};
-use sterna_storage_stores::mailstore::WithheldKind::Quarantined;
+use sterna_storage_stores::mailstore::WithheldKind::{Quarantined, Recalled};
 use sterna_storage_types::{DomainName, QueueId};
 
 use super::domain::load_or_404;
@@ -58,6 +58,11 @@ pub(in crate::http) async fn release(
     }
     let reach = Reach::of(&state, caller, domain.as_ref()).await?;
     let message = select(&state, &reach, &id.0).await?;
+    for domain in message.domains() {
+        if state.mail.withheld_message(domain, Recalled, message.id).await?.is_some() {
+            return Err(ApiError::invalid(format!("message {} is recalled: restore it first", message.id)));
+        }
+    }
     let mut accounts = Vec::with_capacity(recipients.len());
     for address in recipients {
         let address = address.into_inner();

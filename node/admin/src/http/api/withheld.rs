@@ -204,6 +204,11 @@ pub(super) async fn view(
         bodies.into_iter().filter(|body| body.domain == domain.id).take(SHOWN_RECIPIENTS).collect::<Vec<_>>()
     {
         copies.extend(state.mail.withheld_copies(body, kind, EXAMINED_COPIES).await?);
+        // A recall leaves the copies in quarantine as they are.
+        if kind == WithheldKind::Recalled {
+            copies
+                .extend(state.mail.withheld_copies(body, WithheldKind::Quarantined, EXAMINED_COPIES).await?);
+        }
     }
     copies.dedup_by_key(|(mailbox, _)| mailbox.account);
     for (mailbox, uid) in copies.into_iter().take(SHOWN_RECIPIENTS) {

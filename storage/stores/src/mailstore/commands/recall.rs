@@ -30,6 +30,12 @@ impl MailStore {
             if WithheldMessage::read(tx, domain, WithheldKind::Recalled, id).await?.is_none() {
                 let record = WithheldMessage::new(tx.now().await?, self.inner.config.restore_window, reason);
                 record.write(tx, domain, WithheldKind::Recalled, id);
+                // Only this record prevents a release, so the quarantine must not outlast it.
+                let kind = WithheldKind::Quarantined;
+                let quarantined = WithheldMessage::read(tx, domain, kind, id).await?;
+                if let Some(longer) = quarantined.filter(|one| one.expires > record.expires) {
+                    WithheldMessage { expires: record.expires, ..longer }.write(tx, domain, kind, id);
+                }
             }
             Ok(())
         };
