@@ -4,6 +4,7 @@
 
 STERNA is the binary of the version to keep, FOLDER the new folder. Takes about two minutes.
 """
+import base64
 import imaplib
 import json
 import pathlib
@@ -14,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.parse
 import urllib.request
 
 HERE = pathlib.Path(__file__).parent
@@ -155,6 +157,47 @@ def sort():
     client.logout()
 
 
+def jmap(method, **arguments):
+    """Makes one call as Ann, and returns its result."""
+    headers = {"Authorization": "Basic " + base64.b64encode(f"{ANN}:{PASSWORD}".encode()).decode()}
+    headers["Content-Type"] = "application/json"
+    fetch = lambda url, body=None: json.load(urllib.request.urlopen(urllib.request.Request(url, body, headers)))
+    session = fetch(f"http://127.0.0.1:{HTTP}/.well-known/jmap")
+    arguments["accountId"] = session["primaryAccounts"]["urn:ietf:params:jmap:mail"]
+    request = {"using": list(session["capabilities"]), "methodCalls": [[method, arguments, "0"]]}
+    url = f"http://127.0.0.1:{HTTP}" + urllib.parse.urlsplit(session["apiUrl"]).path
+    name, result, _ = fetch(url, json.dumps(request).encode())["methodResponses"][0]
+    if name == "error" or result.get("notCreated") or result.get("notUpdated"):
+        sys.exit(f"{method}: {result}")
+    return result
+
+
+def submit():
+    """Stores an identity and two submissions, one of them cancelled."""
+    identity = jmap("Identity/set", create={"i": {"email": ANN, "textSignature": "Ann"}})["created"]["i"]["id"]
+    drafts = jmap("Mailbox/query", filter={"role": "drafts"})["ids"][0]
+    draft = {"mailboxIds": {drafts: True}, "from": [{"email": ANN}], "to": [{"email": BOB}], "subject": "sent"}
+    email = jmap("Email/set", create={"e": draft})["created"]["e"]["id"]
+    now = {"identityId": identity, "emailId": email}
+    envelope = {"mailFrom": {"email": ANN, "parameters": {"HOLDFOR": "3600"}}, "rcptTo": [{"email": BOB}]}
+    created = jmap("EmailSubmission/set", create={"now": now, "later": now | {"envelope": envelope}})["created"]
+    jmap("EmailSubmission/set", update={created["later"]["id"]: {"undoStatus": "canceled"}})
+
+
+def filter_mail(command):
+    """Trains the spam filter, recalls a message, and leaves one in quarantine."""
+    command("spam", "allow", ANN, "partner.example")
+    command("spam", "learn", "example.org")
+    command("domain", "set", "example.net", "--footer", "sample", "--age-limit", "Lists/*=90", "--phishing-checks")
+    command("domain", "set", "example.org", "--rule", "quarantine sender held.example")
+    with smtplib.SMTP("127.0.0.1", MX) as mx:
+        mx.sendmail("someone@held.example", [BOB], message(37, 60))
+        mx.sendmail("someone@phish.example", [BOB], message(38, 60))
+    wait_for("the trace", lambda: "phish.example" in command("trace", "--sender", "phish.example").stdout)
+    wait_for("local deliveries", lambda: len(entries(command)) == 1)
+    command("recall", "--sender", "phish.example", "--since", "1d", "--reason", "sample")
+
+
 def make(sterna, target, engine, bodies):
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
@@ -176,6 +219,9 @@ def make(sterna, target, engine, bodies):
             wait_for("the server", is_ready)
             fill(command)
             sort()
+            submit()
+            filter_mail(command)
+            emails = jmap("Email/get", properties=["threadId", "blobId", "mailboxIds", "keywords"])
             wait_for("garbage collection", lambda: "garbage collected" in log.read_text())
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]
             state = subprocess.run(state, check=True, stdout=subprocess.PIPE).stdout
@@ -184,6 +230,9 @@ def make(sterna, target, engine, bodies):
             server.wait()
         log.unlink()
         (target / f"{engine}.json").write_bytes(state)
+        if engine == "local":
+            emails["list"].sort(key=lambda email: email["id"])
+            (target / "jmap.json").write_text(json.dumps(emails, separators=(",", ":"), sort_keys=True) + "\n")
         archive = target / f"{engine}.tar.zst"
         subprocess.run(["tar", "--zstd", "-cSf", archive.resolve(), "-C", folder, "."], check=True)
 
