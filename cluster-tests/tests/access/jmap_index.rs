@@ -16,7 +16,7 @@ struct Account {
 
 impl Account {
     fn new() -> Self {
-        let server = TestServer::start(&["ann"]);
+        let server = TestServer::start(&["ann", "bob"]);
         let jmap = JmapClient::log_in(&server, "ann").expect("a session");
         let mut imap = mail::log_in(&server, "ann");
         mail::command(&mut imap, "SELECT INBOX");
@@ -198,4 +198,37 @@ fn long_thread_changes_by_few_ids() {
     assert_eq!(changes["removed"], json!([before["ids"][1]]));
     assert_eq!(changes["added"], json!([{"id": after["ids"][0], "index": 0}]));
     assert_eq!(changes["total"], 2);
+}
+
+#[test]
+fn query_changes_report_email_that_left_inbox_before_its_rename() {
+    let mut account = Account::new();
+    let email = account.append("INBOX", "Subject: Moved");
+    let mut query = json!({"filter": {"inMailbox": account.mailbox("Inbox")["id"]}});
+    query["sinceQueryState"] = account.call("Email/query", query.clone())["queryState"].take();
+    account.imap("UID MOVE 1 Archive");
+    assert_eq!(account.mailbox("Archive")["totalEmails"], 1);
+    account.imap("RENAME INBOX Former");
+    assert_eq!(account.call("Email/queryChanges", query)["removed"], json!([email["id"]]));
+}
+
+#[test]
+fn states_of_another_user_ignore_hidden_mailboxes() {
+    let mut account = Account::new();
+    account.imap("CREATE Lent");
+    account.imap("SETACL Lent bob lr");
+    let email = account.append("Lent", "Subject: Shared");
+    let mut bob = JmapClient::log_in(&account.server, "bob").expect("a session");
+    bob.account = account.jmap.account.clone();
+    let states = || {
+        ["Email/get", "Thread/get", "Mailbox/get"]
+            .map(|name| bob.call(name, json!({"ids": []})).expect("a state")["state"].take())
+    };
+    account.imap("SETACL Archive bob lr");
+    let before = states();
+    account.append("INBOX", "Subject: Private");
+    assert_eq!(states(), before);
+    account.imap("DELETE Lent");
+    let changes = bob.call("Email/changes", json!({"sinceState": before[0]}));
+    assert_eq!(changes.expect("changes")["destroyed"], json!([email["id"]]));
 }

@@ -170,6 +170,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/mailstore/commands/replace.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/edit_messages.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/share_notifications.rs", "when rights changed, for display"),
+    ("storage/stores/src/mailstore/commands/release.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/retain.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/withheld/", "SAVEDATE; the age of a body, whose id contains the time"),
     ("node/admin/src/http/api/recall.rs", "the age of a queue id"),

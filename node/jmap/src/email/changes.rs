@@ -82,7 +82,7 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
     let mut index = request.mail().await?.index;
     let current = state_of(&index);
     let (mut state, view) = EmailState::resolve(&since_state, &index)?;
-    let last = current.position.max(state.position);
+    let last = current.end_since(&state, &index);
     let end = state.page.map_or(last, |page| page.end).min(state.position + JMAP_LOGGED_CHANGES);
     let (changes, _held) = read_log(&mut index, &request.budget, &view, state.position..end).await?;
     let all = net_effects(changes.iter().filter_map(changed));

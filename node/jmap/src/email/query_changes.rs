@@ -39,11 +39,15 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let query = Query::new(&given.query, &mail.folders)?;
     let (since, view) = EmailState::resolve(&given.since_query_state, index)?;
     let state = EmailState::of(index);
-    if since.page.is_some() || state.position - since.position > JMAP_LOGGED_CHANGES {
+    let end = state.end_since(&since, index);
+    if since.page.is_some() || end - since.position > JMAP_LOGGED_CHANGES {
         return Err(cannot_calculate());
     }
-    let (log, _held) = read_log(index, &request.budget, &view, since.position..state.position).await?;
-    let mut affected = Affected::by(&log, &query);
+    let (log, _held) = read_log(index, &request.budget, &view, since.position..end).await?;
+    let only = query.filter.mailbox().and_then(|only| mail.folders.of(only)).map(|folder| &folder.mailbox);
+    let has_new_inbox =
+        only.is_some_and(|only| only.name.is_inbox() && index.may_be_newer(only.id, since.position));
+    let mut affected = Affected::by(&log, &query, has_new_inbox);
     let mut total = query.counted(index);
     let up_to = key_of(index, given.up_to_id.as_deref().filter(|_| is_immutable(&query))).await?;
     let mut matcher = Matcher::new(request, index, &query.filter, query.sort.thread_flags()).await?;
@@ -109,7 +113,8 @@ struct Affected {
 }
 
 impl Affected {
-    fn by(log: &[EmailChange], query: &Query) -> Self {
+    /// `has_new_inbox` is set if the filter requires INBOX, which may have been renamed since the client's state.
+    fn by(log: &[EmailChange], query: &Query, has_new_inbox: bool) -> Self {
         let only = query.filter.mailbox();
         let is_inside =
             |mailboxes: &[MailboxId]| only.map_or(!mailboxes.is_empty(), |only| mailboxes.contains(&only));
@@ -124,7 +129,7 @@ impl Affected {
             let after = &changes[changes.len() - 1].after;
             // After INBOX is renamed, the id in the filter stands for another mailbox of the store.
             let is_renamed = changes.iter().any(|change| change.is_renamed);
-            let was_inside = is_inside(before) || is_renamed && !before.is_empty();
+            let was_inside = is_inside(before) || (is_renamed || has_new_inbox) && !before.is_empty();
             // An Email that was destroyed and restored can be in another Thread.
             let has_moved = changes.iter().any(|change| change.thread != changes[0].thread);
             let can_differ = uses_keywords || uses_mailboxes && before != after || is_renamed || has_moved;

@@ -8,6 +8,10 @@ use super::state::{EMAIL, FORMER_EMAIL, Reader, Writer, decode_text};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 
+/// Another user's state follows the changes in the mailboxes that are hidden from it only in steps of this many.
+/// It thus hardly shows the owner's activity, and never lags so far that a call reads much of the log in vain.
+const HIDDEN_CHANGES_STEP: u64 = 1_024;
+
 /// State of all Emails or Threads of an account, as one user sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct EmailState {
@@ -44,7 +48,18 @@ impl EmailState {
         let state = Self { losses: positions.losses, position: positions.next, ..Self::default() };
         let Some(view) = &index.view().shared else { return state };
         let shared = view.mailboxes.iter().map(|(mailbox, has_own_seen)| (*mailbox, *has_own_seen)).collect();
-        Self { last_mailbox: positions.last_mailbox.0, shared, ..state }
+        let position =
+            index.shown_positions().fold(positions.next - positions.next % HIDDEN_CHANGES_STEP, u64::max);
+        Self { position, last_mailbox: positions.last_mailbox.0, shared, ..state }
+    }
+
+    /// Returns where the part of the log ends that leads from a client's state to this current one.
+    pub(crate) fn end_since(&self, since: &Self, index: &EmailIndex) -> u64 {
+        // The changes in a deleted mailbox can come after the position of another user's state.
+        match index.view().shared.is_some() && self != since {
+            true => index.positions().next,
+            false => self.position.max(since.position),
+        }
     }
 
     /// Returns the state of the Threads. For the owner, it stays the same when an Email is only updated.

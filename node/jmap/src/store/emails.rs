@@ -76,8 +76,8 @@ impl Mail {
 
     pub(crate) fn mailbox_state(&self) -> MailboxState {
         // Unread Emails are not counted in advance for a user that sees a part of the account.
-        let position = if self.index.is_whole() { 0 } else { self.index.positions().next };
-        MailboxState::of(&self.folders, |mailbox| format!("{:?} {position}", self.index.counts(mailbox)))
+        let changes: u64 = if self.index.is_whole() { 0 } else { self.index.shown_positions().sum() };
+        MailboxState::of(&self.folders, |mailbox| format!("{:?} {changes}", self.index.counts(mailbox)))
     }
 }
 

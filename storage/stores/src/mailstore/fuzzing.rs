@@ -9,7 +9,7 @@ use super::checkpoint::{self, CheckpointHeader};
 use super::commands::logins::LoginHistory;
 use super::commands::push::PushSubscriptions;
 use super::email_index::log::LogRecord;
-use super::email_index::records::{Cursor, EmailRecord, FurtherCopy, Head, SeenChange, ThreadRecord};
+use super::email_records::records::{Cursor, EmailRecord, FurtherCopy, Head, SeenChange, ThreadRecord};
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
 use super::records::flag_ranges::FlagRanges;

@@ -9,7 +9,7 @@ use sterna_storage_kv::{Database, Read, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
 use super::delivery_batches::DeliveryBatches;
-use super::email_index::records::DescribeEmail;
+use super::email_records::records::DescribeEmail;
 use super::locks::MailboxLocks;
 use super::quota::{QuotaHeadroom, domain_octets};
 use super::records::mailbox::read_account;

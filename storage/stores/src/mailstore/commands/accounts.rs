@@ -8,7 +8,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, 
 
 use super::mailboxes::insert_mailbox;
 use super::push::set_indexed;
-use crate::mailstore::email_index::schedule;
+use crate::mailstore::email_records::schedule;
 use crate::mailstore::quota::move_domain_usage;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};

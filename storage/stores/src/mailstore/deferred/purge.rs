@@ -7,7 +7,7 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp};
 
 use crate::bodies::Owner;
-use crate::mailstore::email_index::schedule::{schedule, unschedule};
+use crate::mailstore::email_records::schedule::{schedule, unschedule};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::hold::read_hold;

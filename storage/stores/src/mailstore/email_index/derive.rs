@@ -8,10 +8,10 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Flags, MailboxId, Result, SystemFlag};
 
 use super::edit::{EditedEmail, IndexEdit};
-use super::keys::{self, EmailKey, EmailList};
 use super::log::{self, EmailChange};
-use super::records::{EmailRecord, ThreadCount, ThreadRecord, is_unread, union};
 use super::survey::IndexState;
+use crate::mailstore::email_records::keys::{self, EmailKey, EmailList};
+use crate::mailstore::email_records::records::{EmailRecord, ThreadCount, ThreadRecord, is_unread, union};
 
 /// Maximum members in the record of a Thread. Further ones have keys of their own.
 const LISTED_MEMBERS: usize = if cfg!(test) { 2 } else { 32 };
@@ -70,6 +70,11 @@ pub(super) async fn save(tx: &mut Transaction, mut edit: IndexEdit, index: &mut 
     }
     if !index.head.is_built {
         return Ok(());
+    }
+    for (change, after) in changes.iter().zip(index.head.position + 1..) {
+        for mailbox in change.before.iter().chain(&change.after) {
+            index.cursors.entry(*mailbox).and_modify(|cursor| cursor.position = after);
+        }
     }
     log::append(tx, account, &mut index.head, changes).await
 }

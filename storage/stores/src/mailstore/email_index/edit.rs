@@ -6,9 +6,9 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Flags, MailboxId, MailboxKey, Result, Uid};
 
-use super::keys::{self, EmailKey};
-use super::records::{EmailFacts, EmailRecord, FurtherCopy};
 use crate::mailstore::MessageMetadata;
+use crate::mailstore::email_records::keys::{self, EmailKey};
+use crate::mailstore::email_records::records::{EmailFacts, EmailRecord, FurtherCopy};
 
 /// An Email that a transaction has read or created.
 pub(super) struct EditedEmail {

@@ -5,8 +5,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxId, Result};
 
-use super::keys::{self, EmailKey};
-use super::records::Head;
+use crate::mailstore::email_records::keys::{self, EmailKey};
+use crate::mailstore::email_records::records::Head;
 
 /// Days for which changes are kept. RFC 8620 §5.2 asks for 30.
 const EMAIL_LOG_DAYS: u32 = 31;

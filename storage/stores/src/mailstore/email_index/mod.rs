@@ -4,17 +4,14 @@
 //! No commit to a mailbox writes the index. The index follows the change logs of the mailboxes: a reader first
 //! applies the changes that are missing, and a background worker keeps their number small.
 //!
-//! In reading order: `keys`, `records`, `log`; `schedule` (what a commit to a mailbox leaves for the index);
-//! `survey` (what is missing), `edit` (changes of Emails), `derive` (their effect on lists, Threads and counts),
-//! `step` (one transaction), `worker`; `view` (what a user sees), `reader`.
+//! In reading order: the module `email_records`; `log`; `survey` (what is missing), `edit` (changes of Emails),
+//! `derive` (their effect on lists, Threads and counts), `step` (one transaction), `worker`; `view` (what a user
+//! sees), `reader`.
 
 mod derive;
 mod edit;
-pub(in crate::mailstore) mod keys;
 pub(in crate::mailstore) mod log;
 pub(in crate::mailstore) mod reader;
-pub(in crate::mailstore) mod records;
-pub(in crate::mailstore) mod schedule;
 mod step;
 mod survey;
 pub(in crate::mailstore) mod view;

@@ -12,13 +12,13 @@ use sterna_storage_types::{
     Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Uid, UidSet,
 };
 
-use super::keys::{self, EmailKey, EmailList};
 use super::log::{EmailChange, LogRecord};
-use super::records::{EmailCounts, EmailRecord, Head, ThreadRecord};
-use super::schedule::schedule;
 use super::survey::{IndexState, Survey, fingerprint};
 use super::view::{EmailView, IndexedEmail, MessageCopy};
 use crate::mailstore::MailStore;
+use crate::mailstore::email_records::keys::{self, EmailKey, EmailList};
+use crate::mailstore::email_records::records::{EmailCounts, EmailRecord, Head, ThreadRecord};
+use crate::mailstore::email_records::schedule::schedule;
 use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
 
 /// How long a reader applies missing changes before it leaves the rest to the worker.
@@ -140,6 +140,17 @@ impl EmailIndex {
             arrivals: if self.view.shared.is_some() { arrivals } else { head.arrivals },
             last_mailbox: cursors.keys().next_back().copied().unwrap_or(MailboxId(0)),
         }
+    }
+
+    /// Returns the position after the last change in each mailbox that the user sees.
+    pub fn shown_positions(&self) -> impl Iterator<Item = u64> {
+        let shown = self.state.cursors.iter().filter(|(mailbox, _)| self.view.shows(**mailbox));
+        shown.map(|(_, cursor)| cursor.position)
+    }
+
+    /// Returns whether a mailbox may have been created after a client has got this position.
+    pub fn may_be_newer(&self, mailbox: MailboxId, position: u64) -> bool {
+        self.state.cursors.get(&mailbox).is_none_or(|cursor| cursor.first_position >= position)
     }
 
     /// Returns whether reading took so long that a later read has seen later changes.

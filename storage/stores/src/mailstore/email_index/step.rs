@@ -13,9 +13,9 @@ use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, ModSe
 
 use super::derive;
 use super::edit::IndexEdit;
-use super::keys::{self, EmailKey};
-use super::records::{Cursor, EmailFacts, SeenChange};
 use super::survey::{IndexState, Survey, fingerprint, follows};
+use crate::mailstore::email_records::keys::{self, EmailKey};
+use crate::mailstore::email_records::records::{Cursor, EmailFacts, SeenChange};
 use crate::mailstore::records::message::decode_summary;
 use crate::mailstore::views::load::{CHANGE_LOG_COMMITS, read_changes, read_keywords};
 use crate::mailstore::write::message_cursor::{MessageCursor, read_summaries};
@@ -122,7 +122,9 @@ impl Step<'_> {
     }
 
     fn cursor(&mut self, mailbox: MailboxId) -> &mut Cursor {
-        self.index.cursors.entry(mailbox).or_insert_with(|| Cursor { uid_next: 1, ..Cursor::default() })
+        let first_position = self.index.head.position;
+        let new = || Cursor { uid_next: 1, first_position, ..Cursor::default() };
+        self.index.cursors.entry(mailbox).or_insert_with(new)
     }
 
     /// Moves each cursor to the end of its change log, and notes the messages that have changed.

@@ -7,8 +7,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
 
-use super::keys;
-use super::records::{Cursor, Head};
+use crate::mailstore::email_records::keys;
+use crate::mailstore::email_records::records::{Cursor, Head};
 use crate::mailstore::records::mailbox::{CountersRecord, all_mailboxes, read_account};
 use crate::mailstore::{Counters, SpecialUse, keys as mail_keys};
 

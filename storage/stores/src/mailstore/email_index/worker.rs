@@ -10,9 +10,9 @@ use sterna_storage_kv::{DataFormat, KeyRange, KeyReader, RangeOptions, Transacti
 use sterna_storage_types::{AccountId, Error, Result};
 use tokio_util::sync::CancellationToken;
 
-use super::keys;
-use super::schedule::{schedule, unschedule};
 use super::survey::Survey;
+use crate::mailstore::email_records::keys;
+use crate::mailstore::email_records::schedule::{schedule, unschedule};
 use crate::mailstore::{MailStore, keys as mail_keys};
 
 /// Time after which the worker turns to the next account.

@@ -10,7 +10,7 @@ use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, U
 
 use super::expunged::retain_expunged;
 use crate::bodies::BodyStore;
-use crate::mailstore::email_index::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
+use crate::mailstore::email_records::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
 use crate::mailstore::quota::add_usage;
 use crate::mailstore::records::change_log::{self, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;

@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
 
-use crate::mailstore::email_index::schedule::seen_changed;
+use crate::mailstore::email_records::schedule::seen_changed;
 use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
 
 /// A user's flags within a transaction.

@@ -40,7 +40,7 @@ impl EmailKey {
     /// Higher than the key of any Email.
     pub const MAX: Self = Self([0xff; 16]);
 
-    pub(super) fn new(received: Timestamp, id: &[u8; 24]) -> Self {
+    pub(in crate::mailstore) fn new(received: Timestamp, id: &[u8; 24]) -> Self {
         Self::from_number(Self::first_at(received).number() | u128::from(hash(id)))
     }
 
@@ -67,12 +67,12 @@ impl EmailKey {
         Self(number.to_be_bytes())
     }
 
-    pub(super) fn encode(self) -> Bytes {
+    pub(in crate::mailstore) fn encode(self) -> Bytes {
         Bytes::copy_from_slice(&self.0)
     }
 
     /// Reads the key at the end of a stored key or value.
-    pub(super) fn at_end(octets: &[u8]) -> Result<Self> {
+    pub(in crate::mailstore) fn at_end(octets: &[u8]) -> Result<Self> {
         octets.last_chunk().copied().map(Self).ok_or_else(corrupt)
     }
 }
@@ -97,16 +97,16 @@ impl EmailList {
     }
 }
 
-pub(super) fn hash(octets: &[u8]) -> u64 {
+pub(in crate::mailstore) fn hash(octets: &[u8]) -> u64 {
     u64::from_be_bytes(*blake3::hash(octets).as_bytes().first_chunk().expect("the hash has 32 octets"))
 }
 
 /// Reads the number at the end of a stored key or value.
-pub(super) fn number_at_end(octets: &[u8]) -> Result<u64> {
+pub(in crate::mailstore) fn number_at_end(octets: &[u8]) -> Result<u64> {
     octets.last_chunk().copied().map(u64::from_be_bytes).ok_or_else(corrupt)
 }
 
-pub(super) fn number_value(number: u64) -> Bytes {
+pub(in crate::mailstore) fn number_value(number: u64) -> Bytes {
     Bytes::copy_from_slice(&number.to_be_bytes())
 }
 
@@ -118,50 +118,50 @@ fn all(prefix: KeyWriter) -> KeyRange {
     KeyRange::prefix(&prefix.finish())
 }
 
-pub(super) fn head(account: AccountId) -> Bytes {
+pub(in crate::mailstore) fn head(account: AccountId) -> Bytes {
     of(account, 0).finish()
 }
 
-pub(super) fn cursor(account: AccountId, mailbox: MailboxId) -> Bytes {
+pub(in crate::mailstore) fn cursor(account: AccountId, mailbox: MailboxId) -> Bytes {
     of(account, 1).u64(mailbox.0).finish()
 }
 
-pub(super) fn cursors(account: AccountId) -> KeyRange {
+pub(in crate::mailstore) fn cursors(account: AccountId) -> KeyRange {
     all(of(account, 1))
 }
 
-pub(super) fn email(account: AccountId, key: EmailKey) -> Bytes {
+pub(in crate::mailstore) fn email(account: AccountId, key: EmailKey) -> Bytes {
     of(account, 2).fixed(&key.0).finish()
 }
 
-pub(super) fn id(account: AccountId, id: &[u8; 24]) -> Bytes {
+pub(in crate::mailstore) fn id(account: AccountId, id: &[u8; 24]) -> Bytes {
     of(account, 3).u64(hash(id)).finish()
 }
 
-pub(super) fn copy(mailbox: MailboxKey, uid: u32) -> Bytes {
+pub(in crate::mailstore) fn copy(mailbox: MailboxKey, uid: u32) -> Bytes {
     of(mailbox.account, 4).u64(mailbox.mailbox.0).u32(uid).finish()
 }
 
 /// Returns the keys of the copies with the UIDs `first` to `last`, both included.
-pub(super) fn copies(mailbox: MailboxKey, first: u32, last: u32) -> KeyRange {
+pub(in crate::mailstore) fn copies(mailbox: MailboxKey, first: u32, last: u32) -> KeyRange {
     KeyRange::new(copy(mailbox, first), KeyRange::key(&copy(mailbox, last)).end)
 }
 
-pub(super) fn further_copy(key: EmailKey, mailbox: MailboxKey, uid: Uid) -> Bytes {
+pub(in crate::mailstore) fn further_copy(key: EmailKey, mailbox: MailboxKey, uid: Uid) -> Bytes {
     of(mailbox.account, 5).fixed(&key.0).u64(mailbox.mailbox.0).u32(uid.get()).finish()
 }
 
-pub(super) fn further_copies(account: AccountId, key: EmailKey) -> KeyRange {
+pub(in crate::mailstore) fn further_copies(account: AccountId, key: EmailKey) -> KeyRange {
     all(of(account, 5).fixed(&key.0))
 }
 
 /// Reads the mailbox and the UID from a key of [`further_copies`].
-pub(super) fn further_copy_of(key: &[u8]) -> Result<(MailboxId, Uid)> {
+pub(in crate::mailstore) fn further_copy_of(key: &[u8]) -> Result<(MailboxId, Uid)> {
     let mailbox = number_at_end(&key[..key.len().saturating_sub(4)])?;
     Ok((MailboxId(mailbox), crate::mailstore::keys::uid_of(key)?))
 }
 
-pub(super) fn listed(account: AccountId, list: EmailList, key: EmailKey) -> Bytes {
+pub(in crate::mailstore) fn listed(account: AccountId, list: EmailList, key: EmailKey) -> Bytes {
     let prefix = match list {
         EmailList::Mailbox(mailbox) => of(account, 6).u64(mailbox.0),
         EmailList::Flag(flag) => of(account, 7).u64(flag),
@@ -170,49 +170,54 @@ pub(super) fn listed(account: AccountId, list: EmailList, key: EmailKey) -> Byte
     prefix.fixed(&key.0).finish()
 }
 
-pub(super) fn thread(account: AccountId, thread: u64) -> Bytes {
+pub(in crate::mailstore) fn thread(account: AccountId, thread: u64) -> Bytes {
     of(account, 9).u64(thread).finish()
 }
 
-pub(super) fn further_member(account: AccountId, thread: u64, key: EmailKey) -> Bytes {
+pub(in crate::mailstore) fn further_member(account: AccountId, thread: u64, key: EmailKey) -> Bytes {
     of(account, 10).u64(thread).fixed(&key.0).finish()
 }
 
-pub(super) fn further_members(account: AccountId, thread: u64) -> KeyRange {
+pub(in crate::mailstore) fn further_members(account: AccountId, thread: u64) -> KeyRange {
     all(of(account, 10).u64(thread))
 }
 
-pub(super) fn link(account: AccountId, link: u64) -> Bytes {
+pub(in crate::mailstore) fn link(account: AccountId, link: u64) -> Bytes {
     of(account, 11).u64(link).finish()
 }
 
-pub(super) fn log(account: AccountId, end: u64) -> Bytes {
+pub(in crate::mailstore) fn log(account: AccountId, end: u64) -> Bytes {
     of(account, 12).u64(end).finish()
 }
 
 /// Returns the keys of the changes from `position` on.
-pub(super) fn log_from(account: AccountId, position: u64) -> KeyRange {
+pub(in crate::mailstore) fn log_from(account: AccountId, position: u64) -> KeyRange {
     KeyRange::new(log(account, position.saturating_add(1)), all(of(account, 12)).end)
 }
 
-pub(super) fn seen_change(mailbox: MailboxKey, modseq: u64, user: AccountId, first_uid: u32) -> Bytes {
+pub(in crate::mailstore) fn seen_change(
+    mailbox: MailboxKey,
+    modseq: u64,
+    user: AccountId,
+    first_uid: u32,
+) -> Bytes {
     of(mailbox.account, 13).u64(mailbox.mailbox.0).u64(modseq).u64(user.0).u32(first_uid).finish()
 }
 
-pub(super) fn seen_changes(account: AccountId) -> KeyRange {
+pub(in crate::mailstore) fn seen_changes(account: AccountId) -> KeyRange {
     all(of(account, 13))
 }
 
 /// Holds the progress of scheduling the accounts that earlier releases have created.
-pub(super) fn scheduled() -> Bytes {
+pub(in crate::mailstore) fn scheduled() -> Bytes {
     of(AccountId(0), 0).finish()
 }
 
-pub(super) fn due(account: AccountId) -> Bytes {
+pub(in crate::mailstore) fn due(account: AccountId) -> Bytes {
     of(AccountId(0), 1).u64(account.0).finish()
 }
 
-pub(super) fn all_due() -> KeyRange {
+pub(in crate::mailstore) fn all_due() -> KeyRange {
     all(of(AccountId(0), 1))
 }
 

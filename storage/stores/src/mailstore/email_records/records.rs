@@ -18,24 +18,24 @@ const PENDING_RANGES: usize = if cfg!(test) { 3 } else { 4_096 };
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct Head {
     /// Whether the index has been complete once. The log begins at that time.
-    pub(super) is_built: bool,
+    pub(in crate::mailstore) is_built: bool,
     /// Hash of the mailboxes' MODSEQs at the beginning of the log.
-    pub(super) built_from: u64,
+    pub(in crate::mailstore) built_from: u64,
     /// False while a new Email may have a Thread id that an earlier release has reported.
-    pub(super) joins_threads: bool,
+    pub(in crate::mailstore) joins_threads: bool,
     /// Position of the next change in the log.
-    pub(super) position: u64,
+    pub(in crate::mailstore) position: u64,
     /// Position of the oldest change in the log, and its day by the store clock.
-    pub(super) first_position: u64,
-    pub(super) first_day: u32,
+    pub(in crate::mailstore) first_position: u64,
+    pub(in crate::mailstore) first_day: u32,
     /// Position after the last change that has added an Email to a Thread or removed one.
-    pub(super) thread_position: u64,
+    pub(in crate::mailstore) thread_position: u64,
     /// Number of Emails that were ever added.
-    pub(super) arrivals: u64,
-    pub(super) emails: u64,
-    pub(super) threads: u64,
+    pub(in crate::mailstore) arrivals: u64,
+    pub(in crate::mailstore) emails: u64,
+    pub(in crate::mailstore) threads: u64,
     /// The mailbox in which unread Threads are counted apart.
-    pub(super) trash: Option<MailboxId>,
+    pub(in crate::mailstore) trash: Option<MailboxId>,
 }
 
 impl Record for Head {
@@ -58,19 +58,23 @@ pub struct EmailCounts {
 /// How far the index has followed a mailbox.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct Cursor {
-    pub(super) uid_validity: u32,
+    pub(in crate::mailstore) uid_validity: u32,
     /// The changes up to this MODSEQ are applied, or their UIDs are in `pending` or at or above `uid_next`.
-    pub(super) modseq: u64,
+    pub(in crate::mailstore) modseq: u64,
     /// The messages below this UID were added.
-    pub(super) uid_next: u32,
+    pub(in crate::mailstore) uid_next: u32,
     /// First and last UID of messages that may have changed. The ranges ascend and do not overlap.
-    pub(super) pending: Vec<(u32, u32)>,
+    pub(in crate::mailstore) pending: Vec<(u32, u32)>,
     /// Whether the pending messages have changed even if their flags have not, because the mailbox has a new
     /// UIDVALIDITY.
-    pub(super) is_renamed: bool,
-    pub(super) counts: EmailCounts,
+    pub(in crate::mailstore) is_renamed: bool,
+    pub(in crate::mailstore) counts: EmailCounts,
     /// Number of Emails that were added to the account in this mailbox.
-    pub(super) arrivals: u64,
+    pub(in crate::mailstore) arrivals: u64,
+    /// The end of the log when the index first saw the mailbox.
+    pub(in crate::mailstore) first_position: u64,
+    /// The log has no change of an Email of this mailbox at or after this position.
+    pub(in crate::mailstore) position: u64,
 }
 
 impl Record for Cursor {
@@ -79,7 +83,7 @@ impl Record for Cursor {
 
 impl Cursor {
     /// Adds ranges to `pending`. If there are too many, those with the smallest gaps between them are joined.
-    pub(super) fn add_pending(&mut self, ranges: impl IntoIterator<Item = (u32, u32)>) {
+    pub(in crate::mailstore) fn add_pending(&mut self, ranges: impl IntoIterator<Item = (u32, u32)>) {
         let last_added = self.uid_next.saturating_sub(1);
         let added = ranges.into_iter().map(|(first, last)| (first, last.min(last_added)));
         self.pending.extend(added.filter(|(first, last)| first <= last));
@@ -97,7 +101,7 @@ impl Cursor {
     }
 
     /// Removes the UIDs up to `last` from `pending`.
-    pub(super) fn finish_pending(&mut self, last: u32) {
+    pub(in crate::mailstore) fn finish_pending(&mut self, last: u32) {
         self.pending.retain(|range| range.1 > last);
         if let Some(range) = self.pending.first_mut() {
             range.0 = range.0.max(last + 1);
@@ -128,24 +132,24 @@ pub type DescribeEmail = fn(&MessageMetadata, &[u8], &[u8], Option<&[u8]>) -> Op
 
 /// The copies of an Email that have the same flags.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct CopyGroup {
-    pub(super) flags: Flags,
-    pub(super) places: Vec<(MailboxId, Uid)>,
+pub(in crate::mailstore) struct CopyGroup {
+    pub(in crate::mailstore) flags: Flags,
+    pub(in crate::mailstore) places: Vec<(MailboxId, Uid)>,
 }
 
 /// An Email. It exists while it has a copy, with or without `\Deleted`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct EmailRecord {
-    pub(super) id: [u8; 24],
-    pub(super) thread: u64,
-    pub(super) sent_s: i64,
-    pub(super) size_octets: u64,
-    pub(super) has_attachment: bool,
-    pub(super) groups: Vec<CopyGroup>,
+    pub(in crate::mailstore) id: [u8; 24],
+    pub(in crate::mailstore) thread: u64,
+    pub(in crate::mailstore) sent_s: i64,
+    pub(in crate::mailstore) size_octets: u64,
+    pub(in crate::mailstore) has_attachment: bool,
+    pub(in crate::mailstore) groups: Vec<CopyGroup>,
     /// Number of copies that are stored under keys of their own.
-    pub(super) further_copies: u64,
+    pub(in crate::mailstore) further_copies: u64,
     /// The links that this Email has stored.
-    pub(super) links: Vec<u64>,
+    pub(in crate::mailstore) links: Vec<u64>,
 }
 
 impl Record for EmailRecord {
@@ -154,12 +158,12 @@ impl Record for EmailRecord {
 
 impl EmailRecord {
     /// Returns the groups of copies without `\Deleted`.
-    pub(super) fn shown(&self) -> impl Iterator<Item = &CopyGroup> {
+    pub(in crate::mailstore) fn shown(&self) -> impl Iterator<Item = &CopyGroup> {
         self.groups.iter().filter(|group| !group.flags.contains(SystemFlag::Deleted))
     }
 
     /// Adds a copy. Returns false if the record is full.
-    pub(super) fn add_copy(&mut self, place: (MailboxId, Uid), flags: &Flags) -> bool {
+    pub(in crate::mailstore) fn add_copy(&mut self, place: (MailboxId, Uid), flags: &Flags) -> bool {
         if self.groups.iter().map(|group| group.places.len()).sum::<usize>() >= LISTED_COPIES {
             return false;
         }
@@ -177,7 +181,7 @@ impl EmailRecord {
     }
 
     /// Removes a copy. Returns false if the record does not list it.
-    pub(super) fn remove_copy(&mut self, place: (MailboxId, Uid)) -> bool {
+    pub(in crate::mailstore) fn remove_copy(&mut self, place: (MailboxId, Uid)) -> bool {
         let Some(at) = self.groups.iter().position(|group| group.places.contains(&place)) else {
             return false;
         };
@@ -187,7 +191,7 @@ impl EmailRecord {
     }
 
     /// Returns the flags of a copy that the record lists.
-    pub(super) fn flags_of(&self, place: (MailboxId, Uid)) -> Option<&Flags> {
+    pub(in crate::mailstore) fn flags_of(&self, place: (MailboxId, Uid)) -> Option<&Flags> {
         self.groups.iter().find(|group| group.places.contains(&place)).map(|group| &group.flags)
     }
 }
@@ -195,7 +199,7 @@ impl EmailRecord {
 /// A copy that does not fit into the record of its Email.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct FurtherCopy {
-    pub(super) flags: Flags,
+    pub(in crate::mailstore) flags: Flags,
 }
 
 impl Record for FurtherCopy {
@@ -204,24 +208,24 @@ impl Record for FurtherCopy {
 
 /// The Emails of a Thread in one mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct ThreadCount {
-    pub(super) mailbox: MailboxId,
-    pub(super) emails: u32,
-    pub(super) unread_emails: u32,
+pub(in crate::mailstore) struct ThreadCount {
+    pub(in crate::mailstore) mailbox: MailboxId,
+    pub(in crate::mailstore) emails: u32,
+    pub(in crate::mailstore) unread_emails: u32,
 }
 
 /// A Thread. It exists while one of its Emails does.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ThreadRecord {
     /// The mailboxes with Emails of the Thread, in ascending order.
-    pub(super) counts: Vec<ThreadCount>,
+    pub(in crate::mailstore) counts: Vec<ThreadCount>,
     /// The mailbox that was the trash when the Thread was last counted.
-    pub(super) trash: Option<MailboxId>,
-    pub(super) members: Vec<EmailKey>,
+    pub(in crate::mailstore) trash: Option<MailboxId>,
+    pub(in crate::mailstore) members: Vec<EmailKey>,
     /// Number of members that are stored under keys of their own.
-    pub(super) further_members: u64,
+    pub(in crate::mailstore) further_members: u64,
     /// Links that removed Emails have stored, oldest first.
-    pub(super) links: Vec<u64>,
+    pub(in crate::mailstore) links: Vec<u64>,
 }
 
 impl Record for ThreadRecord {
@@ -231,9 +235,9 @@ impl Record for ThreadRecord {
 /// Messages in which a user has changed its own `\Seen` flag. The change log of the mailbox does not name them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct SeenChange {
-    pub(super) mailbox: MailboxId,
-    pub(super) user: AccountId,
-    pub(super) uids: Vec<u32>,
+    pub(in crate::mailstore) mailbox: MailboxId,
+    pub(in crate::mailstore) user: AccountId,
+    pub(in crate::mailstore) uids: Vec<u32>,
 }
 
 impl Record for SeenChange {
@@ -241,12 +245,12 @@ impl Record for SeenChange {
 }
 
 /// Returns whether an Email with these flags counts as unread (RFC 8621 §2).
-pub(super) fn is_unread(flags: &Flags) -> bool {
+pub(in crate::mailstore) fn is_unread(flags: &Flags) -> bool {
     !flags.contains(SystemFlag::Seen) && !flags.contains(SystemFlag::Draft)
 }
 
 /// Returns the flags that any of the copies has.
-pub(super) fn union<'f>(copies: impl IntoIterator<Item = &'f Flags>) -> Flags {
+pub(in crate::mailstore) fn union<'f>(copies: impl IntoIterator<Item = &'f Flags>) -> Flags {
     let mut all = Flags::default();
     for flags in copies {
         all.system = all.system.union(flags.system);
