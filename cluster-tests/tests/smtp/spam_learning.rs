@@ -5,7 +5,8 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
-use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
+use sterna_cluster_tests::programs::run_with;
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
 
 use crate::support::mail;
 use crate::support::spam::{
@@ -33,6 +34,61 @@ fn imap(server: &TestServer, account: &str, commands: &[&str]) {
     for command in commands {
         mail::command(&mut wire, command);
     }
+}
+
+/// Returns the details of `accepted` as a recipient sees them, and all that it sees of the trace.
+fn trace_as(server: &TestServer, login: &str, id: &str) -> (Value, String) {
+    let caller = ApiCaller::log_in(server, login);
+    wait_for("the trace", || {
+        let (_, trace) = caller.call("GET", &format!("/trace/{id}"), &Value::Null);
+        let step = |name: &str| trace["steps"].as_array()?.iter().find(|step| step["step"] == name);
+        step("filed")?;
+        Some((step("accepted")?["details"].clone(), trace.to_string()))
+    })
+}
+
+#[test]
+fn trace_shows_each_recipient_its_own_verdict() {
+    let names = NameServer::start();
+    let server = start(&names, &["dan"]);
+    let (dan, fay) = (address("dan"), "fay@other.test");
+    server.cli(&["domain", "add", "other.test"]);
+    let mut add = server.command(&["account", "add", fay, "--password-stdin"]);
+    run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();
+    server.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: offer"]);
+    server.cli(&["spam", "block", &dan, "shop.test"]);
+    for (from, subject, reason) in
+        [("a@shop.test", "news", "blocked-sender"), (STRANGER, "offer", "header-rule-1")]
+    {
+        for recipients in [[dan.as_str(), fay], [fay, dan.as_str()]] {
+            let mut wire = mail::greet(&server);
+            wire.ask(&format!("MAIL FROM:<{from}>"), "250");
+            for recipient in recipients {
+                wire.ask(&format!("RCPT TO:<{recipient}>"), "250");
+            }
+            wire.ask("DATA", "354");
+            wire.send(format!("From: {from}\r\nSubject: {subject}\r\n\r\nHello.\r\n.\r\n").as_bytes());
+            let reply = wire.expect("250");
+            let id = reply.rsplit(' ').next().expect("an id");
+            let (arrival, all) = trace_as(&server, fay, id);
+            assert!(arrival["verdict"] == "accept" && !all.contains(reason) && !all.contains(&dan), "{all}");
+            let (arrival, all) = trace_as(&server, &dan, id);
+            assert!(arrival["verdict"] == "junk" && arrival["reason"] == reason, "{all}");
+        }
+    }
+}
+
+#[test]
+fn blocked_senders_apply_to_submitted_mail() {
+    let names = NameServer::start();
+    let server = start(&names, &["dan", "eve", "fay"]);
+    server.cli(&["spam", "block", &address("dan"), &address("eve")]);
+    mail::submit(&server, "eve", &[&address("dan"), &address("fay")], "Subject: x\r\n\r\nHello.\r\n");
+    let copy = mail::wait_for_messages(&server, "fay", 1).concat();
+    assert!(!copy.contains("X-Spam"), "{copy}");
+    mail::wait_for_empty_queue(&server);
+    let status = mail::command(&mut mail::log_in(&server, "dan"), "STATUS Junk (MESSAGES)").concat();
+    assert!(status.contains("MESSAGES 1") && mail::count(&server, "dan") == 0, "{status}");
 }
 
 #[test]
@@ -66,6 +122,13 @@ fn moves_teach_and_moves_back_unteach() {
         trace.contains("classifier=5.0") && OFFERS.split(' ').any(|word| features.contains(word)),
         "{trace}"
     );
+    let (arrival, all) = trace_as(&server, &address("bob"), &both.queue_id);
+    assert!(
+        arrival["verdict"] == "accept" && !all.contains("features") && !all.contains("classifier"),
+        "{all}"
+    );
+    let (arrival, all) = trace_as(&server, &address("ann"), &both.queue_id);
+    assert!(arrival["verdict"] == "junk" && arrival["features"].is_string(), "{all}");
     let explained =
         server.cli(&["spam", "explain", &address("ann"), "--mailbox", "Junk", "--uid", "51"]).stdout;
     assert_eq!(explained.matches("classifier=5.0").count(), 2, "now and on arrival: {explained}");
@@ -101,7 +164,7 @@ fn contacts_replies_and_lists_come_before_content() {
     let written = "Message-ID: <question@ann.test>\r\n\r\nHello again.\r\n";
     mail::submit(&server, "ann", &["friend@signed.test", "friend@unsigned.test"], written);
     server.cli(&["spam", "allow", &ann, "Shop@signed.test", "unsigned.test", "gone@signed.test"]);
-    server.cli(&["spam", "block", &ann, "@bore.test"]);
+    server.cli(&["spam", "block", &ann, "*@bore.test"]);
     server.cli(&["spam", "unlist", &ann, "gone@signed.test"]);
     let own = ApiCaller::log_in(&server, &ann);
     let path = format!("/accounts/{ann}/senders");

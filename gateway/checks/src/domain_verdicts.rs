@@ -29,7 +29,8 @@ pub(super) fn combine(judged: Vec<(DomainId, Judgement)>) -> Option<(Judgement, 
         (domain, one)
     });
     let (_, first) = settled.next()?;
-    let others = settled.filter(|(_, one)| one.verdict != first.verdict).take(DOMAIN_VERDICTS);
+    // The signals count too: X-Spam-Status names them, and they may come from a domain's rules or users.
+    let others = settled.filter(|(_, one)| *one != first).take(DOMAIN_VERDICTS);
     let others = others.map(|(domain, one)| DomainVerdict {
         domain,
         spam_status: spam_status(&one),

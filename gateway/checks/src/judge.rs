@@ -61,6 +61,8 @@ pub struct Judged {
     pub account_verdicts: Vec<AccountVerdict>,
     /// The words that weigh most, with their weights, if the classifier has counted against the message.
     pub features: Vec<(String, f32)>,
+    /// The recipient whose models have given `features`: an account in a domain, or the domain's other addresses.
+    pub features_owner: Option<(DomainId, Option<AccountId>)>,
     /// Header fields for the message, each with its CRLF.
     pub header: String,
     /// The client's PTR name, if that name resolves back to the client's address.
@@ -98,28 +100,67 @@ impl Judged {
             is_sender_confirmed: false,
             virus_scan: VirusScan::NotScanned,
         };
-        match judged {
-            Some(judged) => {
-                let reason = verdict.reason;
-                let score_tenths = judged.verdict.score_tenths.max(verdict.score_tenths);
-                let verdict = Verdict { action: Action::Junk, reason, score_tenths, ..judged.verdict };
-                let header = spam_fields::quarantined(&judged.header, &verdict);
-                Self { verdict, header, domain_verdicts: Vec::new(), account_verdicts: Vec::new(), ..judged }
-            }
-            None => Self {
-                header: spam_fields::quarantined("", &verdict),
-                verdict,
-                domain_verdicts: Vec::new(),
-                account_verdicts: Vec::new(),
-                features: Vec::new(),
-                client_name: None,
-                is_author_confirmed: false,
-                fails_dmarc_elsewhere: false,
-                observation: None,
-                signs: Vec::new(),
-            },
+        let Some(mut judged) = judged else {
+            return Self { header: spam_fields::quarantined("", &verdict), ..Self::unchecked(verdict) };
+        };
+        // Each recipient keeps its own reasons, because those of another are private.
+        let hold = |own: &mut Verdict, fields: &mut String| {
+            own.action = Action::Junk;
+            own.reason.clone_from(&verdict.reason);
+            own.score_tenths = own.score_tenths.max(verdict.score_tenths);
+            *fields = spam_fields::quarantined(fields.as_str(), own);
+        };
+        hold(&mut judged.verdict, &mut judged.header);
+        for one in &mut judged.domain_verdicts {
+            hold(&mut one.verdict, &mut one.spam_status);
+        }
+        for one in &mut judged.account_verdicts {
+            hold(&mut one.verdict, &mut one.spam_status);
+        }
+        judged
+    }
+
+    /// Returns the result for a submitted message whose sender these accounts have blocked.
+    pub fn blocked(judged: Option<Self>, accounts: Vec<AccountId>, policy: &PolicyConfig) -> Self {
+        let verdict = |action, reason: &str, score_tenths| Verdict {
+            action,
+            reason: reason.to_owned(),
+            score_tenths,
+            is_sender_confirmed: true,
+            virus_scan: VirusScan::NotScanned,
+        };
+        let mut judged = judged.unwrap_or_else(|| Self::unchecked(verdict(Action::Accept, "none", 0)));
+        let verdict = verdict(Action::Junk, "blocked-sender", policy.junk_score_tenths());
+        let spam_status = spam_fields::junk_for_one_reason(&verdict);
+        judged.account_verdicts.push(AccountVerdict { accounts, verdict, spam_status });
+        judged
+    }
+
+    /// Returns the result for a message that has a verdict although no checks have run.
+    fn unchecked(verdict: Verdict) -> Self {
+        Self {
+            header: String::new(),
+            verdict,
+            domain_verdicts: Vec::new(),
+            account_verdicts: Vec::new(),
+            features: Vec::new(),
+            features_owner: None,
+            client_name: None,
+            is_author_confirmed: false,
+            fails_dmarc_elsewhere: false,
+            observation: None,
+            signs: Vec::new(),
         }
     }
+}
+
+/// The spam filter's results for one message.
+#[derive(Default)]
+struct Consulted {
+    /// The advice for each of the message's `accounts`.
+    advice: Vec<Advice>,
+    features: Vec<(String, f32)>,
+    features_owner: Option<(DomainId, Option<AccountId>)>,
 }
 
 impl Judge {
@@ -143,6 +184,11 @@ impl Judge {
     #[must_use]
     pub fn with_spam_filter(self, store: SpamStore) -> Self {
         Self { advisor: Some(Advisor::new(store, self.policy.learning)), ..self }
+    }
+
+    /// Returns the reader of the users' lists, so that submission can share its cache.
+    pub fn advisor(&self) -> Option<Advisor> {
+        self.advisor.clone()
     }
 
     /// Periodically retests the DNS lists that were switched off after an error. Runs until shutdown starts.
@@ -215,7 +261,7 @@ impl Judge {
         }
         let inspect = Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message));
         let (facts, signs) = tokio::join!(gather(&self.sources, message, &authors, &own_domains), inspect);
-        let (advice, features) = Box::pin(self.consult(&facts, message)).await;
+        let Consulted { advice, features, features_owner } = Box::pin(self.consult(&facts, message)).await;
         let (judgement, domain_verdicts, account_verdicts) =
             self.decide_for(&facts, &signs, message, &advice).await;
         let header = header_fields::fields(
@@ -236,6 +282,7 @@ impl Judge {
             domain_verdicts,
             account_verdicts,
             features,
+            features_owner,
             header,
             client_name,
             is_author_confirmed,
@@ -246,8 +293,8 @@ impl Judge {
     }
 
     /// Returns the spam filter's advice for each of the message's `accounts`, and the words that weigh most.
-    async fn consult(&self, facts: &Facts, message: MessageToCheck<'_>) -> (Vec<Advice>, Vec<(String, f32)>) {
-        let Some(advisor) = &self.advisor else { return Default::default() };
+    async fn consult(&self, facts: &Facts, message: MessageToCheck<'_>) -> Consulted {
+        let Some(advisor) = &self.advisor else { return Consulted::default() };
         let sender = Sender {
             is_authenticated: is_author_confirmed(facts, &self.policy),
             envelope: message.sender.as_ref().and_then(SmtpAddress::address),
@@ -255,7 +302,12 @@ impl Judge {
             ..Sender::claimed(&message.octets[..header::length(message.octets)])
         };
         let consultation = advisor.consult(message.octets, sender);
-        (consultation.advise(message.accounts).await, consultation.junk_features())
+        let advice = consultation.advise(message.accounts).await;
+        Consulted {
+            advice,
+            features: consultation.junk_features(),
+            features_owner: consultation.features_owner(),
+        }
     }
 
     /// Judges the message by the policy and the rules of each recipient domain, and by the advice for each account.

@@ -30,6 +30,15 @@ pub(super) fn spam_status(judgement: &Judgement) -> String {
     format!("X-Spam-Status: {is_junk}, score={score} required={required}\r\n\ttests={signals}\r\n{flag}")
 }
 
+/// Like [`spam_status`], for junk whose whole score comes from the verdict's reason.
+pub(super) fn junk_for_one_reason(verdict: &Verdict) -> String {
+    let score = tenths(verdict.score_tenths);
+    format!(
+        "X-Spam-Status: Yes, score={score} required={score}\r\n\ttests={}={score}\r\n{FLAG}",
+        verdict.reason
+    )
+}
+
 /// Returns the codes and scores in the first X-Spam-Status field of a header, on one line.
 pub fn reasons(message: &[u8]) -> Option<String> {
     let field =

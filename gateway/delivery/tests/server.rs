@@ -130,6 +130,7 @@ impl TestServer {
         let signers = Arc::new(dkim::SignerCache::default());
         let submission = Arc::new(Submission {
             intake: None,
+            advisor: None,
             outgoing_filter: None,
             milters: Milters::default(),
             authenticator,

@@ -114,6 +114,18 @@ impl Advisor {
         Ok(Explanation { sender: consultation.sender, advice, features })
     }
 
+    /// Returns those of the accounts that have blocked the sender.
+    pub async fn blocking(&self, sender: &Sender, accounts: Vec<AccountId>) -> Vec<AccountId> {
+        let deadline = Instant::now() + ADVICE_TIMEOUT;
+        let check = |account: AccountId| async move {
+            let own = timeout_at(deadline, self.load(Owner::Account(account))).await.ok()??;
+            (lists::is_allowed(&own.knowledge.lists, sender) == Some(false)).then_some(account)
+        };
+        let all: Vec<_> = accounts.into_iter().map(check).collect();
+        let found: Vec<_> = stream::iter(all).buffered(ADVICE_CONCURRENCY).collect().await;
+        found.into_iter().flatten().collect()
+    }
+
     async fn load(&self, owner: Owner) -> Option<Arc<Loaded>> {
         let read = async { self.store.knowledge(owner).await.map(|read| Arc::new(Loaded::new(owner, read))) };
         let loaded = self.cache.try_get_with(owner, Box::pin(read)).await;
@@ -132,8 +144,8 @@ pub struct Consultation<'c> {
     sender: Sender,
     deadline: Instant,
     content: OnceCell<Option<(Content, Features)>>,
-    /// The first opinion that has counted against the message.
-    junk_opinion: OnceCell<Opinion>,
+    /// The first opinion that has counted against the message, and the recipient for which it was formed.
+    junk_opinion: OnceCell<(Opinion, (DomainId, Option<AccountId>))>,
 }
 
 impl Consultation<'_> {
@@ -152,7 +164,12 @@ impl Consultation<'_> {
 
     /// Returns the words that weigh most, if the classifier has counted against the message.
     pub fn junk_features(&self) -> Vec<(String, f32)> {
-        self.weightiest(self.junk_opinion.get(), TRACED_FEATURES)
+        self.weightiest(self.junk_opinion.get().map(|(opinion, _)| opinion), TRACED_FEATURES)
+    }
+
+    /// Returns the recipient whose models have given [`Self::junk_features`].
+    pub fn features_owner(&self) -> Option<(DomainId, Option<AccountId>)> {
+        self.junk_opinion.get().map(|(_, owner)| *owner)
     }
 
     fn weightiest(&self, opinion: Option<&Opinion>, count: usize) -> Vec<(String, f32)> {
@@ -164,6 +181,7 @@ impl Consultation<'_> {
     }
 
     async fn advise_one(&self, domain: DomainId, account: Option<AccountId>) -> Option<Advice> {
+        let recipient = (domain, account);
         let domain = self.advisor.load(Owner::Domain(domain)).await?;
         let own = match account {
             Some(account) => Some(self.advisor.load(Owner::Account(account)).await?),
@@ -172,7 +190,7 @@ impl Consultation<'_> {
         let (advice, opinion) = self.weigh(own.as_deref(), &domain).await;
         if let Some(opinion) = opinion.filter(|_| advice.scores(1).contains(&("classifier", 1))) {
             // Only the first opinion is kept.
-            let _ = self.junk_opinion.set(opinion);
+            let _ = self.junk_opinion.set((opinion, recipient));
         }
         Some(advice)
     }

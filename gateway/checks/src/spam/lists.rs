@@ -5,9 +5,9 @@ use sterna_storage_types::{Address, AddressError, DomainName};
 
 use super::sender::Sender;
 
-/// Returns the form in which an address or a domain is listed.
+/// Returns the form in which an address or a domain is listed. `@name` and `*@name` mean the domain.
 pub fn list_entry(text: &str) -> Result<String, AddressError> {
-    match text.strip_prefix('@').unwrap_or(text) {
+    match text.strip_prefix("*@").or_else(|| text.strip_prefix('@')).unwrap_or(text) {
         address if address.contains('@') => Ok(address.parse::<Address>()?.lookup_key()),
         domain => Ok(domain.parse::<DomainName>()?.to_string()),
     }

@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use sterna_gateway_checks::{Judged, Verdict, spam_fields};
 use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath, SmtpAddress};
@@ -12,6 +11,7 @@ use sterna_storage_types::{QueueId, Timestamp};
 
 use super::receive::PendingMessage;
 use super::recipients::Admission;
+use super::verdict_steps::{self, TracedVerdict};
 use crate::deliver::forwarding::TRACE_RECIPIENTS;
 use crate::trace::Trace;
 use crate::trace::steps::{self, StepBuilder};
@@ -24,8 +24,9 @@ pub(super) struct MessageTrace {
     details: StepBuilder,
     terms: Vec<Term>,
     is_discarded: bool,
-    reasons: Option<String>,
-    features: Option<String>,
+    verdict: Option<TracedVerdict>,
+    /// The verdicts of the recipients, if they differ.
+    separate_verdicts: Vec<StepBuilder>,
 }
 
 impl MessageTrace {
@@ -65,8 +66,8 @@ impl MessageTrace {
             details,
             terms,
             is_discarded: false,
-            reasons: None,
-            features: None,
+            verdict: None,
+            separate_verdicts: Vec::new(),
         }
     }
 
@@ -75,32 +76,31 @@ impl MessageTrace {
         self.is_discarded = true;
     }
 
-    /// Notes all that has counted for the verdict, and the words that weigh most in junk.
-    pub(super) fn note_reasons(&mut self, judged: Option<&Judged>) {
-        let Some(judged) = judged else { return };
-        self.reasons = spam_fields::reasons(judged.header.as_bytes()).filter(|reasons| reasons != "none");
-        let features: Vec<_> =
-            judged.features.iter().map(|(word, weight)| format!("{word} {weight:+.2}")).collect();
-        self.features = (!features.is_empty()).then(|| features.join(", "));
+    /// Notes the verdicts of the checks on arrival, if they ran.
+    pub(super) fn note_verdicts(&mut self, message: &PendingMessage) {
+        let Some(judged) = &message.judged else { return };
+        self.verdict = Some(TracedVerdict::overall(judged));
+        self.separate_verdicts = verdict_steps::separate(judged, &message.transaction, message.received);
     }
 
-    /// Records the result. `verdict` is the verdict of the checks on arrival, if they ran.
-    pub(super) fn record(self, trace: &Trace, verdict: Option<&Verdict>, outcome: Result<(), &Reply>) {
+    /// Records the result.
+    pub(super) fn record(self, trace: &Trace, outcome: Result<(), &Reply>) {
         let mut details = self.details;
         if self.is_discarded {
             details = details.with("discarded", "by a milter");
         }
-        if let Some(verdict) = verdict {
-            let score = f64::from(verdict.score_tenths) / 10.0;
-            details = details
-                .with("verdict", verdict.action.name())
-                .with("reason", verdict.reason.clone())
-                .with("score", score.to_string())
-                .with_some("reasons", self.reasons)
-                .with_some("features", self.features);
+        if let Some(verdict) = self.verdict {
+            details = verdict.add_to(details);
+        }
+        if !self.separate_verdicts.is_empty() {
+            details = details.with(steps::JUDGED_SEPARATELY, "yes");
         }
         let Err(reply) = outcome else {
-            return trace.record(TracedSteps { terms: self.terms, ..details.of(self.id) });
+            let mut traced = TracedSteps { terms: self.terms, ..details.of(self.id) };
+            for step in self.separate_verdicts {
+                traced.steps.extend(step.of(self.id).steps);
+            }
+            return trace.record(traced);
         };
         trace.record_refusal(self.client, |left_out| {
             let details = refusal_details(details.renamed("refused"), reply, left_out);

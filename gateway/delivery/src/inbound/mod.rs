@@ -1,6 +1,7 @@
 //! Decides which mail the SMTP server accepts in each of its roles: MX, LMTP and submission.
 
 pub mod acceptor;
+mod blocked_senders;
 mod footer;
 mod group_rules;
 mod message_trace;
@@ -19,5 +20,6 @@ mod sent_copy;
 mod shared_counts;
 pub mod submission;
 mod submission_options;
+mod verdict_steps;
 
 pub use report_address::REPORT_MEMORY_OCTETS;

@@ -146,7 +146,7 @@ impl Policy for MxPolicy {
         if passed == Ok(MilterOutcome::Discarded) {
             traced.note_discarded();
         }
-        traced.note_reasons(message.judged.as_ref());
+        traced.note_verdicts(&message);
         let verdict = message.judged.as_ref().map(|judged| judged.verdict.clone());
         // A deferred message is not counted now, because it is counted when the client sends it again.
         if let Some(source) = self.limited_source(peer, &message.transaction)
@@ -163,7 +163,7 @@ impl Policy for MxPolicy {
             Err(refusal) => Err(refusal),
         };
         let outcome = accepted.as_ref().map(|_| ());
-        traced.record(self.mx.acceptor.trace(), verdict.as_ref(), outcome);
+        traced.record(self.mx.acceptor.trace(), outcome);
         match accepted {
             Ok(id) if paths.is_empty() => vec![queued_reply(id)],
             // RFC 2033 §4.2: one reply per recipient, in order.

@@ -54,6 +54,7 @@ pub(super) async fn judge(
         domain_verdicts,
         account_verdicts: Vec::new(),
         features: Vec::new(),
+        features_owner: None,
         header: String::new(),
         client_name: None,
         is_author_confirmed: false,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
-use sterna_gateway_checks::spam::Intake;
+use sterna_gateway_checks::spam::{Advisor, Intake};
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge, Proof};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
@@ -26,6 +26,7 @@ use sterna_storage_stores::submissions::NewSubmission;
 use sterna_storage_types::{AccountId, DomainName, QueueId, Result as StorageResult};
 
 use super::acceptor::Acceptor;
+use super::blocked_senders;
 use super::footer;
 use super::group_rules::Submitted;
 use super::message_trace::{self, MessageTrace, Refusal};
@@ -75,6 +76,8 @@ pub struct Submission {
     pub policy: PolicyConfig,
     /// Lets the spam filter learn from sent mail; `None` if it does not learn.
     pub intake: Option<Intake>,
+    /// Reads the recipients' lists of blocked senders; `None` if they do not apply.
+    pub advisor: Option<Advisor>,
 }
 
 /// Serves one connection to port 587 or 465.
@@ -341,7 +344,7 @@ impl SubmissionPolicy {
         }
         let mut traced = MessageTrace::new(&message, peer, Some(account.address.to_string()));
         let taken = self.accept(peer, &account, message, &mut traced).await;
-        traced.record(self.shared.acceptor.trace(), None, taken.as_ref().map(|_| ()));
+        traced.record(self.shared.acceptor.trace(), taken.as_ref().map(|_| ()));
         taken
     }
 
@@ -375,6 +378,10 @@ impl SubmissionPolicy {
             let domains = recipient_domains(&message.transaction);
             message.judged =
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
+        }
+        if let Some(advisor) = &self.shared.advisor {
+            let is_confirmed = !author.names_other_domain;
+            blocked_senders::apply(advisor, &self.shared.policy, is_confirmed, &mut message).boxed().await;
         }
         apply_cleanup(&mut message, &self.host);
         Box::pin(footer::add(directory, author.address.domain(), &mut message)).await?;

@@ -62,6 +62,7 @@ pub(super) fn bind(
         recipients_per_day: smtp.recipients_per_day,
         policy: config.policy.clone(),
         intake: context.intake.clone(),
+        advisor: inbound.judge.advisor().filter(|_| config.policy.enabled),
     });
     if has_mx {
         add_mx(config, &sessions, inbound.clone(), ports)?;

@@ -2,7 +2,7 @@
 //! if that address is in the caller's scope. A sender also sees the delivery to the other servers that it has
 //! addressed. What another account or domain of this server does with the message stays hidden.
 
-use sterna_gateway_delivery::trace::steps::ACCOUNT_ID;
+use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, JUDGED, JUDGED_SEPARATELY, VERDICT_DETAILS};
 use sterna_storage_stores::auxiliary::trace::{Scope, Step, Term};
 use sterna_storage_types::{AccountId, QueueId, Result, Timestamp};
 
@@ -65,8 +65,21 @@ pub(super) async fn visible(
             shown.push(step);
         }
     }
+    show_own_verdict(&mut shown);
     shown.sort_by_key(|step| step.at);
     Ok(viewer.is_concerned.then_some(shown))
+}
+
+/// Replaces an overall verdict that may be another recipient's by the first one that the caller may see.
+fn show_own_verdict(shown: &mut [Step]) {
+    let is_of_verdict = |name: &str| VERDICT_DETAILS.contains(&name);
+    let own = shown.iter().find(|step| step.name == JUDGED);
+    let mut own = own.map(|step| step.details.clone()).unwrap_or_default();
+    own.retain(|(name, _)| is_of_verdict(name));
+    for step in shown.iter_mut().filter(|step| detail(step, JUDGED_SEPARATELY).is_some()) {
+        step.details.retain(|(name, _)| name != JUDGED_SEPARATELY && !is_of_verdict(name));
+        step.details.extend(own.iter().cloned());
+    }
 }
 
 /// The caller's view of one message.
