@@ -51,7 +51,7 @@ fn main() -> ExitCode {
 
 async fn run(options: GlobalOptions, command: Command) -> anyhow::Result<()> {
     match command {
-        Command::Serve => serve(&options).await.map_err(restart_if_due),
+        Command::Serve => Box::pin(serve(&options)).await.map_err(restart_if_due),
         Command::Witness(arguments) => witness::run(arguments).await,
         Command::Demo(arguments) => demo::run(arguments).await,
         Command::Probe(arguments) => demo::probe(arguments).await,

@@ -40,7 +40,7 @@ enum Key {
     Sent(Days),
     /// The number is the index into [`CompiledQuery::envelopes`].
     Envelope(EnvelopeField, Arc<Needle>, usize),
-    PartName(TextNeedle),
+    PartName(Box<TextNeedle>),
     /// Index into [`CompiledQuery::fields`].
     Field(usize),
     /// Index into [`CompiledQuery::texts`].
@@ -155,7 +155,7 @@ impl CompiledQuery {
             Criterion::PartName(text) => {
                 self.summaries = true;
                 self.has_part_names = true;
-                Key::PartName(TextNeedle::new(&text))
+                Key::PartName(Box::new(TextNeedle::new(&text)))
             }
             Criterion::Body(text) => self.text(&text, false),
             Criterion::Text(text) => self.text(&text, true),

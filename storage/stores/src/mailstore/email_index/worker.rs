@@ -104,7 +104,7 @@ impl MailStore {
             tx.set(keys::scheduled(), next);
             Ok(false)
         };
-        while !self.inner.db.run_idempotent(&step).await? {}
+        while !self.inner.db.run_idempotent(step).await? {}
         Ok(true)
     }
 }
