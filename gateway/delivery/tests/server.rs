@@ -319,14 +319,21 @@ impl Client {
 
     /// Returns the last line of the next reply; empty at the end of the stream.
     pub(crate) async fn reply(&mut self) -> String {
+        self.reply_lines().await.pop().unwrap_or_default()
+    }
+
+    /// Returns all lines of the next reply, or none if the server closes the connection.
+    pub(crate) async fn reply_lines(&mut self) -> Vec<String> {
+        let mut lines = Vec::new();
         loop {
             let mut line = String::new();
             let read = tokio::time::timeout(TIMEOUT, self.stream.read_line(&mut line)).await;
             if read.expect("a reply before the timeout").expect("readable") == 0 {
-                return String::new();
+                return Vec::new();
             }
+            lines.push(line.trim_end().to_owned());
             if line.as_bytes().get(3) != Some(&b'-') {
-                return line.trim_end().to_owned();
+                return lines;
             }
         }
     }

@@ -362,8 +362,10 @@ async fn failed_handshake_withdraws_starttls_offer() {
     let offers_tls = async |port| {
         let mut client = server.connect(port).await;
         client.reply().await;
-        let last_offer = client.ask("EHLO client.example", "250").await;
-        (last_offer == "250 STARTTLS", client)
+        client.send("EHLO client.example\r\n").await;
+        let offers = client.reply_lines().await;
+        assert!(offers[0].starts_with("250"), "{offers:?}");
+        (offers.iter().any(|line| line.ends_with("STARTTLS")), client)
     };
     let (is_offered, mut client) = offers_tls(server.mx).await;
     assert!(is_offered);
