@@ -73,7 +73,7 @@ fn released_single_server_opens_unchanged() {
     }
 }
 
-/// `jmap.json` holds what JMAP reported of a sample before Threads were stored.
+/// `jmap.json` holds what JMAP reported of a sample, for the older ones before Threads were stored.
 #[test]
 fn released_jmap_ids_and_states_stay_valid() {
     for version in versions("jmap") {
