@@ -245,7 +245,7 @@ fn reported(message: &[u8]) {
         assert_eq!(structure.children(0).count(), 3, "{}", composed.octets.escape_ascii());
         let status = &structure.parts()[structure.children(0).nth(1).expect("three parts")];
         assert!(status.media_subtype.eq_ignore_ascii_case(b"delivery-status"));
-        let own = ["Reporting-MTA", "Original-Envelope-Id", "Arrival-Date", ""];
+        let own = ["Reporting-MTA", "Original-Envelope-Id", "Arrival-Date", "Future-Release-Request", ""];
         let of_recipient =
             ["Original-Recipient", "Final-Recipient", "Action", "Status", "Remote-MTA", "Diagnostic-Code"];
         for field in header::fields(body(status, &composed.octets)) {
