@@ -5,10 +5,9 @@ use std::ffi::OsString;
 use std::fs;
 use std::ops::Range;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use sterna_cluster_tests::bulk_mail;
-use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Service, TestServer, address};
 
@@ -43,7 +42,9 @@ impl Meter {
         const STEP: Duration = Duration::from_millis(250);
         let mut busy_ms = self.read_ms();
         let mut idle = Duration::ZERO;
-        wait_within(Duration::from_secs(3_600), "an idle server", || {
+        let begin = Instant::now();
+        while idle < quiet {
+            assert!(begin.elapsed() < Duration::from_secs(3_600), "the server stays busy");
             thread::park_timeout(STEP);
             let spent_ms = self.read_ms();
             let is_idle = spent_ms < IDLE_SHARE * STEP.as_millis() as f64;
@@ -52,8 +53,7 @@ impl Meter {
                 !is_idle && quiet > 2 * STEP && spent_ms < 10.0 * IDLE_SHARE * STEP.as_millis() as f64;
             idle = if is_idle || is_brief { idle + STEP } else { Duration::ZERO };
             busy_ms += if is_idle { 0.0 } else { spent_ms };
-            (idle >= quiet).then_some(())
-        });
+        }
         busy_ms
     }
 }
