@@ -121,7 +121,7 @@ impl Inspector {
         let octets = message.octets.clone();
         let mut content =
             budget::spawn_compute(move || Content::read(&octets, sender)).await.unwrap_or_default();
-        // The domains of this server neither pose as each other nor are told to a list's operator.
+        // The domains of this server neither pose as each other nor are looked up in a block list.
         for one in std::mem::take(&mut content.names) {
             let Ok(name) = site(&one.name).parse::<DomainName>() else { continue };
             if !matches!(directory.domain(&name).await, Ok(Some(_))) {

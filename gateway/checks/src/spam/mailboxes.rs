@@ -71,7 +71,7 @@ impl Teacher {
                 self.mail.mailboxes(learner.account).await?.iter().filter(|one| class_of(one) == Some(class))
             {
                 let mut newest = self.newest(learner.account, mailbox, sample).await?;
-                // Unread mail may be junk that nobody has seen yet. If most is unread, the flag says nothing.
+                // Unread mail may be junk that is not yet sorted. If most is unread, the flag is ignored.
                 if class == ExampleClass::Good
                     && 2 * newest.iter().filter(|one| is_read(one)).count() > newest.len()
                 {

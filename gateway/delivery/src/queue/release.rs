@@ -153,7 +153,7 @@ impl Worker {
     }
 }
 
-/// Fails all recipients. The address of a deleted account may belong to somebody else by now, so it gets no DSN.
+/// Fails all recipients. The address of a deleted account may have been reassigned, so it gets no DSN.
 fn refuse(envelope: &mut Envelope, refusal: Refusal, now: Timestamp) {
     envelope.journal = None;
     envelope.unfiltered.clear();

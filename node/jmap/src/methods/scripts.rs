@@ -59,7 +59,7 @@ impl Scripts {
         Ok((scripts.set.clone(), scripts))
     }
 
-    /// Stores all changes since [`Self::edit`] at once. Returns `false` if the scripts were changed by somebody else.
+    /// Stores all changes since [`Self::edit`] at once. Returns `false` if another request has changed the scripts.
     pub(super) async fn commit(&self, request: &Request<'_>, before: &ScriptSet) -> MethodResult<bool> {
         if self.set == *before {
             return Ok(true);

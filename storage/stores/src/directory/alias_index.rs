@@ -13,7 +13,7 @@ use super::keys;
 use super::records::{AddressRecord, NameRecord};
 use super::store::{Directory, next_batch};
 
-/// Number of targets whose accounts are told at once that an alias has changed.
+/// Number of targets that are notified of a changed alias in one step.
 const NOTIFIED_TARGETS: usize = 32;
 /// Number of a domain's addresses that are searched for aliases until the index is complete.
 const UNINDEXED_ADDRESSES: usize = 20_000;

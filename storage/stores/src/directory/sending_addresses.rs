@@ -43,7 +43,7 @@ impl Directory {
         Ok(found)
     }
 
-    /// Returns the groups of a domain that allow somebody to send from their address. Reads only the first
+    /// Returns the groups of a domain that allow sending from their address. Reads only the first
     /// thousand groups.
     pub async fn groups_with_senders(&self, domain: DomainId) -> Result<Vec<AddressGroup>> {
         let pairs = next_batch(&mut self.shared.database.begin(), &mut keys::groups(domain)).await?;

@@ -42,7 +42,7 @@ pub(super) struct Survey {
     pub(super) mailboxes: BTreeMap<MailboxId, Counters>,
     /// The first mailbox by name with that special use.
     pub(super) trash: Option<MailboxId>,
-    /// The first keys and values of [`super::records::SeenChange`].
+    /// The first keys and values of [`crate::mailstore::email_records::records::SeenChange`].
     pub(super) seen_changes: Vec<(Bytes, Bytes)>,
     pub(super) has_more_seen_changes: bool,
     /// Whether no node of an earlier release can serve the account any more.

@@ -14,7 +14,7 @@
 //! | 9 | Thread | [`super::records::ThreadRecord`] |
 //! | 10 | Thread, Email key | empty: a member that does not fit into the Thread's record |
 //! | 11 | link | Thread |
-//! | 12 | position after the last change | [`super::log::LogRecord`] |
+//! | 12 | position after the last change | `LogRecord` of `email_index` |
 //! | 13 | mailbox, MODSEQ, user, first UID | [`super::records::SeenChange`] |
 //!
 //! Account 0 does not exist. Its keys list the accounts that are due for indexing.
