@@ -189,7 +189,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("gateway/delivery/src/inbound/receive.rs", "Received, INTERNALDATE"),
     ("gateway/delivery/src/inbound/message_trace.rs", "ids of refusals in the message trace"),
     ("gateway/delivery/src/trace/steps.rs", "time of a trace step, for display"),
-    ("node/src/cli/directory_files/state.rs", "imported accounts that have expired"),
+    ("node/import/src/directory_files/state.rs", "imported accounts that have expired"),
     ("node/src/cli/moment.rs", "ages that administrators type"),
     ("node/src/cli/commands/check.rs", "certificates"),
     ("node/src/cli/commands/doctor.rs", "certificates, the age of queued messages"),

@@ -14,6 +14,7 @@ mod cluster;
 mod deleted;
 mod device;
 mod domain;
+mod file_import;
 pub mod finding;
 mod group;
 mod import;
@@ -70,6 +71,9 @@ pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLogi
 pub use domain::{
     AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord, DomainChange, DomainView,
     NewDkimView, NewDomainView,
+};
+pub use file_import::{
+    FileImportQuery, FileImportView, ImportColumnView, ImportEntryView, ImportKind, RefusedLineView,
 };
 pub use group::{
     AddressGroupView, GroupChange, GroupMemberView, MembersChange, MembersChanged, NewGroupView,

@@ -12,7 +12,6 @@ mod commands;
 mod config_file;
 mod data_owner;
 mod dead_ends;
-mod directory_files;
 mod directory_state;
 mod dispatch;
 

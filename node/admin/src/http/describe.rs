@@ -41,7 +41,7 @@ pub(super) enum BodyKind {
     None,
     /// A JSON value.
     Json,
-    /// Messages. The handler reserves their memory itself, as they arrive.
+    /// Messages, or a file. The handler reserves their memory itself, as they arrive.
     Messages,
 }
 

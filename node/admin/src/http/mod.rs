@@ -15,6 +15,7 @@ mod api_token;
 mod audit;
 mod audit_log;
 pub mod auth;
+mod author;
 mod boxed_handler;
 mod caller;
 mod confirmation;

@@ -10,10 +10,10 @@ use sterna_gateway_net::dns::{DnsUpdater, RecordKind, SetChange, TsigKey, ZoneCo
 use sterna_node_api::DnsRecord;
 use sterna_node_api::client::requests;
 use sterna_node_config::Config;
+use sterna_node_import::directory_files::utf8::read_text;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::PublishArgs;
-use crate::cli::directory_files::utf8::read_text;
 use crate::cli::password::confirm;
 use crate::cli::zone_plan::{SetPlan, plan};
 

@@ -11,13 +11,13 @@ use sterna_gateway_login::password::{HashCost, PasswordPool};
 use sterna_node_admin::http::ADMIN_REQUEST_OCTETS;
 use sterna_node_api::client::requests;
 use sterna_node_api::{AliasView, ImportView, ImportedAccountView, PropagationView, WithPropagation};
+use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount};
+use sterna_node_import::directory_files::accounts::{self, AccountFile};
+use sterna_node_import::directory_files::remarks::Remarks;
 use sterna_storage_stores::directory::ACCOUNTS_BATCH;
 
-use super::import_remarks::Remarks;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::AccountImportArgs;
-use crate::cli::directory_files::account_line::{AccountLine, FileAccount};
-use crate::cli::directory_files::accounts::{self, AccountFile};
 use crate::cli::output::must_finish;
 use crate::cli::rejected_lines::RejectedLines;
 
@@ -167,13 +167,21 @@ impl ApiCommands {
         Ok(())
     }
 
+    /// Prints each remark as a warning, and adds its count to the JSON `totals`.
+    pub(super) fn report_remarks(&self, remarks: &Remarks, totals: &mut Value) -> io::Result<()> {
+        remarks.found().into_iter().try_for_each(|remark| {
+            totals[remark.field] = remark.count.into();
+            self.output.warn(remark.text)
+        })
+    }
+
     fn print_totals(&self, sum: &ImportTotals) -> anyhow::Result<()> {
         let ImportTotals { made, existed, rejected, remarks, aliases, aliases_made, in_force } = sum;
         if made + existed >= IMPORT_PROGRESS_STEP {
             self.output.progress_ends()?;
         }
         let mut value = rejected.totals(*made, *existed);
-        remarks.report(&self.output, &mut value)?;
+        self.report_remarks(remarks, &mut value)?;
         if !aliases.is_empty() {
             value["aliases_made"] = (*aliases_made).into();
             self.output.say(format!("Aliases created: {aliases_made}."))?;

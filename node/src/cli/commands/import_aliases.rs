@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use serde_json::json;
 use sterna_node_api::client::{Refusal, Temporary, requests};
 use sterna_node_api::{AccountChange, AccountDetails, AliasView, TypedAddress};
+use sterna_node_import::directory_files::aliases::{self, AliasFile, AliasLine};
+use sterna_node_import::directory_files::forwarding;
 use sterna_storage_types::Address;
 
 use super::import::open;
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ListFileArgs;
-use crate::cli::directory_files::aliases::{self, AliasFile, AliasLine};
 use crate::cli::output::{Column, cell};
 use crate::cli::rejected_lines::RejectedLines;
 
@@ -90,20 +91,17 @@ impl ApiCommands {
     /// addresses, because Postfix expresses forwarding as an alias. If the alias also lists its own address
     /// as a target, the account keeps a copy of forwarded mail.
     async fn import_alias(&self, mut alias: AliasView) -> anyhow::Result<bool> {
-        let count = alias.targets.len();
-        let own = alias.address.lookup_key();
-        alias.targets.retain(|target| target.lookup_key() != own);
-        let keep_copy = alias.targets.len() < count;
+        let keep_copy = forwarding::take_own_address(&mut alias);
         if !keep_copy {
             match self.client.send(&requests::create_alias(&alias)).await {
                 Err(error) if Refusal::is(&error, "exists") => {}
                 created => return created.map(|_| true),
             }
         }
-        let AliasView { address, targets } = alias;
-        let found = self.find_account(&address).await?;
+        let AliasView { address, targets } = &alias;
+        let found = self.find_account(address).await?;
         if found.is_none() && !keep_copy {
-            if !self.has_alias(&address, &targets).await? {
+            if !self.has_alias(address, targets).await? {
                 self.output
                     .warn(format!("Warning: {address} exists with other targets, and stays as it is."))?;
             }
@@ -112,21 +110,15 @@ impl ApiCommands {
         let AccountDetails { account, messages, .. } = found.with_context(|| {
             format!("{address} lists itself as a target, but no account has this address")
         })?;
-        let is_same = account.keep_copy == keep_copy
-            && account.forward.iter().map(Address::lookup_key).eq(targets.iter().map(|one| one.lookup_key()));
-        if targets.is_empty() || is_same {
+        if !forwarding::changes_account(&alias, keep_copy, &account, messages).map_err(anyhow::Error::msg)? {
             return Ok(false);
         }
-        // An earlier import may have created this alias, and the alias may later have been replaced by an
-        // account. Repeating the import must not make that account forward its mail without keeping a copy.
-        if !keep_copy && (messages > 0 || account.shared || !account.forward.is_empty()) {
-            bail!(
-                "{address} is an account in use. To forward its mail without a copy, use `sterna account set`"
-            );
-        }
-        let change =
-            AccountChange { forward: Some(targets), keep_copy: Some(keep_copy), ..AccountChange::default() };
-        self.client.send(&requests::change_account(&address, &change)).await.map(|_| true)
+        let change = AccountChange {
+            forward: Some(targets.clone()),
+            keep_copy: Some(keep_copy),
+            ..AccountChange::default()
+        };
+        self.client.send(&requests::change_account(address, &change)).await.map(|_| true)
     }
 
     /// Creates an alias for the account in line `number`, and returns whether it is new. Unlike

@@ -7,13 +7,13 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
+use sterna_node_import::directory_files::utf8::Utf8Reader;
 use sterna_node_import::hmailserver::backup::{Backup, Folder};
 use sterna_node_import::hmailserver::{self, DataFolder, HMailAccount};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::HmailserverArgs;
-use crate::cli::directory_files::utf8::Utf8Reader;
 use crate::cli::mail_import::{ImportOptions, Totals, copy};
 
 /// The results of the accounts that were imported so far.

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use sterna_gateway_login::password::is_usable_hash;
 use sterna_node_api::client::{Refusal, requests};
+use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount};
+use sterna_node_import::directory_files::accounts::AccountFile;
+use sterna_node_import::directory_files::remarks::Remarks;
 use sterna_storage_types::DomainName;
 
-use super::import_remarks::Remarks;
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::directory_files::account_line::{AccountLine, FileAccount};
-use crate::cli::directory_files::accounts::AccountFile;
 use crate::cli::output::{Column, cell};
 use crate::cli::rejected_lines::RejectedLines;
 
@@ -60,7 +60,7 @@ impl ApiCommands {
         let read = file.columns.read();
         let ignored = file.columns.ignored();
         let mut result = rejected.totals(0, 0);
-        remarks.report(&self.output, &mut result)?;
+        self.report_remarks(&remarks, &mut result)?;
         if self.output.json {
             result["columns"] =
                 read.iter().map(|(name, role)| json!({ "name": name, "read_as": role })).collect();

@@ -21,7 +21,6 @@ pub(in crate::cli) mod import_hmailserver;
 mod import_mail;
 mod import_preview;
 mod import_public_folders;
-mod import_remarks;
 mod import_rules;
 mod key_rotation;
 pub(in crate::cli) mod migrate;

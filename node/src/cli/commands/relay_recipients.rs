@@ -6,12 +6,12 @@ use std::path::Path;
 use serde_json::json;
 use sterna_node_api::client::{Reply, requests};
 use sterna_node_api::{TypedAddress, field};
+use sterna_node_import::directory_files::recipients::{self, RecipientFile};
 use sterna_storage_stores::directory::RELAY_RECIPIENTS_BATCH;
 use sterna_storage_types::DomainName;
 
 use super::import::open;
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::directory_files::recipients::{self, RecipientFile};
 
 impl ApiCommands {
     /// Prints the recipients, one on each line.

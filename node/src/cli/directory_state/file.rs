@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail};
 use serde::Serialize;
 use serde_json::{Map, Value};
+use sterna_node_import::directory_files::utf8::read_text;
 use sterna_node_mailbox::printable;
 use sterna_storage_stores::directory::GroupSenders;
 
 use super::model::{AccountState, DirectoryState, DomainState, GroupState};
 use crate::cli::commands::import::open;
-use crate::cli::directory_files::utf8::read_text;
 
 /// Reads several files that together describe one directory of domains and accounts.
 pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DirectoryState> {

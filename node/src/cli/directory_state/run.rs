@@ -8,6 +8,7 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use sterna_node_api::PropagationView;
 use sterna_node_api::client::Request;
+use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
 use sterna_storage_stores::directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
 
 use super::current::current;
@@ -16,7 +17,6 @@ use super::model::DirectoryState;
 use super::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ApplyArgs;
-use crate::cli::directory_files::quota::SMALLEST_QUOTA_OCTETS;
 
 /// Number of changes that `sterna apply` requests at the same time.
 const APPLY_REQUESTS: usize = 8;

@@ -3,7 +3,7 @@
 use super::route::{Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server};
 use crate::http::api::{
-    account, account_list, deleted_account, import, password, password_link, role, share,
+    account, account_list, deleted_account, file_import, import, password, password_link, role, share,
 };
 use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free, IfInUse};
 
@@ -20,6 +20,14 @@ pub(super) fn accounts() -> Section {
         post("/accounts/import", Server, Always, "Creates many accounts", import::accounts)
             .details("Skips existing accounts, so the request can be repeated.")
             .errors("413 above 256 accounts."),
+        post("/imports", Admins, Always, "Imports a file with accounts or aliases", file_import::run)
+            .details(
+                "The body is a file in one of the formats of `sterna account import` or `sterna alias import`. \
+                 Existing accounts and aliases are skipped, so the request can be repeated.",
+            )
+            .errors("400 if the file cannot be read; 413 above 4 MiB or 20,000 entries.")
+            // The handler records what it has created.
+            .unrecorded(),
         get("/accounts/{address}", Account, Free, "Shows an account", account::show).shows_object(),
         patch(
             "/accounts/{address}",

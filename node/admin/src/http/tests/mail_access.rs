@@ -81,10 +81,10 @@ async fn every_account_route_is_classified() {
 }
 
 #[test]
-fn only_mail_import_reserves_its_own_body() {
+fn only_imports_reserve_their_own_body() {
     let routes = routes::table().into_iter().filter(|route| route.body == BodyKind::Messages);
     let paths: Vec<&str> = routes.map(|route| route.path).collect();
-    assert_eq!(paths, ["/accounts/{address}/mailboxes/{mailbox}/messages"]);
+    assert_eq!(paths, ["/imports", "/accounts/{address}/mailboxes/{mailbox}/messages"]);
 }
 
 #[tokio::test]

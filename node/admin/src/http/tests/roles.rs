@@ -145,6 +145,7 @@ const DOMAIN: &[&str] = &[
     "GET /domains/{name}/accounts",
     "GET /domains/{name}/aliases",
     "GET /alias-domains",
+    "POST /imports",
     "GET /domains/{name}/checks",
     "POST /recalls",
     "POST /recalls/restore",

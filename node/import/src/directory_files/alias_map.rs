@@ -4,6 +4,11 @@ use std::collections::HashSet;
 
 use sterna_storage_types::DomainName;
 
+/// Longest text that is taken for an address, in octets. Errors and entries repeat the text for each target.
+pub(super) const ADDRESS_TEXT_OCTETS: usize = 320;
+
+pub(super) const TOO_LONG: &str = "the address is too long";
+
 /// An unchecked alias.
 pub(super) struct Entry {
     pub(super) number: u64,

@@ -4,17 +4,18 @@
 //! Reading order: `utf8` (the encoding), `text_file`, `words` (names of columns, NULL), `table` (CSV),
 //! `json_table`, `address_column`; the fields `quota`, `password`, `expiry`, `state` and `further_addresses`;
 //! `role`, `account_line`; the formats `account_table`, `lines`, `json`, `passwd`, `address_list` and `ldif`;
-//! `accounts` (tells them apart); `alias_map`, `alias_table`, `aliases`; `recipients`.
+//! `accounts` (tells them apart), `remarks`; `alias_map`, `alias_table`, `aliases`, `forwarding`; `recipients`.
 
-pub(super) mod account_line;
-mod account_table;
-pub(super) mod accounts;
+pub mod account_line;
+pub mod account_table;
+pub mod accounts;
 mod address_column;
 mod address_list;
 mod alias_map;
 mod alias_table;
-pub(super) mod aliases;
+pub mod aliases;
 mod expiry;
+pub mod forwarding;
 mod further_addresses;
 mod json;
 mod json_table;
@@ -22,11 +23,12 @@ mod ldif;
 mod lines;
 mod passwd;
 mod password;
-pub(super) mod quota;
-pub(super) mod recipients;
+pub mod quota;
+pub mod recipients;
+pub mod remarks;
 mod role;
 mod state;
 mod table;
 mod text_file;
-pub(super) mod utf8;
+pub mod utf8;
 mod words;

@@ -2,7 +2,7 @@
 
 use anyhow::bail;
 
-use super::alias_map::Entry;
+use super::alias_map::{ADDRESS_TEXT_OCTETS, Entry, TOO_LONG};
 use super::role::Role;
 use super::state::{StateField, is_enabled};
 use super::table::{Heading, Row, Table};
@@ -96,6 +96,9 @@ fn with_domain(name: &str, domain: &str) -> String {
 
 fn of_account(number: u64, account: &str, further: &str) -> Result<Vec<Entry>, String> {
     let account = further_addresses::primary(further).unwrap_or(account);
+    if account.len() > ADDRESS_TEXT_OCTETS {
+        return Err(TOO_LONG.to_owned());
+    }
     let aliases = further_addresses::parse(further)?.into_iter().map(String::from);
     let aliases = aliases.filter(|alias| !alias.eq_ignore_ascii_case(account));
     Ok(aliases.map(|alias| Entry { number, alias, targets: account.to_owned() }).collect())

@@ -8,28 +8,31 @@ use sterna_node_api::AliasView;
 use sterna_storage_types::DomainName;
 
 use super::account_line::{complete, split_name};
-use super::alias_map::{self, Entry};
+use super::alias_map::{self, ADDRESS_TEXT_OCTETS, Entry, TOO_LONG};
 use super::alias_table::{self, Rows, heading};
 use super::table::{Table, has_header};
 use super::utf8::{NOT_UTF8, read_all};
 use super::{json_table, text_file};
 
 /// An alias in an import file, with the number of its first line.
-pub(in crate::cli) struct AliasLine {
-    pub(in crate::cli) number: u64,
+pub struct AliasLine {
+    /// Counts from 1.
+    pub number: u64,
     /// The alias, or why its line is invalid.
-    pub(in crate::cli) alias: Result<AliasView, String>,
+    pub alias: Result<AliasView, String>,
 }
 
 /// The aliases in an import file.
-pub(in crate::cli) struct AliasFile {
-    pub(in crate::cli) lines: Vec<AliasLine>,
-    pub(in crate::cli) warnings: Vec<String>,
+pub struct AliasFile {
+    /// In the order of the file.
+    pub lines: Vec<AliasLine>,
+    /// Warnings about the whole file.
+    pub warnings: Vec<String>,
 }
 
 /// Reads a file in any of the supported formats. Several lines with the same alias are merged. `domain` is added
 /// to names that have no domain.
-pub(in crate::cli) fn read(
+pub fn read(
     input: impl Read,
     domain: Option<&DomainName>,
     encoding: Option<&'static Encoding>,
@@ -108,6 +111,10 @@ fn split_targets(text: &str) -> Vec<&str> {
 fn merge(entries: Vec<Entry>, domain: Option<&DomainName>) -> Vec<AliasLine> {
     let (mut lines, mut places): (Vec<AliasLine>, BTreeMap<String, usize>) = (Vec::new(), BTreeMap::new());
     for Entry { number, alias, targets } in entries {
+        if alias.len() > ADDRESS_TEXT_OCTETS {
+            lines.push(AliasLine { number, alias: Err(TOO_LONG.to_owned()) });
+            continue;
+        }
         let (programs, targets): (Vec<&str>, Vec<&str>) =
             split_targets(&targets).into_iter().partition(|one| is_program(&alias, one));
         for program in &programs {

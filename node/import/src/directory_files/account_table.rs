@@ -15,25 +15,25 @@ use super::{further_addresses, quota};
 
 /// The columns of a table.
 #[derive(Debug, Clone, Default)]
-pub(in crate::cli) struct Columns {
+pub struct Columns {
     header: Vec<String>,
     /// The role of each column; `None` if it is ignored.
     roles: Vec<Option<Role>>,
     /// Whether the names of several columns fit the address.
-    pub(in crate::cli) has_choice: bool,
+    pub has_choice: bool,
     /// Whether the column of addresses has Entra's login names, so that a primary proxy address is preferred.
     has_principal_names: bool,
 }
 
 impl Columns {
     /// Returns the name of each column that is read, and as what.
-    pub(in crate::cli) fn read(&self) -> Vec<(&str, &'static str)> {
+    pub fn read(&self) -> Vec<(&str, &'static str)> {
         let columns = self.header.iter().zip(&self.roles);
         columns.filter_map(|(name, role)| Some((name.as_str(), (*role)?.as_str()))).collect()
     }
 
     /// Returns the names of the columns that are not read.
-    pub(in crate::cli) fn ignored(&self) -> Vec<&str> {
+    pub fn ignored(&self) -> Vec<&str> {
         let columns = self.header.iter().zip(&self.roles);
         columns
             .filter(|(name, role)| role.is_none() && !name.is_empty())

@@ -11,15 +11,15 @@ use super::utf8::read_text;
 
 /// The recipients of one domain.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(in crate::cli) struct RecipientFile {
+pub struct RecipientFile {
     /// The recipients' addresses, in lower case.
-    pub(in crate::cli) addresses: BTreeSet<String>,
+    pub addresses: BTreeSet<String>,
     /// Number of addresses in other domains.
-    pub(in crate::cli) elsewhere: usize,
+    pub elsewhere: usize,
 }
 
 /// Reads the recipients of `domain`. Fails if there are none.
-pub(in crate::cli) fn read(input: impl Read, domain: &DomainName) -> anyhow::Result<RecipientFile> {
+pub fn read(input: impl Read, domain: &DomainName) -> anyhow::Result<RecipientFile> {
     let text = read_text(input)?;
     let mut file = RecipientFile::default();
     for (number, line) in (1..).zip(text.lines()) {

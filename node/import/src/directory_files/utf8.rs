@@ -17,7 +17,7 @@ pub(super) const NOT_UTF8: &str =
 
 /// Converts UTF-16 to UTF-8 and drops a byte order mark. If lines end in CR alone, as old programs
 /// for the Mac write them, it becomes LF. Other octets stay as they are.
-pub(in crate::cli) struct Utf8Reader<R> {
+pub struct Utf8Reader<R> {
     input: R,
     /// `None` for input that needs no conversion.
     decoder: Option<Decoder>,
@@ -32,7 +32,8 @@ pub(in crate::cli) struct Utf8Reader<R> {
 }
 
 impl<R: Read> Utf8Reader<R> {
-    pub(in crate::cli) fn new(input: R) -> io::Result<Self> {
+    /// Reads the start of `input` to detect its encoding.
+    pub fn new(input: R) -> io::Result<Self> {
         Self::with_encoding(input, None)
     }
 
@@ -94,7 +95,7 @@ impl<R: Read> Read for Utf8Reader<R> {
 }
 
 /// Reads a whole file of limited length.
-pub(in crate::cli) fn read_text(input: impl Read) -> anyhow::Result<String> {
+pub fn read_text(input: impl Read) -> anyhow::Result<String> {
     read_all(Utf8Reader::new(input)?, "is not UTF-8")
 }
 

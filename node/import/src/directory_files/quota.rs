@@ -4,7 +4,7 @@ use super::words::value;
 
 /// Smallest quota that a file may set, in octets. A smaller number is nearly always meant in another unit,
 /// and would make the account reject all mail.
-pub(in crate::cli) const SMALLEST_QUOTA_OCTETS: u64 = 1_000_000;
+pub const SMALLEST_QUOTA_OCTETS: u64 = 1_000_000;
 
 /// Names of columns with a quota, without their unit.
 const NAMES: [&str; 9] = [

@@ -19,18 +19,20 @@ type LineParser = fn(&str, Option<&DomainName>) -> Result<FileAccount, String>;
 type AccountLines<'a> = Box<dyn Iterator<Item = anyhow::Result<AccountLine>> + 'a>;
 
 /// The accounts in an import file.
-pub(in crate::cli) struct AccountFile<'a> {
+pub struct AccountFile<'a> {
     /// Name of the file's format.
-    pub(in crate::cli) format: &'static str,
+    pub format: &'static str,
     /// Empty unless the file is a table.
-    pub(in crate::cli) columns: Columns,
-    pub(in crate::cli) lines: AccountLines<'a>,
-    pub(in crate::cli) warnings: Vec<String>,
+    pub columns: Columns,
+    /// Reads the accounts. An error ends the file.
+    pub lines: AccountLines<'a>,
+    /// Warnings about the whole file.
+    pub warnings: Vec<String>,
 }
 
 /// Reads a file in any of the supported formats. `domain` is added to names that have no domain.
 /// `address_column` names the column of a table that contains the addresses.
-pub(in crate::cli) fn read<'a>(
+pub fn read<'a>(
     input: impl Read + 'a,
     domain: Option<DomainName>,
     address_column: Option<&str>,

@@ -1,12 +1,8 @@
-//! What an administrator must know about the valid lines of `sterna account import`.
+//! What an administrator must know about the valid lines of a file with accounts.
 
 use std::collections::HashSet;
-use std::io;
 
-use serde_json::Value;
-
-use crate::cli::directory_files::account_line::FileAccount;
-use crate::cli::output::Output;
+use super::account_line::FileAccount;
 
 /// Number of lines that a remark names.
 const NAMED_LINES: usize = 20;
@@ -18,9 +14,19 @@ struct Lines {
     first: Vec<String>,
 }
 
+/// A remark that applies to some lines.
+pub struct Remark {
+    /// Its name in JSON output.
+    pub field: &'static str,
+    /// Number of lines.
+    pub count: u64,
+    /// A sentence that names the first lines.
+    pub text: String,
+}
+
 /// The remarks about a file.
 #[derive(Default)]
-pub(super) struct Remarks {
+pub struct Remarks {
     /// The setting `login.password_characters`.
     least_characters: usize,
     suspended: Lines,
@@ -36,18 +42,21 @@ pub(super) struct Remarks {
 }
 
 impl Remarks {
-    pub(super) fn new(least_characters: usize) -> Self {
+    /// Returns remarks that report passwords of fewer than `least_characters`.
+    pub fn new(least_characters: usize) -> Self {
         Self { least_characters, ..Self::default() }
     }
 
-    pub(super) fn has_short_password(&self, account: &FileAccount) -> bool {
+    /// Returns whether the account has a plaintext password that is too short.
+    pub fn has_short_password(&self, account: &FileAccount) -> bool {
         account
             .password
             .as_ref()
             .is_some_and(|password| password.expose().chars().count() < self.least_characters)
     }
 
-    pub(super) fn add(&mut self, number: u64, account: &FileAccount) {
+    /// Takes note of the account in line `number`.
+    pub fn add(&mut self, number: u64, account: &FileAccount) {
         let is_short = self.has_short_password(account);
         let digest = account.password.as_ref().map(|password| blake3::hash(password.expose().as_bytes()));
         let is_repeated = digest.is_some_and(|digest| !self.seen.insert(digest));
@@ -66,8 +75,9 @@ impl Remarks {
         }
     }
 
-    /// Prints each remark that applies to any line as a warning, and adds its count to the JSON `totals`.
-    pub(super) fn report(&self, output: &Output, totals: &mut Value) -> io::Result<()> {
+    /// Returns each remark that applies to any line.
+    pub fn found(&self) -> Vec<Remark> {
+        let mut found = Vec::new();
         let short = format!(
             "Passwords that are too short (fewer than {} characters), but are kept",
             self.least_characters
@@ -80,12 +90,12 @@ impl Remarks {
             ("repeated_addresses", "Skipped, because an earlier line has the address", &self.duplicates),
         ] {
             if lines.count > 0 {
-                totals[field] = lines.count.into();
                 let word = if lines.count == 1 { "line" } else { "lines" };
                 let more = if lines.count > lines.first.len() as u64 { " and more" } else { "" };
-                output.warn(format!("{text}: {} ({word} {}{more}).", lines.count, lines.first.join(", ")))?;
+                let text = format!("{text}: {} ({word} {}{more}).", lines.count, lines.first.join(", "));
+                found.push(Remark { field, count: lines.count, text });
             }
         }
-        Ok(())
+        found
     }
 }

@@ -17,6 +17,9 @@ const TITLE_LINES: usize = 20;
 /// Number of rows that are read ahead, to tell what the columns contain.
 const SAMPLE_ROWS: usize = 1_000;
 
+/// Length to which the name of a column is cut, in octets. The error of each row may repeat it.
+const COLUMN_NAME_OCTETS: usize = 200;
+
 /// What the name of a column tells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Heading {
@@ -103,9 +106,10 @@ impl<'a> Table<'a> {
     }
 
     pub(super) fn of_rows(
-        header: Vec<String>,
+        mut header: Vec<String>,
         mut rows: impl Iterator<Item = anyhow::Result<Row>> + 'a,
     ) -> Self {
+        header.iter_mut().for_each(|name| name.truncate(name.floor_char_boundary(COLUMN_NAME_OCTETS)));
         let ahead = rows.by_ref().take(SAMPLE_ROWS).collect();
         Self { header, ahead, rows: Box::new(rows) }
     }

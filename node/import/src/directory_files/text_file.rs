@@ -4,9 +4,9 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 
 use anyhow::bail;
 use encoding_rs::Encoding;
-use sterna_node_import::signature::{COMPOUND, Signature, ZIP};
 
 use super::utf8::{BUFFER_OCTETS, Utf8Reader};
+use crate::signature::{COMPOUND, Signature, ZIP};
 
 const QUERIES: &str = "use the queries under \"Accounts and aliases in SQL\" in docs/start/import.md";
 

@@ -9,21 +9,23 @@ use super::utf8::NOT_UTF8;
 use super::words::value;
 
 /// A line, or an entry of several lines, in an import file.
-pub(in crate::cli) struct AccountLine {
-    pub(in crate::cli) number: u64,
+pub struct AccountLine {
+    /// Number of its first line, from 1.
+    pub number: u64,
     /// The account, or why its line is invalid.
-    pub(in crate::cli) account: Result<FileAccount, String>,
+    pub account: Result<FileAccount, String>,
 }
 
 /// A valid account in an import file.
-pub(in crate::cli) struct FileAccount {
-    pub(in crate::cli) view: ImportedAccountView,
+pub struct FileAccount {
+    /// The account as the admin API takes it.
+    pub view: ImportedAccountView,
     /// The account's password, if the file contains it in plain text instead of a hash.
-    pub(in crate::cli) password: Option<Secret<String>>,
+    pub password: Option<Secret<String>>,
     /// Whether the file has a mask or another placeholder instead of a password.
-    pub(in crate::cli) has_placeholder: bool,
+    pub has_placeholder: bool,
     /// Further addresses that lead to the account.
-    pub(in crate::cli) aliases: Vec<TypedAddress>,
+    pub aliases: Vec<TypedAddress>,
 }
 
 /// What a file says about an account.

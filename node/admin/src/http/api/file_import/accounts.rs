@@ -1,0 +1,137 @@
+//! Imports the accounts of a file, in batches. Existing accounts stay as they are.
+
+use std::collections::HashSet;
+
+use sterna_node_api::{AliasView, ImportEntryView, ImportedAccountView, TypedAddress, into_addresses};
+use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount};
+use sterna_node_import::directory_files::remarks::Remarks;
+use sterna_storage_stores::directory::{AccountCreation, NewAccount, check_display_name};
+
+use super::aliases::add_further_address;
+use super::job::{Job, shown};
+use crate::http::api::account::check_password_hash;
+use crate::http::error::{ApiError, ApiResult};
+
+/// Lines between two reports of progress. Each may have a password to hash.
+const BATCH_LINES: usize = 30;
+
+/// A valid line.
+struct Checked {
+    line: u64,
+    address: TypedAddress,
+    /// `None` if the account exists.
+    new: Option<NewAccount>,
+    aliases: Vec<TypedAddress>,
+}
+
+pub(super) async fn import(job: &mut Job, lines: Vec<AccountLine>) -> ApiResult<()> {
+    let mut remarks = Remarks::new(job.state.password_characters);
+    let mut seen = HashSet::new();
+    let mut further = Vec::new();
+    let mut done = 0;
+    let mut lines = lines.into_iter().peekable();
+    while lines.peek().is_some() {
+        let mut batch = Vec::new();
+        for AccountLine { number, account } in lines.by_ref().take(BATCH_LINES) {
+            done += 1;
+            let checked = match account {
+                Ok(account) => {
+                    remarks.add(number, &account);
+                    check(job, number, account, &mut seen).await
+                }
+                Err(reason) => Err(ApiError::invalid(reason)),
+            };
+            batch.extend(job.accept(number, checked)?);
+        }
+        further.extend(create(job, batch).await?);
+        job.progress.done(done).await;
+    }
+    remarks.found().into_iter().for_each(|remark| job.view.warnings.push(remark.text));
+    // The aliases come last, so that none takes the address of an account.
+    let mut made = Vec::new();
+    for Checked { line, address: target, aliases, .. } in further {
+        for address in aliases {
+            let alias = AliasView { address, targets: vec![target.clone()] };
+            made.extend(add_further_address(job, line, alias, &mut seen).await?);
+            if made.len() == BATCH_LINES {
+                job.record("Imports aliases", std::mem::take(&mut made)).await;
+            }
+        }
+    }
+    job.record("Imports aliases", made).await;
+    Ok(())
+}
+
+/// Checks a line. `seen` has the addresses of the valid lines so far.
+async fn check(
+    job: &mut Job,
+    line: u64,
+    account: FileAccount,
+    seen: &mut HashSet<String>,
+) -> ApiResult<Checked> {
+    let FileAccount { view, password, aliases, .. } = account;
+    let ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled } = view;
+    let targets = shown(&forward);
+    let forward = into_addresses(forward);
+    job.check(&address, &forward).await?;
+    check_display_name(&name)?;
+    let mut password_hash = check_password_hash(password_hash)?;
+    let present = job.state.directory.account_by_address(&address).await?;
+    if present.is_none() && job.is_taken(&address).await? {
+        return Err(ApiError::invalid(format!("{address} is an alias or a group")));
+    }
+    if !enabled && present.as_ref().is_some_and(|present| present.enabled) {
+        job.warn(format!("line {line}: {address} is locked in the file, but exists and stays enabled"));
+    }
+    let exists = !seen.insert(address.lookup_key()) || present.is_some();
+    let has_password = password.is_some() || password_hash.is_some();
+    let mut scram = Vec::new();
+    if let Some(password) = password.filter(|_| !exists && !job.is_dry_run) {
+        let stored = job.state.authenticator.store(&address, password.expose()).await?;
+        password_hash = Some(stored.hash);
+        scram.extend(stored.scram);
+    }
+    job.show(ImportEntryView {
+        line,
+        address: address.to_string(),
+        name: name.clone(),
+        has_password,
+        quota_octets,
+        suspended: !enabled,
+        targets,
+        aliases: shown(&aliases),
+        exists,
+    });
+    let at = NewAccount::at(address.clone().into_inner());
+    let new =
+        (!exists).then_some(NewAccount { name, password_hash, quota_octets, forward, enabled, scram, ..at });
+    Ok(Checked { line, address, new, aliases })
+}
+
+/// Creates the new accounts of a batch. Returns the lines whose account exists now.
+async fn create(job: &mut Job, batch: Vec<Checked>) -> ApiResult<Vec<Checked>> {
+    let (mut missing, mut present): (Vec<_>, Vec<_>) = batch.into_iter().partition(|one| one.new.is_some());
+    job.view.existed += present.len() as u64;
+    let new: Vec<NewAccount> = missing.iter_mut().filter_map(|one| one.new.take()).collect();
+    if job.is_dry_run || new.is_empty() {
+        job.view.made += new.len() as u64;
+        present.extend(missing);
+        return Ok(present);
+    }
+    let state = job.state.clone();
+    let mail = &state.mail;
+    let mailboxes = |accounts: Vec<_>| async move { mail.add_accounts(&accounts).await };
+    let outcomes = state.directory.create_accounts(new, mailboxes).await?;
+    let mut made = Vec::new();
+    for (one, outcome) in missing.into_iter().zip(outcomes) {
+        match job.accept(one.line, outcome.map_err(ApiError::from))? {
+            Some(AccountCreation::Made(_)) => made.push(one.address.to_string()),
+            Some(AccountCreation::Existed) => job.view.existed += 1,
+            None => continue,
+        }
+        present.push(one);
+    }
+    job.view.made += made.len() as u64;
+    job.record("Imports accounts", made).await;
+    Ok(present)
+}

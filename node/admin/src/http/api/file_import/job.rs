@@ -1,0 +1,115 @@
+//! A running import: its results so far, and the checks that accounts and aliases share.
+
+use std::sync::Arc;
+
+use sterna_node_api::{FileImportView, ImportEntryView, RefusedLineView, TypedAddress};
+use sterna_storage_stores::directory::check_targets;
+use sterna_storage_types::Address;
+
+use crate::http::audit_log::RecordedChange;
+use crate::http::author::Author;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::progress::Progress;
+use crate::http::state::ApiState;
+
+const SHOWN_ENTRIES: usize = 10;
+const SHOWN_ADDRESSES: usize = 20;
+const SHOWN_REFUSALS: usize = 1_000;
+const SHOWN_WARNINGS: usize = 100;
+/// Length to which a reason is cut, in octets. It may quote a cell of any length.
+const REASON_OCTETS: usize = 1_000;
+
+/// A running import.
+pub(super) struct Job {
+    pub(super) state: Arc<ApiState>,
+    pub(super) author: Author,
+    pub(super) progress: Arc<Progress>,
+    pub(super) is_dry_run: bool,
+    pub(super) view: FileImportView,
+}
+
+impl Job {
+    /// Counts a rejected line.
+    pub(super) fn refuse(&mut self, line: u64, text: &str) {
+        self.view.refused += 1;
+        if self.view.refused_lines.len() < SHOWN_REFUSALS {
+            self.view.refused_lines.push(RefusedLineView { line, message: reason(text) });
+        }
+    }
+
+    /// Returns the value, or counts the line as rejected. An error of the server ends the import.
+    pub(super) fn accept<T>(&mut self, line: u64, result: ApiResult<T>) -> ApiResult<Option<T>> {
+        match result {
+            Ok(value) => Ok(Some(value)),
+            Err(error) if error.status().is_client_error() => {
+                self.refuse(line, &error.into_view().message);
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(super) fn warn(&mut self, text: String) {
+        if self.view.warnings.len() < SHOWN_WARNINGS {
+            self.view.warnings.push(text);
+        }
+    }
+
+    pub(super) fn show(&mut self, entry: ImportEntryView) {
+        if self.view.first.len() < SHOWN_ENTRIES {
+            self.view.first.push(entry);
+        }
+    }
+
+    /// Fails unless the caller may create something at `address` that leads mail to `targets`.
+    pub(super) async fn check(&self, address: &Address, targets: &[Address]) -> ApiResult<()> {
+        let name = address.domain();
+        self.author.caller.check_domain(&self.state, name).await?;
+        match self.state.directory.domain(name).await? {
+            None => return Err(ApiError::not_found(format!("domain {name}"))),
+            Some(domain) if domain.name != *name => {
+                return Err(ApiError::invalid(format!(
+                    "{name} is another name of the domain {}",
+                    domain.name
+                )));
+            }
+            Some(_) => {}
+        }
+        check_targets(address, targets)?;
+        self.author.caller.check_targets(&self.state, targets, &[]).await
+    }
+
+    /// Returns whether an account, alias or group has the address. A recipient of a relay domain gives way.
+    pub(super) async fn is_taken(&self, address: &Address) -> ApiResult<bool> {
+        let directory = &self.state.directory;
+        Ok(directory.is_assigned(address).await? && !directory.is_implied(address).await?)
+    }
+
+    /// Writes the audit log for the objects that the import has created or changed.
+    pub(super) async fn record(&self, summary: &str, objects: Vec<String>) {
+        if !self.is_dry_run {
+            let change = RecordedChange {
+                action: "POST /imports".to_owned(),
+                summary: summary.to_owned(),
+                objects,
+                mail_access: true,
+                ..RecordedChange::default()
+            };
+            self.author.record(&self.state, change).await;
+        }
+    }
+}
+
+/// Returns the first addresses as text.
+pub(super) fn shown(addresses: &[TypedAddress]) -> Vec<String> {
+    addresses.iter().take(SHOWN_ADDRESSES).map(ToString::to_string).collect()
+}
+
+/// Returns an error of a file's reader, with options in place of the flags of the command line.
+pub(super) fn reason(text: &str) -> String {
+    text[..text.floor_char_boundary(REASON_OCTETS)]
+        .replace("--domain", "the option \"domain\"")
+        .replace("--address-column", "the option \"address column\"")
+        .replace("as in --encoding", "such as")
+        .replace("use `sterna alias import`", "import it as aliases")
+}

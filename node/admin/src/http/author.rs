@@ -1,0 +1,56 @@
+//! The author of a request, for handlers that write their own entries of the audit log.
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use sterna_gateway_net::http_client::Client;
+
+use super::audit::client_name;
+use super::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
+use super::caller::Caller;
+use super::describe::{Argument, BodyKind};
+use super::error::ApiError;
+use super::state::ApiState;
+
+/// A caller, and where its request came from.
+#[derive(Clone)]
+pub(super) struct Author {
+    pub(super) caller: Caller,
+    /// IP address and `User-Agent`.
+    client: (String, String),
+}
+
+impl Author {
+    /// Stores a change in the name of the author. Many objects take several entries.
+    pub(super) async fn record(&self, state: &ApiState, change: RecordedChange) {
+        let Some(audit) = &state.audit else { return };
+        let actor = self.caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
+        let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
+        for objects in change.objects.chunks(AUDIT_VALUES) {
+            let entry = RecordedChange {
+                actor: actor.clone(),
+                client: self.client.clone(),
+                action: change.action.clone(),
+                summary: change.summary.clone(),
+                objects: objects.to_vec(),
+                values: change.values.clone(),
+                mail_access: change.mail_access,
+            };
+            store(audit, entry).await;
+        }
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Author {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        let caller = Caller::from_request_parts(parts, state).await?;
+        let source =
+            parts.extensions.get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
+        Ok(Self { caller, client: (source.unwrap_or_default(), client_name(&parts.headers)) })
+    }
+}
+
+impl Argument for Author {
+    const BODY: BodyKind = BodyKind::None;
+}
