@@ -271,12 +271,12 @@ impl Authenticator {
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         if app_password::hash(password).is_some() && login.len() <= LOGIN_OCTETS {
             let directory = &self.shared.directory;
-            let account = directory.account_by_login(login).await.map_err(unavailable)?;
+            let account = self.account_for_login(login, source).await?;
             if let Some(account) = account.filter(|account| account.may_log_in())
                 && let Some(found) =
                     app_password::find(directory, &account, password).await.map_err(unavailable)?
             {
-                let admitted = self.admit_app_password(&account, &found, protocol).await?;
+                let admitted = self.admit_app_password(&account, &found, protocol, source).await?;
                 let keys = match found.scram {
                     Some(_) => None,
                     None => self.app_password_keys(&account.address, password, found.id).await,
@@ -286,7 +286,7 @@ impl Authenticator {
             }
         }
         let (account, credential) = self.verify_own_password(login, password, source).await?;
-        self.admit(&account, credential, None).await
+        self.admit(&account, credential, None, source).await
     }
 
     /// Returns the account for `login` (an address, or a local part in the default domain) if the password is
@@ -383,8 +383,8 @@ impl Authenticator {
         let (account, credential) = match &credentials.proof {
             Proof::Scram(request) => return self.scram(request, source, protocol).await,
             Proof::Token(token) => {
-                let account = self.verify_token(&credentials.login, token).await?;
-                self.admit(&account, Credential::Token, None).await?
+                let account = self.verify_token(&credentials.login, token, source).await?;
+                self.admit(&account, Credential::Token, None, source).await?
             }
             Proof::Password(password) => self.verify(&credentials.login, password, source, protocol).await?,
         };
@@ -411,7 +411,7 @@ impl Authenticator {
         if login.len() > LOGIN_OCTETS {
             return Err(LoginError::Invalid);
         }
-        let account = self.shared.directory.account_by_login(login).await.map_err(unavailable)?;
+        let account = self.account_for_login(login, source).await?;
         let whom = self.shared.whom(account.as_ref(), login).await?;
         let hash = account.as_ref().and_then(|account| account.password_hash.as_ref());
         let hash = hash.map_or("", |hash| hash.expose().as_str());

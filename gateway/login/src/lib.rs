@@ -18,6 +18,7 @@ mod foreign_hash;
 mod identity_provider;
 mod introspection;
 mod ldap;
+pub mod login_networks;
 mod md5_crypt;
 pub mod metrics;
 pub mod password;

@@ -11,11 +11,15 @@
 //! | the domain begins to require a second factor | mail programs that used a password of the account |
 //! | an app password is deleted | mail programs |
 //! | an app password expires | sessions that it opened |
+//! | the login networks change | sessions from other networks |
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use sterna_storage_stores::directory::{Account, Directory, Domain, MaybeStale};
 use sterna_storage_types::{Credential, Login, Timestamp};
+
+use crate::login_networks;
 
 /// Result of the check.
 pub enum SessionValidity {
@@ -115,10 +119,12 @@ pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidi
     };
     let valid = found.and_then(|(found, domain)| {
         let login = known.login.unwrap_or_else(|| KIND.login(known, &domain, Credential::Password));
-        KIND.is_valid(&login, &found, &domain).then_some((found, login))
+        let is_inside =
+            known.login_source.is_none_or(|source| login_networks::allows(&found, &domain, source));
+        (is_inside && KIND.is_valid(&login, &found, &domain)).then_some((found, login))
     });
     match (valid, is_current) {
-        (Some((found, login)), true) => SessionValidity::Valid(with_login(&found, login)),
+        (Some((found, login)), true) => SessionValidity::Valid(with_login(&found, login, known.login_source)),
         (Some(_), false) => SessionValidity::Valid(known.clone()),
         (None, true) => SessionValidity::Revoked,
         (None, false) => SessionValidity::Unknown,
@@ -126,8 +132,8 @@ pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidi
 }
 
 /// Returns the copy of the account that a mail program's session holds.
-pub(super) fn with_login(account: &Account, login: Login) -> Arc<Account> {
-    Arc::new(Account { login: Some(login), ..account.clone() })
+pub(super) fn with_login(account: &Account, login: Login, login_source: Option<IpAddr>) -> Arc<Account> {
+    Arc::new(Account { login: Some(login), login_source, ..account.clone() })
 }
 
 #[cfg(test)]

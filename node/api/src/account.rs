@@ -45,6 +45,9 @@ pub struct AccountView {
     /// Whether it is a shared mailbox, which has members and no password.
     #[serde(default)]
     pub shared: bool,
+    /// IP networks from which the account may log in. If the list is empty, that of its domain applies.
+    #[serde(default)]
+    pub login_networks: Vec<String>,
 }
 
 impl From<&Arc<Account>> for AccountView {
@@ -62,6 +65,7 @@ impl From<&Arc<Account>> for AccountView {
             recipients_per_day: account.recipients_per_day,
             temporary_password_expires: account.temporary_password.as_ref().map(|password| password.expires),
             shared: account.shared,
+            login_networks: account.login_networks.clone(),
         }
     }
 }
@@ -140,6 +144,10 @@ pub struct AccountChange {
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<u32>")]
     pub recipients_per_day: Option<Option<u32>>,
+    /// Up to 100 IP networks, such as `192.0.2.0/24`, from which the account may log in. They replace the list
+    /// of its domain; with an empty list, that list applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login_networks: Option<Vec<String>>,
 }
 
 /// Selects accounts. An account must match all given filters.

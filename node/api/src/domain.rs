@@ -107,6 +107,9 @@ pub struct DomainView {
     /// Text that is added to the mail that leaves the domain.
     #[serde(default)]
     pub footer: Option<String>,
+    /// IP networks from which its accounts may log in; empty: from everywhere.
+    #[serde(default)]
+    pub login_networks: Vec<String>,
 }
 
 fn default_quarantine_days() -> u32 {
@@ -161,6 +164,7 @@ impl From<&Arc<Domain>> for DomainView {
             phishing_checks: domain.phishing_checks,
             mark_external: domain.mark_external,
             footer: domain.footer.clone(),
+            login_networks: domain.login_networks.clone(),
         }
     }
 }
@@ -281,6 +285,10 @@ pub struct DomainChange {
     /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub any_recipient: Option<bool>,
+    /// Up to 100 IP networks, such as `192.0.2.0/24`, from which its accounts may log in, unless they have a
+    /// list of their own. An empty list allows all networks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login_networks: Option<Vec<String>>,
 }
 
 /// A DKIM key to create.

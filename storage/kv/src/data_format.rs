@@ -63,8 +63,12 @@ impl DataFormat {
     pub const ACCOUNT_REVISION: Self = Self(9);
     /// Aliases are indexed by their targets.
     pub const ALIAS_INDEX: Self = Self(9);
+    /// Logins of accounts and domains can be limited to networks.
+    pub const LOGIN_NETWORKS: Self = Self(10);
+    /// Every node passes new entries of the trace and the audit log on to webhooks.
+    pub const WEBHOOKS: Self = Self(10);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::EMAIL_INDEX;
+    pub const CURRENT: Self = Self::LOGIN_NETWORKS;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {

@@ -174,6 +174,8 @@ mod tests {
             second_factor: false,
             scram: Vec::new(),
             identity: None,
+            login_networks: Vec::new(),
+            login_source: None,
             login: None,
         })
     }

@@ -1,17 +1,40 @@
 //! The last step of every login of a mail program: checks what else must hold once the credential is known to
 //! be correct, and records in the session's copy of the account how the session has logged in.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use sterna_storage_stores::directory::{Account, AppPassword};
 use sterna_storage_types::{Credential, Login, Timestamp};
 
 use super::{Authenticator, LoginError, unavailable};
-use crate::app_password;
 use crate::protocol::Protocol;
 use crate::session_validity::{SessionKind, needs_second_factor, with_login};
+use crate::{app_password, login_networks};
 
 impl Authenticator {
+    /// Returns the account for a login name. Outside its login networks an account counts as unknown, so that
+    /// its credentials are not checked, and neither the reply nor its delay depends on them.
+    pub(super) async fn account_for_login(
+        &self,
+        login: &str,
+        source: IpAddr,
+    ) -> Result<Option<Arc<Account>>, LoginError> {
+        let account = self.shared.directory.account_by_login(login).await.map_err(unavailable)?;
+        let Some(account) = account else { return Ok(None) };
+        Ok(self.allows_source(&account, source).await?.then_some(account))
+    }
+
+    /// Returns whether `source` is in the account's login networks, and logs a refusal.
+    pub async fn allows_source(&self, account: &Account, source: IpAddr) -> Result<bool, LoginError> {
+        let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
+        let is_allowed = domain.is_some_and(|domain| login_networks::allows(account, &domain, source));
+        if !is_allowed {
+            tracing::info!(account = %account.address, peer = %source, "client is outside the login networks");
+        }
+        Ok(is_allowed)
+    }
+
     /// Returns the account for a new session. `expires` is the expiry of an app password. Refuses the
     /// account's passwords if it needs a second factor, because a mail program cannot ask for a code.
     pub(super) async fn admit(
@@ -19,6 +42,7 @@ impl Authenticator {
         account: &Account,
         credential: Credential,
         expires: Option<Timestamp>,
+        source: IpAddr,
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
         let domain = domain.ok_or(LoginError::Invalid)?;
@@ -31,7 +55,10 @@ impl Authenticator {
             return Err(LoginError::AppPasswordNeeded);
         }
         let login = SessionKind::MailProgram.login(account, &domain, credential);
-        Ok((with_login(account, Login { expires: login.expires.or(expires), ..login }), credential))
+        Ok((
+            with_login(account, Login { expires: login.expires.or(expires), ..login }, Some(source)),
+            credential,
+        ))
     }
 
     /// Like [`Self::admit`], and checks the restrictions of the app password and that its user still exists.
@@ -40,10 +67,11 @@ impl Authenticator {
         account: &Account,
         password: &AppPassword,
         protocol: Protocol,
+        source: IpAddr,
     ) -> Result<(Arc<Account>, Credential), LoginError> {
         app_password::check_restrictions(account, password, protocol)?;
         self.check_external_user(account).await?;
-        self.admit(account, Credential::AppPassword(password.id), password.restrictions.expires).await
+        self.admit(account, Credential::AppPassword(password.id), password.restrictions.expires, source).await
     }
 
     /// Fails with [`LoginError::Disabled`] if the account has its password in LDAP or SQL, and the user was

@@ -126,7 +126,7 @@ impl Authenticator {
         protocol: Protocol,
     ) -> Result<(Arc<Account>, Credential, String), LoginError> {
         let shared = &self.shared;
-        let account = shared.directory.account_by_login(&proof.login).await.map_err(unavailable)?;
+        let account = self.account_for_login(&proof.login, source).await?;
         if let Some(account) = account.as_ref().filter(|account| account.may_log_in()) {
             let programs = shared.directory.app_passwords(account.id).await.map_err(unavailable)?;
             let signature =
@@ -136,7 +136,8 @@ impl Authenticator {
                 Some((password, signature))
             });
             if let Some((password, signature)) = right {
-                let (admitted, credential) = self.admit_app_password(account, &password, protocol).await?;
+                let (admitted, credential) =
+                    self.admit_app_password(account, &password, protocol, source).await?;
                 app_password::record_use(&shared.directory, account.id, &password, None);
                 return Ok((admitted, credential, signature));
             }
@@ -167,7 +168,8 @@ impl Authenticator {
         match (verified, account) {
             (Some(_), Some(account)) if !account.enabled => Err(LoginError::Disabled),
             (Some((password, signature)), Some(account)) if !account.shared => {
-                let (admitted, credential) = self.admit(&account, password.credential(), None).await?;
+                let (admitted, credential) =
+                    self.admit(&account, password.credential(), None, source).await?;
                 Ok((admitted, credential, signature))
             }
             _ if outcome == Verification::Unchecked => Err(LoginError::Unavailable),

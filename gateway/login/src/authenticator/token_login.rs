@@ -1,5 +1,6 @@
 //! Logins by token: finds the identity provider of a token, and the account that the token names.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use sterna_storage_stores::directory::{Account, ExternalIdentity};
@@ -20,6 +21,7 @@ impl Authenticator {
         &self,
         login: &str,
         token: &Secret<String>,
+        source: IpAddr,
     ) -> Result<Arc<Account>, LoginError> {
         let provider = self.provider_of(login, token).await?;
         let issuer = &provider.config().issuer;
@@ -31,7 +33,7 @@ impl Authenticator {
                 }
                 TokenError::Unavailable(_) => LoginError::Unavailable,
             })?;
-        let account = self.shared.directory.account_by_login(&name).await.map_err(unavailable)?;
+        let account = self.account_for_login(&name, source).await?;
         let is_served =
             |account: &Arc<Account>| !account.shared && provider.config().serves(account.address.domain());
         match account.filter(is_served) {

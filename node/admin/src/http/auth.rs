@@ -19,7 +19,7 @@ use sterna_node_api::proof::{constant_time_eq, proof};
 use sterna_node_config::data_folder;
 use sterna_storage_types::Secret;
 
-use super::caller::Caller;
+use super::caller::{Caller, SignedIn};
 use super::error::ApiError;
 use super::extract::ApiPath;
 use super::state::{AdminToken, ApiState, Entrance};
@@ -78,7 +78,7 @@ pub(super) async fn identify(
             return admit(Caller::Token, request, next).await;
         }
         return match api_token::find(&state, given).await {
-            Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
+            Ok(Some(signed_in)) => admit_account(&state, signed_in, request, next).await,
             Ok(None) => refuse(
                 &request,
                 "the token is wrong, expired or revoked, its account is disabled, or this port does not \
@@ -88,7 +88,7 @@ pub(super) async fn identify(
         };
     }
     match session::find(&state, request.method(), request.headers()).await {
-        Ok(Some(signed_in)) => admit(Caller::Account(Arc::new(signed_in)), request, next).await,
+        Ok(Some(signed_in)) => admit_account(&state, signed_in, request, next).await,
         Ok(None) => refuse(&request, "log in, or send the admin token"),
         Err(error) => error.into_response(),
     }
@@ -102,6 +102,22 @@ fn bearer_token(headers: &HeaderMap) -> Option<&str> {
 
 fn is_admin_token(given: &str, token: &Secret<String>) -> bool {
     constant_time_eq(given.as_bytes(), token.expose().as_bytes())
+}
+
+/// Admits a session or an API token, if this request comes from the account's login networks.
+async fn admit_account(state: &ApiState, signed_in: SignedIn, request: Request, next: Next) -> Response {
+    let Some(source) = request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical())
+    else {
+        return ApiError::internal("request without the address of its client").into_response();
+    };
+    match state.authenticator.allows_source(&signed_in.account, source).await {
+        Ok(true) => {
+            let signed_in = SignedIn { source: Some(source), ..signed_in };
+            admit(Caller::Account(Arc::new(signed_in)), request, next).await
+        }
+        Ok(false) => refuse(&request, "log in, or send the admin token"),
+        Err(error) => ApiError::unavailable(error.to_string()).into_response(),
+    }
 }
 
 async fn admit(caller: Caller, mut request: Request, next: Next) -> Response {

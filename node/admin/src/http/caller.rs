@@ -1,6 +1,7 @@
 //! The caller of a request, and what that caller may see and change.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
@@ -29,6 +30,8 @@ pub(in crate::http) struct SignedIn {
     /// Whether the account must set up a second factor before it can do anything else.
     pub(in crate::http) needs_second_factor: bool,
     pub(in crate::http) proof: Proof,
+    /// The address from which the request comes. It is set once the login networks have been checked.
+    pub(in crate::http) source: Option<IpAddr>,
 }
 
 /// How an account has identified itself.

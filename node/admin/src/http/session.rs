@@ -166,7 +166,7 @@ pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proo
     let domain = state.directory.domain_by_id(account.domain).await?;
     let needs_second_factor =
         !account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor);
-    Ok(SignedIn { account, role, needs_second_factor, proof })
+    Ok(SignedIn { account, role, needs_second_factor, proof, source: None })
 }
 
 /// Returns a fingerprint of the account's password hash. Earlier releases check a session by this

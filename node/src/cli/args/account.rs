@@ -352,6 +352,12 @@ pub struct AccountChanges {
     /// Use the limit in smtp.recipients_per_day again
     #[arg(long)]
     pub default_recipients_per_day: bool,
+    /// Allow logins only from these networks, such as 192.0.2.0/24. They replace the list of the domain
+    #[arg(long, num_args = 1.., value_delimiter = ',', value_name = "NETWORK", conflicts_with = "no_login_networks")]
+    pub login_networks: Vec<String>,
+    /// Remove the account's networks, so that those of its domain apply
+    #[arg(long)]
+    pub no_login_networks: bool,
 }
 
 /// `sterna account import`

@@ -280,6 +280,12 @@ pub struct DomainChanges {
     /// Accept mail only for the listed recipients
     #[arg(long)]
     pub listed_recipients: bool,
+    /// Allow logins only from these networks, such as 192.0.2.0/24, unless an account has its own list
+    #[arg(long, num_args = 1.., value_delimiter = ',', value_name = "NETWORK", conflicts_with = "no_login_networks")]
+    pub login_networks: Vec<String>,
+    /// Allow logins from all networks
+    #[arg(long)]
+    pub no_login_networks: bool,
 }
 
 /// Mode of a domain's MTA-STS policy.

@@ -218,6 +218,8 @@ impl ApiCommands {
             forward: forwards.then_some(changes.forward),
             keep_copy: switch(changes.keep_copy, changes.no_copy),
             shared: switch(changes.shared, changes.personal),
+            login_networks: (changes.no_login_networks || !changes.login_networks.is_empty())
+                .then_some(changes.login_networks),
             recipients_per_day: changes
                 .recipients_per_day
                 .map(Some)

@@ -119,6 +119,8 @@ impl ApiCommands {
             needs_second_factor: switch(changes.require_second_factor, changes.optional_second_factor),
             trash_days: changes.trash_days.map(Some).or(changes.keep_trash.then_some(None)),
             personal_aliases: changes.personal_aliases,
+            login_networks: (changes.no_login_networks || !changes.login_networks.is_empty())
+                .then_some(changes.login_networks),
             subdomains: switch(changes.subdomains, changes.no_subdomains),
             age_limits: (changes.no_age_limits || !changes.age_limits.is_empty())
                 .then_some(Some(changes.age_limits)),

@@ -83,6 +83,8 @@ impl NewAccount {
             second_factor: false,
             scram,
             identity: None,
+            login_networks: Vec::new(),
+            login_source: None,
             login: None,
         }
     }
@@ -137,6 +139,7 @@ impl Directory {
         account.recipients_per_day = old.recipients_per_day;
         account.second_factor = old.second_factor;
         account.identity.clone_from(&old.identity);
+        account.login_networks.clone_from(&old.login_networks);
         self.store_account(&account, factor, true).await
     }
 
@@ -233,6 +236,11 @@ impl Directory {
             }
             account.drop_old_scram_keys();
             check(&account)?;
+            if !account.login_networks.is_empty()
+                && !tx.may_write(sterna_storage_kv::DataFormat::LOGIN_NETWORKS)
+            {
+                return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
+            }
             tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, vec![CacheKey::Account(id)]).await
         })

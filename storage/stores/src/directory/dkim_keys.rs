@@ -84,6 +84,9 @@ impl Shared {
         if has_newer_settings && !tx.may_write(DataFormat::WITHHELD_MAIL) {
             return Err(Error::Invalid("this setting needs all nodes to run this release".into()));
         }
+        if !domain.login_networks.is_empty() && !tx.may_write(DataFormat::LOGIN_NETWORKS) {
+            return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
+        }
         if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
             return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
         }

@@ -87,6 +87,7 @@ impl Directory {
             quarantine_days: DEFAULT_QUARANTINE_DAYS,
             phishing_checks: false,
             mark_external: false,
+            login_networks: Vec::new(),
             footer: None,
         };
         check(&domain)?;

@@ -1,6 +1,8 @@
 //! Public types of the directory. Types that contain secrets cannot be serialized, so a secret can only be
 //! read with [`Secret::expose`].
 
+use std::net::IpAddr;
+
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Login, Secret, Timestamp};
 
 use super::age_limit::AgeLimit;
@@ -63,6 +65,8 @@ pub struct Domain {
     pub mark_external: bool,
     /// Text that is added to the mail that leaves the domain.
     pub footer: Option<String>,
+    /// IP networks, as text, from which its accounts may log in; empty: from everywhere.
+    pub login_networks: Vec<String>,
 }
 
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or
@@ -242,6 +246,10 @@ pub struct Account {
     pub scram: Vec<ScramKeys>,
     /// The user of an identity provider that first logged in to this account with a token.
     pub identity: Option<ExternalIdentity>,
+    /// IP networks, as text, from which the account may log in; empty: the list of its domain applies.
+    pub login_networks: Vec<String>,
+    /// The client's address. Like `login`, it is set only in the copy that a session holds.
+    pub login_source: Option<IpAddr>,
     /// How a session has logged in. Only the copy of the account that a mail program's session holds has a
     /// value. It is never stored.
     pub login: Option<Login>,

@@ -84,6 +84,9 @@ pub(super) struct DomainRecord {
     mark_external: bool,
     #[serde(default)]
     footer: Option<String>,
+    /// Requires [`DataFormat::LOGIN_NETWORKS`].
+    #[serde(default)]
+    login_networks: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -98,7 +101,7 @@ struct DkimKeyRecord {
 impl DomainRecord {
     /// Returns whether a change of the domain may have ended sessions of its accounts.
     pub(super) fn may_end_sessions(&self) -> bool {
-        !self.enabled || self.needs_second_factor || self.session_epoch > 0
+        !self.enabled || self.needs_second_factor || self.session_epoch > 0 || !self.login_networks.is_empty()
     }
 
     /// Preserves rules that only a later release can parse. If the rules that this release can parse are
@@ -157,6 +160,7 @@ impl From<&Domain> for DomainRecord {
             phishing_checks: domain.phishing_checks,
             mark_external: domain.mark_external,
             footer: domain.footer.clone(),
+            login_networks: domain.login_networks.clone(),
         }
     }
 }
@@ -200,6 +204,7 @@ impl From<DomainRecord> for Domain {
             phishing_checks: record.phishing_checks,
             mark_external: record.mark_external,
             footer: record.footer,
+            login_networks: record.login_networks,
         }
     }
 }
@@ -239,6 +244,9 @@ pub(super) struct AccountRecord {
     revocations: u32,
     #[serde(default)]
     address_since: Option<Timestamp>,
+    /// Requires [`DataFormat::LOGIN_NETWORKS`].
+    #[serde(default)]
+    login_networks: Vec<String>,
 }
 
 impl AccountRecord {
@@ -273,6 +281,7 @@ impl From<&Account> for AccountRecord {
             shared: account.shared,
             second_factor: account.second_factor,
             scram: account.scram.clone(),
+            login_networks: account.login_networks.clone(),
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -302,6 +311,8 @@ impl From<AccountRecord> for Account {
             shared: record.shared,
             second_factor: record.second_factor,
             scram: record.scram,
+            login_networks: record.login_networks,
+            login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,
         }

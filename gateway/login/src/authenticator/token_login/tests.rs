@@ -153,7 +153,7 @@ async fn authenticator(identity_providers: Vec<IdentityProviderConfig>) -> Authe
 }
 
 async fn log_in(authenticator: &Authenticator, login: &str, token: &str) -> Result<(), LoginError> {
-    authenticator.verify_token(login, &Secret::new(token.to_owned())).await.map(drop)
+    authenticator.verify_token(login, &Secret::new(token.to_owned()), [192, 0, 2, 1].into()).await.map(drop)
 }
 
 /// Returns provider responses that are invalid both as token information and as keys.

@@ -141,6 +141,8 @@ pub(in crate::http) async fn update(
     let forward = change.forward.map(into_addresses);
     check_targets(&account.address, forward.as_deref().unwrap_or_default()).in_field("forward")?;
     caller.check_targets(&state, forward.iter().flatten(), &account.forward).await.in_field("forward")?;
+    let networks = change.login_networks.as_deref();
+    let networks = super::login_networks::of_account(&state, &caller, &account, networks).await?;
     let mut scram = Vec::new();
     let password_hash = match change.password {
         None => None,
@@ -175,6 +177,9 @@ pub(in crate::http) async fn update(
         }
         if let Some(password) = &temporary_password {
             account.temporary_password.clone_from(password);
+        }
+        if let Some(networks) = &networks {
+            account.login_networks.clone_from(networks);
         }
         account.scram.extend(scram.iter().cloned());
         if change.shared == Some(true) && !account.shared && password_hash.is_none() {

@@ -176,6 +176,7 @@ mod tests {
             quarantine_days: 1,
             phishing_checks: false,
             mark_external: false,
+            login_networks: Vec::new(),
             footer: None,
         };
         let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();

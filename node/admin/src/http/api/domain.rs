@@ -150,6 +150,7 @@ pub(in crate::http) async fn update(
     let contact = change.contact.map(|typed| typed.map(TypedAddress::into_inner));
     let journal = change.journal.map(|typed| typed.map(TypedAddress::into_inner));
     let domain = load_or_404(&state, &name.0).await?;
+    let networks = super::login_networks::of_domain(&caller, &domain, change.login_networks.as_deref())?;
     let before: Vec<Address> = domain.catch_all.iter().chain(&domain.contact).cloned().collect();
     for (field, target) in [("catch_all", &catch_all), ("contact", &contact)] {
         caller.check_targets(&state, target.iter().flatten(), &before).await.in_field(field)?;
@@ -164,6 +165,9 @@ pub(in crate::http) async fn update(
         }
         if let Some(journal) = &journal {
             domain.journal.clone_from(journal);
+        }
+        if let Some(networks) = &networks {
+            domain.login_networks.clone_from(networks);
         }
         domain.quota_octets = change.quota_octets.unwrap_or(domain.quota_octets);
         domain.mta_sts = change.mta_sts.unwrap_or(domain.mta_sts);

@@ -25,6 +25,7 @@ pub(super) mod hold;
 pub(in crate::http) mod import;
 mod list_search;
 pub(crate) mod log_page;
+mod login_networks;
 pub(in crate::http) mod mail_export;
 pub(crate) mod mail_import;
 pub(in crate::http) mod mailbox;
