@@ -1,14 +1,10 @@
 //! Headless Chromium, driven by WebDriver (<https://www.w3.org/TR/webdriver2/>) through chromedriver.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-use std::{fs, io};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::host::{free_port, wait_for};
@@ -66,7 +62,6 @@ impl Browser {
         ]);
         let capabilities = json!({ "capabilities": { "alwaysMatch": {
             "goog:chromeOptions": { "args": arguments },
-            "goog:loggingPrefs": { "browser": "ALL" },
         } } });
         let answer = browser.request("POST", "/session", &capabilities).expect("the driver answers");
         browser.session = answer["sessionId"].as_str().expect("a session").to_owned();
@@ -116,11 +111,6 @@ impl Browser {
         self.on_element(&xpath, "value", &json!({ "text": text }));
     }
 
-    /// Selects the option with this text.
-    pub fn choose(&self, text: &str) {
-        self.on_element(&format!("//option[normalize-space(.) = {}]", json!(text)), "click", &json!({}));
-    }
-
     /// Logs in to the console.
     pub fn log_in(&self, address: &str, password: &str) {
         self.type_into("Address", address);
@@ -129,18 +119,6 @@ impl Browser {
         wait_for("the console", || {
             (self.run("return !!document.querySelector('nav')") == true).then_some(())
         });
-    }
-
-    /// Returns the roles of the controls, images, tables and dialogs for which screen readers get no name.
-    pub fn unnamed_elements(&self) -> Vec<String> {
-        const NEED_NAMES: &str =
-            "button link textbox searchbox spinbutton checkbox combobox Date image table dialog heading";
-        let tree = self.devtools("Accessibility.getFullAXTree", &json!({}));
-        let nodes = tree["nodes"].as_array().expect("a tree").iter().filter(|node| node["ignored"] == false);
-        let unnamed =
-            nodes.filter(|node| node["name"]["value"].as_str().is_none_or(|name| name.trim().is_empty()));
-        let roles = unnamed.filter_map(|node| node["role"]["value"].as_str());
-        roles.filter(|role| NEED_NAMES.split(' ').any(|one| one == *role)).map(str::to_owned).collect()
     }
 
     /// Returns the milliseconds from the request for the page until its first text or image was painted.
@@ -160,21 +138,6 @@ impl Browser {
         let took =
             self.call("POST", "/execute/async", &json!({ "script": script, "args": [fragment, selector] }));
         took.as_f64().expect("a number")
-    }
-
-    /// Stores a screenshot as a PNG file: of the whole page if `is_whole` is set, otherwise of the visible
-    /// part.
-    pub fn screenshot(&self, path: &Path, is_whole: bool) {
-        let image = self.devtools("Page.captureScreenshot", &json!({ "captureBeyondViewport": is_whole }));
-        let image = STANDARD.decode(image["data"].as_str().expect("an image")).expect("base64");
-        fs::write(path, image).expect("a writable folder");
-    }
-
-    /// Returns the script errors and failed requests that the browser has logged since the last call.
-    pub fn errors(&self) -> Vec<String> {
-        let log = self.call("POST", "/se/log", &json!({ "type": "browser" }));
-        let errors = log.as_array().into_iter().flatten().filter(|entry| entry["level"] == "SEVERE");
-        errors.map(|entry| entry["message"].as_str().unwrap_or_default().to_owned()).collect()
     }
 
     /// Acts on the last visible element that matches `xpath`. If a dialog is open, its elements are

@@ -6,6 +6,7 @@ mod attacks;
 mod bucket;
 pub(crate) mod clients;
 mod cluster;
+pub(crate) mod console;
 pub(crate) mod disk;
 mod durability;
 mod foundationdb;

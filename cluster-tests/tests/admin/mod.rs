@@ -2,7 +2,6 @@
 
 mod acme;
 mod certificates;
-mod console;
 mod deleted_mail;
 mod demo;
 mod directory_state;

@@ -2,13 +2,10 @@
 
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
-use sterna_cluster_tests::browser::Browser;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::programs::run;
-use sterna_cluster_tests::server::{DOMAIN, PASSWORD, TestServer, address};
-use sterna_cluster_tests::{needs, require};
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
 
-use super::console::{inspect, open};
 use crate::support::incoming::{checking_server, flags, json, send, trace_with};
 use crate::support::mail;
 
@@ -131,55 +128,6 @@ fn users_lists_do_not_bypass_quarantine_rule() {
     let id = send_to(&server, "win@spam.test", &[&ann, &bob], "news");
     assert_eq!([counts(&server, "ann"), counts(&server, "bob")], [[0, 0], [1, 0]]);
     assert_eq!(json(&server, &["quarantine", "show", &id])["recipients"], json!([ann]));
-}
-
-fn change_settings(server: &TestServer, browser: &Browser) {
-    browser.run(&format!("location.hash = '#/domains/{DOMAIN}'"));
-    browser.await_text("Age limits of folders");
-    browser.type_into("Age limits of folders", "Lists/*=90");
-    browser.type_into("Footer of outgoing mail", "Example Ltd");
-    inspect(browser, "domain-protection");
-    browser.click("Apply");
-    browser.await_text("Saved.");
-    let domain = json(server, &["domain", "show", DOMAIN]);
-    assert_eq!([&domain["age_limits"], &domain["footer"]], [&json!(["Lists/*=90"]), &json!("Example Ltd")]);
-    assert_eq!(domain["rules"], json!(["quarantine header Subject: casino"]));
-}
-
-#[test]
-fn console_releases_recalls_and_restores() {
-    require!(needs::browser());
-    let names = NameServer::start();
-    let server = start(&names);
-    let id = send_to(&server, "win@spam.test", &[&address("ann")], SUBJECT);
-    let browser = open(&server);
-    browser.log_in(&address("boss"), PASSWORD);
-    browser.click("Quarantine");
-    browser.await_text("win@spam.test");
-    inspect(&browser, "quarantine");
-    browser.click("Show");
-    browser.await_text(SUBJECT);
-    inspect(&browser, "quarantined");
-    browser.click("Done");
-    browser.click("Release");
-    browser.await_text("Copies delivered: 1");
-    assert_eq!(counts(&server, "ann"), [1, 0]);
-
-    trace_with(&server, &id, "released");
-    browser.click("Recall");
-    browser.type_into("Sender", "win@spam.test");
-    browser.click("Find copies");
-    browser.await_text("Messages: 1. Copies in mailboxes: 1.");
-    inspect(&browser, "recall-confirmation");
-    browser.click("Remove the copies");
-    browser.await_text("Copies removed: 1");
-    browser.await_text(&id);
-    assert_eq!(counts(&server, "ann"), [0, 0]);
-    inspect(&browser, "recall");
-    browser.click("Restore");
-    browser.await_text("No message is recalled.");
-    assert_eq!(counts(&server, "ann"), [1, 0]);
-    change_settings(&server, &browser);
 }
 
 #[test]

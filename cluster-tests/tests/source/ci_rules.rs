@@ -42,13 +42,13 @@ fn repeated(failed: &[&str], failed_binaries: usize) -> Option<String> {
 
 #[test]
 fn only_listed_tests_are_repeated() {
-    let listed = "admin::console::administrator_clicks_through_console";
+    let listed = "console::browser::every_page_passes_axe_core";
     let invariant = "durability::kills::repeated_kills_lose_no_acknowledged_mail";
     assert_eq!(repeated(&[listed], 1), Some(format!("{listed}\n")));
     assert_eq!(repeated(&[invariant], 1), None);
     assert_eq!(repeated(&[listed, invariant], 1), None);
     assert_eq!(repeated(&[listed, "test_outside_of_modules"], 1), None);
-    assert_eq!(repeated(&["admin::console::administrator"], 1), None, "part of a listed name");
+    assert_eq!(repeated(&["console::browser::every_page"], 1), None, "part of a listed name");
     assert_eq!(repeated(&[listed], 2), None, "another binary has crashed");
 }
 

@@ -1,7 +1,7 @@
 //! The console: pages for the browser that use the admin API. Their files are part of the binary.
 //!
 //! Reading order: `files` (what the browser loads), `routes`. The pages are in `assets`, beginning with
-//! `app.js`.
+//! `app.js`; `.ci/check-console` checks them against the types in `types`.
 
 mod files;
 mod routes;

@@ -4,7 +4,8 @@ import { get, path, put } from './api.js';
 import { fill, h } from './dom.js';
 import { EMPTY, SCRIPT, read, write } from './filter_script.js';
 import { t } from './i18n.js';
-import { badge, button, card, changed, checkbox, choice, field, form, values } from './ui.js';
+import { form, values } from './forms.js';
+import { badge, button, card, changed, checkbox, choice, field } from './ui.js';
 
 /** A card with the absence note and the rules of an account. */
 export function absence(address) {

@@ -5,7 +5,8 @@ import { fill, h } from './dom.js';
 import { date } from './format.js';
 import { t } from './i18n.js';
 import { readable } from './names.js';
-import { button, card, cardTitle, changed, choice, confirm, copy, dialog, field, pages, table } from './ui.js';
+import { confirm, dialog } from './forms.js';
+import { button, card, cardTitle, changed, choice, copy, field, pages, table } from './ui.js';
 
 /** The address of an alias and, for a personal alias, when it expires. */
 export function aliasCell({ address, personal, expires }) {

@@ -5,7 +5,8 @@ import { fill, h } from './dom.js';
 import { ago, date } from './format.js';
 import { t } from './i18n.js';
 import { confirmationFields } from './second_factor.js';
-import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, confirm, dialog, field, pages, showSecret, table } from './ui.js';
+import { confirm, dialog, showSecret } from './forms.js';
+import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, field, pages, table } from './ui.js';
 
 const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
 

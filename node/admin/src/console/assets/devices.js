@@ -4,7 +4,8 @@ import { get, path, remove } from './api.js';
 import { fill, h } from './dom.js';
 import { time } from './format.js';
 import { t } from './i18n.js';
-import { attempt, badge, button, card, cardTitle, changed, confirm, notice, pages, table } from './ui.js';
+import { confirm } from './forms.js';
+import { attempt, badge, button, card, cardTitle, changed, notice, pages, table } from './ui.js';
 
 const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
 // The first match wins. The order matters because a User-Agent contains several names: Edge also sends

@@ -5,7 +5,8 @@ import { fill, h } from './dom.js';
 import { number } from './format.js';
 import { t } from './i18n.js';
 import { readable } from './names.js';
-import { button, card, changed, checkbox, dialog, field, pages, searchTitle, table } from './ui.js';
+import { dialog } from './forms.js';
+import { button, card, changed, checkbox, field, pages, searchTitle, table } from './ui.js';
 
 const link = (group) => h('a', { href: `#/${path(['groups', group.address])}` }, readable(group.address));
 const columns = () => [

@@ -4,7 +4,8 @@
 import { patch, path } from './api.js';
 import { h } from './dom.js';
 import { t } from './i18n.js';
-import { card, changed, checkbox, field, form } from './ui.js';
+import { form } from './forms.js';
+import { card, changed, checkbox, field } from './ui.js';
 
 /** @param {{name: string, age_limits: string[]} & Record<string, unknown>} domain */
 export function protection(domain) {

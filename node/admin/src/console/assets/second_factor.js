@@ -3,7 +3,8 @@
 import { get, path, post, put, remove } from './api.js';
 import { fill, h } from './dom.js';
 import { t } from './i18n.js';
-import { button, card, changed, confirm, dialog, field, qrCode, showSecret } from './ui.js';
+import { confirm, dialog, showSecret } from './forms.js';
+import { button, card, changed, field, qrCode } from './ui.js';
 
 const codeField = () => field(t('Code'), h('input', { name: 'code', required: true, autocomplete: 'one-time-code', inputmode: 'numeric' }), t('From the authenticator app'));
 

@@ -1,4 +1,4 @@
-// Parts that several pages use: fields, dialogs, tables and notices.
+// Parts that several pages use: fields, tables and notices.
 
 import { fill, h } from './dom.js';
 import { t } from './i18n.js';
@@ -61,13 +61,6 @@ export function qrCode(image) {
   return h('img', { src: `data:image/svg+xml,${encodeURIComponent(image)}`, alt: t('QR code'), width: 200, height: 200 });
 }
 
-/** The header of a page: breadcrumb, title and action buttons. */
-export function head(title, { crumb, below, actions = [] } = {}) {
-  return h('div', { class: 'head' },
-    h('div', {}, crumb && h('a', { class: 'crumb', href: crumb[1] }, `← ${crumb[0]}`), h('h1', { tabindex: -1 }, title), below),
-    h('div', { class: 'row' }, actions));
-}
-
 export function card(title, ...content) {
   return h('section', { class: 'card' }, title && h('div', { class: 'title' }, typeof title === 'string' ? h('h2', {}, title) : title), content);
 }
@@ -101,74 +94,10 @@ export async function attempt(work) {
   }
 }
 
-/** Returns the form's values by name. Checkboxes give booleans. Texts are trimmed, except for passwords. */
-export function values(form) {
-  const found = {};
-  for (const input of form.elements) {
-    if (!input.name) continue;
-    if (input.type === 'checkbox') found[input.name] = input.checked;
-    else found[input.name] = input.type === 'password' ? input.value : input.value.trim();
-  }
-  return found;
-}
-
-/**
- * A form that passes its values to `submit`. If `submit` throws, the error is shown above the buttons.
- */
-export function form({ content, submit, label, kind = 'primary', others = [], ...attributes }) {
-  const problem = h('div', { role: 'alert' });
-  const send = h('button', { class: `button ${kind}` }, label);
-  const element = h('form', { ...attributes, class: `stack ${attributes.class ?? ''}` }, content, problem, h('div', { class: 'buttons row' }, others, send));
-  element.addEventListener('submit', async (event) => {
-    event.preventDefault();
-    send.disabled = true;
-    fill(problem);
-    try {
-      await submit(values(element), element);
-    } catch (error) {
-      fill(problem, h('p', { class: 'message bad' }, error.message));
-    }
-    send.disabled = false;
-  });
-  return element;
-}
-
-/** Opens a dialog with a form. It closes when `submit` has succeeded. */
-export function dialog({ title, content, submit, label, kind, isResult = false }) {
-  const element = h('dialog', { 'aria-label': title });
-  const cancel = button(t('Cancel'), () => element.close());
-  const work = async (given) => {
-    await submit(given);
-    element.close();
-  };
-  element.append(form({ content: [h('h2', {}, title), content], submit: work, label, kind, others: isResult ? [] : [cancel] }));
-  element.addEventListener('close', () => element.remove());
-  document.body.append(element);
-  element.showModal();
-  return element;
-}
-
-/** Asks for confirmation of an action that cannot be undone. If `word` is given, the user must type that word. */
-export function confirm({ title, text, label, word, submit }) {
-  const input = word && h('input', { name: 'word', autocomplete: 'off', required: true });
-  const content = [h('p', {}, text), input && field(t('Type {word} to confirm', { word }), input)];
-  const check = (given) => {
-    if (word && given.word !== word) throw new Error(t('Type {word} to confirm', { word }));
-    return submit();
-  };
-  return dialog({ title, content, submit: check, label, kind: 'danger' });
-}
-
 /** Copies a text to the clipboard. */
 export async function copy(text) {
   await navigator.clipboard.writeText(text);
   notice(t('Copied.'));
-}
-
-/** Shows a secret once, with a button that copies it. */
-export function showSecret(title, text, secret) {
-  const content = [h('p', {}, text), h('div', { class: 'secret' }, h('output', { class: 'code' }, secret), button(t('Copy'), () => copy(secret)))];
-  return dialog({ title, content, submit: async () => {}, label: t('Done'), isResult: true });
 }
 
 /**

@@ -1,79 +1,73 @@
 // @ts-check
 // What the pages for recall and quarantine share: a domain's list of messages, and their release.
 
-import { get, path, work } from './api.js';
-import { fill, h } from './dom.js';
+import { domainChoice } from './domain_choice.js';
+import { h } from './dom.js';
 import { number, time } from './format.js';
 import { t } from './i18n.js';
+import { list } from './list.js';
+import { href } from './location.js';
 import { readable } from './names.js';
-import { attempt, button, card, cardTitle, choice, notice, pages, table } from './ui.js';
+import { attempt, button, notice } from './ui.js';
 
-/** @typedef {{id: string, domain: string, from: string, recipients: string[], reason: string, expires: number}} Withheld */
-/** @typedef {{messages: number, copies: number, failed: number}} Counts */
-
-/** Returns the names of the domains that the user administers. */
-export async function domainNames() {
-  /** @type {string[]} */
-  const names = [];
-  let after;
-  do {
-    /** @type {{items: {name: string}[], next?: string}} */
-    const page = await get(path(['domains'], { after, limit: 1000 }));
-    names.push(...page.items.map((domain) => domain.name));
-    after = page.next;
-  } while (after);
-  return names;
-}
+/** @typedef {Schema<'WithheldView'>} Withheld */
 
 /**
  * Shows what a request has done.
- * @param {Counts} counts
+ * @param {Schema<'RecallView'>} counts
  * @param {(count: string) => string} text makes the sentence for a number of copies
  */
 export function report({ copies, failed }, text) {
   notice(text(number(copies)));
-  if (failed) notice(t('{count} copies could not be changed now. Try again.', { count: number(failed) }));
+  if (failed) notice(notChanged(failed));
+}
+
+/** @param {number} copies */
+function notChanged(copies) {
+  return t('{count} copies could not be changed now. Try again.', { count: number(copies) });
 }
 
 /**
- * A button that puts the copies of a message into their mailboxes.
- * @param {string} label
- * @param {string} where
- * @param {object} request
- * @param {() => void} done
+ * The list of the messages of one of the domains. `release` puts the copies of a message into their mailboxes.
+ * `buttons` returns further buttons of a row, and `actions` are further actions on a selection.
+ * @param {object} options
+ * @param {string} options.title
+ * @param {string} options.empty
+ * @param {(domain: string, page: {after?: string, limit: number}) => Promise<Schema<'WithheldViewPage'>>} options.load
+ * @param {{label: string, run: (item: Withheld) => Promise<Schema<'RecallView'>>}} options.release
+ * @param {(item: Withheld, reload: () => void) => Child} [options.buttons]
+ * @param {import('./bulk.js').Action<Withheld>[]} [options.actions]
  */
-export function releaseButton(label, where, request, done) {
-  return button(label, () => attempt(async () => {
-    report(await work('POST', where, request), (count) => t('Copies delivered: {count}', { count }));
-    done();
-  }), 'plain');
-}
-
-/**
- * A card with the messages of one of the domains. `list` is the last part of their path in the API. `actions` gets a
- * message and a function that reloads the list, and returns buttons. Returns the card and that function.
- * @param {{names: string[], chosen?: string, list: string, title: string, empty: string, actions: (item: Withheld, reload: () => void) => unknown}} options
- * @returns {[HTMLElement, () => void]}
- */
-export function withheld({ names, chosen, list, title, empty, actions }) {
-  const select = choice('domain', names.map((name) => [name, readable(name)]), names.find((name) => name === chosen));
-  select.setAttribute('aria-label', t('Domain'));
-  const content = h('div');
-  /** @type {[string, (item: Withheld) => unknown, string?][]} */
+export async function withheld({ title, empty, load, release, buttons, actions = [] }) {
+  const releaseOne = (/** @type {Withheld} */ item) => attempt(async () => {
+    report(await release.run(item), (count) => t('Copies delivered: {count}', { count }));
+    reload();
+  });
+  const releaseWhole = async (/** @type {Withheld} */ item) => {
+    const { failed } = await release.run(item);
+    if (failed) throw new Error(notChanged(failed));
+  };
+  /** @type {import('./list.js').Column<Withheld>[]} */
   const columns = [
-    [t('Sender'), (item) => [h('span', { class: 'break' }, readable(item.from)), h('a', { class: 'sub code', href: `#/${path(['trace', item.id])}` }, item.id)]],
-    [t('Recipient'), (item) => h('span', { class: 'break' }, item.recipients.map(readable).join(', '))],
-    [t('Reason'), (item) => h('span', { class: 'break' }, item.reason)],
-    [t('Kept until'), (item) => time(item.expires)],
-    ['', (item) => actions(item, reload), 'actions'],
+    { title: t('Id'), value: (item) => item.id, kind: 'export' },
+    {
+      title: t('Sender'),
+      value: (item) => item.from,
+      cell: (item) => [h('span', { class: 'break' }, readable(item.from)), h('a', { class: 'sub code', href: href(['trace', item.id]) }, item.id)],
+    },
+    { title: t('Recipient'), value: (item) => item.recipients.map(readable).join(', ') },
+    { title: t('Reason'), value: (item) => item.reason },
+    { title: t('Kept until'), value: (item) => new Date(item.expires).toISOString(), cell: (item) => time(item.expires) },
+    { title: '', cell: (item) => [button(release.label, () => releaseOne(item), 'plain'), buttons?.(item, reload)], kind: 'actions' },
   ];
-  /** @type {() => void} */
-  const reload = () => fill(content, pages({
-    load: async (/** @type {string | undefined} */ after) => (select.value ? get(path(['domains', select.value, list], { after, limit: 50 })) : { items: [] }),
-    show: (/** @type {Withheld[]} */ items) => table(columns, items, title),
+  const element = list({
+    title,
+    columns,
+    filters: [{ name: 'domain', label: t('Domain'), input: await domainChoice() }],
+    load: async ({ domain }, page) => (domain ? load(domain, page) : { items: [] }),
+    actions: [{ label: release.label, run: releaseWhole }, ...actions],
     empty,
-  }));
-  select.addEventListener('change', reload);
-  reload();
-  return [card(cardTitle(title, select), content), reload];
+  });
+  const { reload } = element;
+  return element;
 }

@@ -11,10 +11,12 @@ import { t } from '../i18n.js';
 import { readable } from '../names.js';
 import { generatePassword } from '../password.js';
 import { secondFactor } from '../second_factor.js';
-import { attempt, button, card, changed, checkbox, confirm, dialog, field, form, head, showSecret } from '../ui.js';
+import { confirm, dialog, form, showSecret } from '../forms.js';
+import { head } from '../layout.js';
+import { attempt, button, card, changed, checkbox, field } from '../ui.js';
 import { state, usage } from '../usage.js';
 
-export async function showAccount(address, session) {
+export async function show({ session, parts: [address] }) {
   const [account, role] = await Promise.all([get(path(['accounts', address])), get(path(['accounts', address, 'role']))]);
   const below = h('div', { class: 'row small muted' }, state(account), account.name && h('span', {}, account.name), h('span', {}, t('created {date}', { date: date(account.created) })));
   const refresh = () => dispatchEvent(new HashChangeEvent('hashchange'));

@@ -6,12 +6,12 @@ import { number, readQuota } from '../format.js';
 import { t } from '../i18n.js';
 import { readable } from '../names.js';
 import { generatePassword } from '../password.js';
-import { button, card, changed, choice, dialog, field, head, pages, searchInput, showSecret, table } from '../ui.js';
+import { dialog, showSecret } from '../forms.js';
+import { head } from '../layout.js';
+import { button, card, changed, choice, field, pages, searchInput, table } from '../ui.js';
 import { state, usage } from '../usage.js';
-import { showAccount } from './account.js';
 
 export async function show({ session, parts, query }) {
-  if (parts[0]) return showAccount(parts[0], session);
   const domains = (await get(path(['domains'], { limit: 1000 }))).items.map((domain) => domain.name);
   const chosen = { domain: query.domain ?? '', search: query.search ?? '' };
   const results = h('div');

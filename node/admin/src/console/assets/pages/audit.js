@@ -4,7 +4,9 @@ import { get, path } from '../api.js';
 import { change } from '../changes.js';
 import { fill, h } from '../dom.js';
 import { t } from '../i18n.js';
-import { card, field, form, head, pages } from '../ui.js';
+import { form } from '../forms.js';
+import { head } from '../layout.js';
+import { card, field, pages } from '../ui.js';
 
 export async function show({ query }) {
   const results = h('div');

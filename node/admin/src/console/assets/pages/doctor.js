@@ -4,7 +4,9 @@ import { get, path, post, remove, work } from '../api.js';
 import { fill, h } from '../dom.js';
 import { number, time } from '../format.js';
 import { t } from '../i18n.js';
-import { attempt, button, card, dialog, field, findings, head, pages } from '../ui.js';
+import { dialog } from '../forms.js';
+import { head } from '../layout.js';
+import { attempt, button, card, field, findings, pages } from '../ui.js';
 
 export async function show() {
   const [below, content] = [h('p', { class: 'small muted' }), h('div', { class: 'stack' })];

@@ -8,7 +8,9 @@ import { groupsOfDomain } from '../groups.js';
 import { t } from '../i18n.js';
 import { readable } from '../names.js';
 import { protection } from '../protection.js';
-import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, confirm, copy, dialog, field, findings, form, head, pages, searchTitle, table } from '../ui.js';
+import { confirm, dialog, form } from '../forms.js';
+import { head } from '../layout.js';
+import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, copy, field, findings, pages, searchTitle, table } from '../ui.js';
 
 export async function showDomain(name, session) {
   const [domain, records] = await Promise.all([

@@ -5,7 +5,9 @@ import { fill, h } from '../dom.js';
 import { readQuota, size } from '../format.js';
 import { t } from '../i18n.js';
 import { readable } from '../names.js';
-import { badge, button, card, changed, dialog, field, head, pages, searchInput, table } from '../ui.js';
+import { dialog } from '../forms.js';
+import { head } from '../layout.js';
+import { badge, button, card, changed, field, pages, searchInput, table } from '../ui.js';
 import { showDomain } from './domain.js';
 
 export async function show({ session, parts, query }) {

@@ -5,7 +5,9 @@ import { fill, h } from '../dom.js';
 import { date } from '../format.js';
 import { t } from '../i18n.js';
 import { readable } from '../names.js';
-import { attempt, badge, button, card, cardTitle, changed, choice, confirm, dialog, field, form, head, pages, table } from '../ui.js';
+import { confirm, dialog, form } from '../forms.js';
+import { head } from '../layout.js';
+import { attempt, badge, button, card, cardTitle, changed, choice, field, pages, table } from '../ui.js';
 
 const addresses = (text) => text.split(/[\s,]+/).filter(Boolean);
 

@@ -14,7 +14,9 @@ import { t } from '../i18n.js';
 import { secondFactor } from '../second_factor.js';
 import { messages } from '../steps.js';
 import { usage } from '../usage.js';
-import { card, changed, checkbox, choice, field, form, head } from '../ui.js';
+import { form } from '../forms.js';
+import { head } from '../layout.js';
+import { card, changed, checkbox, choice, field } from '../ui.js';
 
 export async function show({ session }) {
   const { address } = session;

@@ -5,7 +5,8 @@ import { fill, h } from '../dom.js';
 import { ago, number, size } from '../format.js';
 import { t } from '../i18n.js';
 import { readable } from '../names.js';
-import { badge, card, cardTitle, findings, head } from '../ui.js';
+import { head } from '../layout.js';
+import { badge, card, cardTitle, findings } from '../ui.js';
 
 /** Number of domains for which the DNS records are checked automatically. */
 const CHECKED = 5;

@@ -1,48 +1,47 @@
 // @ts-check
 // The messages in a domain's quarantine: look at one, release it, or delete it.
 
-import { get, path, remove } from '../api.js';
-import { h } from '../dom.js';
+import { call, follow } from '../client.js';
+import { confirm, dialog } from '../forms.js';
 import { t } from '../i18n.js';
-import { attempt, button, confirm, dialog, head } from '../ui.js';
-import { domainNames, releaseButton, withheld } from '../withheld.js';
+import { facts, head } from '../layout.js';
+import { attempt, button } from '../ui.js';
+import { withheld } from '../withheld.js';
 
-/** @typedef {import('../withheld.js').Withheld} Withheld */
+/** @typedef {Schema<'WithheldView'>} Withheld */
 
-/** @param {{session: {role: {mail_access: boolean}}, query: Record<string, string>}} page */
-export async function show({ session, query }) {
-  /** @type {(item: Withheld, reload: () => void) => unknown} */
-  const actions = (item, reload) => [
-    session.role.mail_access && button(t('Show'), () => attempt(() => preview(item)), 'plain'),
-    releaseButton(t('Release'), path(['quarantine', item.id, 'release']), { domain: item.domain }, reload),
-    button(t('Delete'), () => drop(item, reload), 'plain danger'),
-  ];
-  const [list] = withheld({ names: await domainNames(), chosen: query.domain, list: 'quarantine', title: t('Messages'), empty: t('The quarantine is empty.'), actions });
-  const heading = { below: h('p', { class: 'muted' }, t('Recipients see these messages only after you release them.')), actions: [] };
-  return [head(t('Quarantine'), heading), list];
+/** @param {Visit} visit */
+export async function show({ session }) {
+  const messages = await withheld({
+    title: t('Messages'),
+    empty: t('The quarantine is empty.'),
+    load: (name, query) => call('GET /domains/{name}/quarantine', { path: { name }, query }),
+    release: { label: t('Release'), run: ({ id, domain }) => follow('POST /quarantine/{id}/release', { path: { id }, body: { domain } }) },
+    buttons: (item, reload) => [
+      session.role.mail_access && button(t('Show'), () => attempt(() => preview(item)), 'plain'),
+      button(t('Delete'), () => askToDelete(item, reload), 'plain danger'),
+    ],
+    actions: [{ label: t('Delete'), text: t('Their senders get no report.'), isFinal: true, run: remove }],
+  });
+  return [head(t('Quarantine'), { below: t('Recipients see these messages only after you release them.') }), messages];
 }
 
 /** @param {Withheld} item */
 async function preview({ id }) {
-  const message = await get(path(['quarantine', id]));
-  const facts = [[t('Sender'), message.from], [t('Subject'), message.subject], [t('Text'), message.preview]];
-  const content = h('dl', { class: 'facts' }, facts.map(([name, value]) => [h('dt', {}, name), h('dd', { class: 'break' }, value)]));
-  dialog({ title: id, content, submit: async () => {}, label: t('Done'), kind: 'primary', isResult: true });
+  const message = await call('GET /quarantine/{id}', { path: { id } });
+  dialog({ title: id, content: facts([[t('Sender'), message.from], [t('Subject'), message.subject], [t('Text'), message.preview]]) });
+}
+
+/** @param {Withheld} item */
+function remove({ id, domain }) {
+  return call('DELETE /domains/{name}/quarantine/{id}', { path: { name: domain, id } });
 }
 
 /**
  * @param {Withheld} item
  * @param {() => void} done
  */
-function drop({ id, domain }, done) {
-  confirm({
-    title: t('Delete the message?'),
-    text: t('Its sender gets no report.'),
-    label: t('Delete'),
-    word: undefined,
-    submit: async () => {
-      await remove(path(['domains', domain, 'quarantine', id]));
-      done();
-    },
-  });
+function askToDelete(item, done) {
+  const submit = () => remove(item).then(done);
+  confirm({ title: t('Delete the message?'), text: t('Its sender gets no report.'), label: t('Delete'), submit });
 }

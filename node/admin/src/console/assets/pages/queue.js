@@ -4,7 +4,9 @@ import { get, path, post, remove, work } from '../api.js';
 import { fill, h } from '../dom.js';
 import { ago, number, size, time } from '../format.js';
 import { t } from '../i18n.js';
-import { attempt, badge, button, card, choice, confirm, field, form, head, notice, pages } from '../ui.js';
+import { confirm, form } from '../forms.js';
+import { head } from '../layout.js';
+import { attempt, badge, button, card, choice, field, notice, pages } from '../ui.js';
 
 const HOUR = 3600;
 

@@ -1,20 +1,25 @@
 // @ts-check
 // Removes messages from all mailboxes, and restores them.
 
-import { work } from '../api.js';
+import { call, follow } from '../client.js';
 import { h } from '../dom.js';
 import { number } from '../format.js';
 import { t } from '../i18n.js';
-import { card, choice, dialog, field, form, head } from '../ui.js';
-import { domainNames, releaseButton, report, withheld } from '../withheld.js';
+import { dialog, form } from '../forms.js';
+import { head } from '../layout.js';
+import { card, choice, field } from '../ui.js';
+import { report, withheld } from '../withheld.js';
 
 const HOUR = 3_600_000;
 
-/** @param {{query: Record<string, string>}} page */
+/** @param {Visit} visit */
 export async function show({ query }) {
-  /** @type {(item: import('../withheld.js').Withheld, reload: () => void) => unknown} */
-  const actions = (item, reload) => releaseButton(t('Restore'), 'recalls/restore', { ids: [item.id], domain: item.domain }, reload);
-  const [list, reload] = withheld({ names: await domainNames(), chosen: query.domain, list: 'recalls', title: t('Recalled messages'), empty: t('No message is recalled.'), actions });
+  const recalled = await withheld({
+    title: t('Recalled messages'),
+    empty: t('No message is recalled.'),
+    load: (name, page) => call('GET /domains/{name}/recalls', { path: { name }, query: page }),
+    release: { label: t('Restore'), run: ({ id, domain }) => follow('POST /recalls/restore', { body: { ids: [id], domain } }) },
+  });
   const content = h('div', { class: 'fields' },
     field(t('Id'), h('input', { name: 'id', value: query.id ?? '' }), t('From the trace')),
     field('Message-ID', h('input', { name: 'message_id' })),
@@ -22,10 +27,10 @@ export async function show({ query }) {
     field(t('Period'), choice('period', [['24', t('Last 24 hours')], ['1', t('Last hour')], ['168', t('Last week')], ['', t('All')]])));
   const submit = async (/** @type {Record<string, string>} */ given) => {
     const request = selection(given);
-    ask(request, await work('POST', 'recalls', { ...request, dry_run: true }), reload);
+    ask(request, await follow('POST /recalls', { body: { ...request, dry_run: true } }), recalled.reload);
   };
-  const heading = { below: h('p', { class: 'muted' }, t('Removes a message from all mailboxes of your domains. You can restore it for 14 days.')), actions: [] };
-  return [head(t('Recall'), heading), card(undefined, form({ content, submit, label: t('Find copies'), class: 'body' })), list];
+  const heading = { below: t('Removes a message from all mailboxes of your domains. You can restore it for 14 days.') };
+  return [head(t('Recall'), heading), card(undefined, form({ content, submit, label: t('Find copies'), class: 'body' })), recalled];
 }
 
 /** @param {Record<string, string>} given */
@@ -38,8 +43,8 @@ function selection({ id, message_id: messageId, sender, period }) {
 
 /**
  * Says how much the recall would remove, and runs it if the user confirms.
- * @param {object} request
- * @param {import('../withheld.js').Counts} counts
+ * @param {Schema<'RecallRequest'>} request
+ * @param {Schema<'RecallView'>} counts
  * @param {() => void} done
  */
 function ask(request, { messages, copies }, done) {
@@ -49,8 +54,8 @@ function ask(request, { messages, copies }, done) {
       h('p', {}, t('Messages: {messages}. Copies in mailboxes: {copies}.', { messages: number(messages), copies: number(copies) })),
       field(t('Reason'), h('input', { name: 'reason', maxlength: 150 })),
     ],
-    submit: async (/** @type {{reason: string}} */ { reason }) => {
-      report(await work('POST', 'recalls', { ...request, reason }), (count) => t('Copies removed: {count}', { count }));
+    submit: async ({ reason }) => {
+      report(await follow('POST /recalls', { body: { ...request, reason } }), (count) => t('Copies removed: {count}', { count }));
       done();
     },
     label: t('Remove the copies'),

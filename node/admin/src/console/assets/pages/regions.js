@@ -1,13 +1,16 @@
 // The regions of a cluster. On a node of a backup region, also the state of that region and the mail that it holds.
 
-import { get, path, post, remove } from '../api.js';
-import { fill, h } from '../dom.js';
+import { call } from '../client.js';
+import { h } from '../dom.js';
 import { ago, number, size } from '../format.js';
 import { t } from '../i18n.js';
-import { attempt, badge, button, card, confirm, notice, pages, table } from '../ui.js';
+import { confirm } from '../forms.js';
+import { list } from '../list.js';
+import { attempt, badge, button, card, cardTitle, notice, table } from '../ui.js';
+import { drillButton, switchButton } from './cluster/failover.js';
 
 /** Cards for the responses of `/cluster` and `/region`; empty if no node has a region. */
-export function regions(cluster, { region: own, primary_region: primary, backup }) {
+export function regions(cluster, { region: own, primary_region: primary, backup, failover }) {
   const nodes = cluster.nodes.filter((node) => node.state !== 'removed' && node.region);
   const names = [...new Set([primary, ...nodes.map((node) => node.region).sort()])].filter(Boolean);
   if (!names.length) return [];
@@ -21,16 +24,18 @@ export function regions(cluster, { region: own, primary_region: primary, backup 
     [t('Kind'), (name) => (name === primary ? t('Primary region') : t('Backup region'))],
     [t('Nodes'), (name) => within(name).map(({ id }) => t('Node {id}', { id })).join(', ')],
     [t('State'), reachable],
+    ['', (name) => name !== primary && switchButton(name), 'actions'],
   ];
   const hint = !backup && names.length > 1 && h('p', { class: 'more small muted' }, t('The console of each backup node shows the mail that it holds.'));
-  return [card(t('Regions'), table(columns, names, t('Regions')), hint), backup && state(backup), backup && held()];
+  const problems = [failover?.witness_problem, failover?.obstacle].filter(Boolean).map((text) => h('p', { class: 'message warn' }, text));
+  return [problems, card(t('Regions'), table(columns, names, t('Regions')), hint), backup && state(backup), backup && held()];
 }
 
 function state(backup) {
   const age = (seconds) => (seconds === null ? badge(t('not yet'), 'warn') : ago(Date.now() - seconds * 1000));
   const fact = (name, value) => [h('dt', {}, name), h('dd', {}, value)];
   const { bodies, messages } = backup;
-  return card(t('This backup node'), h('dl', { class: 'facts body' },
+  return card(cardTitle(t('This backup node'), backup.is_standby && drillButton()), h('dl', { class: 'facts body' },
     fact(t('Primary region'), backup.primary_available && backup.reached_by_leader !== false ? badge(t('Reachable'), 'good') : badge(t('Unreachable'), 'bad')),
     fact(t('Directory last current'), age(backup.directory_age_seconds)),
     backup.is_standby && fact(t('Metadata copy last complete'), age(backup.copy_age_seconds)),
@@ -40,19 +45,18 @@ function state(backup) {
 }
 
 function held() {
-  const content = h('div');
   const retry = ({ id }) => attempt(async () => {
-    await post(path(['region', 'held', id, 'retry']));
+    await call('POST /region/held/{id}/retry', { path: { id } });
     notice(t('Tried again'));
-    list();
+    messages.reload();
   });
   const drop = ({ id }) => confirm({
     title: t('Delete the message?'),
     text: t('Its sender gets no report.'),
     label: t('Delete'),
     submit: async () => {
-      await remove(path(['region', 'held', id]));
-      list();
+      await call('DELETE /region/held/{id}', { path: { id } });
+      messages.reload();
     },
   });
   const columns = [
@@ -61,10 +65,11 @@ function held() {
     [t('State'), (one) => (one.state === 'held' ? badge(t('Refused'), 'bad') : badge(t('Waiting')))],
     ['', (one) => [one.state === 'held' && button(t('Try now'), () => retry(one), 'plain'), button(t('Delete'), () => drop(one), 'plain danger')], 'actions'],
   ];
-  const list = () => fill(content, pages({
-    load: (after) => get(path(['region', 'held'], { after, limit: 50 })),
-    show: (items) => table(columns, items, t('Held messages')),
+  const messages = list({
+    title: t('Held messages'),
+    columns: columns.map(([title, cell, kind]) => ({ title, cell, kind })),
+    load: (_, query) => call('GET /region/held', { query }),
     empty: t('All mail is handed over to the primary region.'),
-  }));
-  return card(t('Held messages'), list());
+  });
+  return messages;
 }

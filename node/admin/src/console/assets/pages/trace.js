@@ -4,7 +4,9 @@ import { get, path } from '../api.js';
 import { fill, h } from '../dom.js';
 import { t } from '../i18n.js';
 import { messages, steps } from '../steps.js';
-import { card, choice, field, form, head } from '../ui.js';
+import { form } from '../forms.js';
+import { head } from '../layout.js';
+import { card, choice, field } from '../ui.js';
 
 const HOUR = 3_600_000;
 

@@ -1,0 +1,122 @@
+// The console in Chromium, and the checks that every page must pass.
+
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+
+import { PATIENCE, password, require, url } from './server.mjs';
+
+/* global axe, document, innerWidth, requestAnimationFrame */
+
+const { chromium } = require('playwright-core');
+
+/** A name that would run a script if the console treated it as markup. */
+export const MARKUP = '<img src=x onerror=alert(1)>';
+
+export const DESKTOP = { width: 1280, height: 860 };
+const PHONE = { width: 390, height: 844 };
+const VIEWS = [['phone', PHONE, 'dark'], ['desktop', DESKTOP, 'light']];
+const FURTHER_VIEWS = [['phone', PHONE, 'light'], ['desktop', DESKTOP, 'dark']];
+
+/** The folder for screenshots, and the folder whose files replace those in the binary. */
+const { STERNA_SCREENSHOTS: screenshots, STERNA_CONSOLE_FOLDER: sources } = process.env;
+
+/** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */
+export async function withBrowser(work) {
+  const executablePath = process.env.PATH.split(delimiter).map((folder) => join(folder, 'chromium')).find(existsSync);
+  const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'];
+  const browser = await chromium.launch({ executablePath, args });
+  const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce' });
+  const errors = [];
+  page.setDefaultTimeout(PATIENCE);
+  page.on('pageerror', (error) => errors.push(error.stack));
+  page.on('console', (entry) => entry.text().includes('Content Security Policy') && errors.push(entry.text()));
+  page.on('response', (reply) => reply.status() === 404 && reply.url().includes('/console/') && errors.push(`${reply.url()} is missing`));
+  if (sources) {
+    await page.route(`${url}console/**`, (route) => route.fulfill({ path: join(sources, route.request().url().split('/console/')[1]) }).catch(() => route.fulfill({ status: 404 })));
+    await page.route(url, async (route) => route.fulfill({ response: await route.fetch(), body: readFileSync(join(sources, 'index.html')) }));
+  }
+  try {
+    await work(page);
+    assert.deepEqual(errors, []);
+  } catch (error) {
+    console.error(`${page.url()} shows:\n${(await page.locator('body').innerText()).slice(0, 3000)}\n`, errors);
+    throw error;
+  } finally {
+    await browser.close();
+  }
+}
+
+/** Logs in, after ending the present session of this browser. */
+export async function logIn(page, address) {
+  await page.context().clearCookies();
+  await page.goto('about:blank');
+  await page.goto(url);
+  await page.locator('[name=login]').fill(address);
+  await page.locator('[name=password]').fill(password);
+  await page.keyboard.press('Enter');
+  await page.locator('#content h1').waitFor();
+  await settled(page);
+}
+
+/** Opens a page, such as `#/accounts`. */
+export async function visit(page, fragment) {
+  await page.evaluate((hash) => new Promise((done) => {
+    globalThis.addEventListener('hashchange', () => done(), { once: true });
+    if (globalThis.location.hash === hash) globalThis.dispatchEvent(new Event('hashchange'));
+    else globalThis.location.hash = hash;
+  }), fragment);
+  await settled(page);
+}
+
+/** Waits until the page and its lists have loaded. */
+export function settled(page) {
+  return page.waitForFunction(() => document.querySelector('h1') && !document.querySelector('[aria-busy]'));
+}
+
+/** Lists what is wrong with the page. It runs in the browser. */
+async function faults() {
+  await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+  const { violations } = await axe.run({ resultTypes: ['violations'] });
+  return [
+    ...violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)),
+    document.querySelectorAll('h1').length !== 1 && 'not one main heading',
+    /\b(undefined|null|NaN|false)\b|\[object /.exec(document.body.innerText.replaceAll(/[[{].*[\]}]/g, ''))?.[0],
+    document.querySelector('img[src=x]') && 'a name became markup',
+    document.documentElement.scrollWidth > innerWidth && 'wider than the screen',
+  ].filter(Boolean);
+}
+
+/**
+ * Checks the page with axe-core, on a phone in the dark scheme and on a desktop in the light one. With
+ * `STERNA_SCREENSHOTS` it checks both in both schemes, and stores their screenshots in that folder.
+ */
+export async function inspect(page, name) {
+  await settled(page);
+  await page.mouse.move(0, 0);
+  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(require('axe-core').source);
+  for (const [device, size, colorScheme] of screenshots ? [...FURTHER_VIEWS, ...VIEWS] : VIEWS) {
+    await page.setViewportSize(size);
+    await page.emulateMedia({ colorScheme });
+    const found = await page.evaluate(faults);
+    const fullPage = !await page.locator('dialog').count();
+    if (screenshots) await page.screenshot({ path: join(screenshots, `${name}-${device}-${colorScheme}.png`), fullPage });
+    assert.deepEqual(found, [], `${name}, ${device}, ${colorScheme}: ${found.join('\n')}`);
+  }
+}
+
+/**
+ * Runs a task, beginning at the first page after the login, and fails if it takes more than five clicks. The task does
+ * each through the function that it gets: `click(locator)`, or `click(locator, label)` to choose from a list.
+ */
+export async function inFiveClicks(page, name, task) {
+  await visit(page, '#/overview');
+  let clicks = 0;
+  await task((locator, label) => {
+    // A drop-down list takes one click to open, and one to choose.
+    clicks += label ? 2 : 1;
+    return label ? locator.selectOption({ label }) : locator.click();
+  });
+  assert.ok(clicks <= 5, `${name}: ${clicks} clicks`);
+  console.log(`${name}: ${clicks} clicks`);
+}

@@ -1,0 +1,135 @@
+// Backups, the server's settings, quarantine and recall.
+
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, statSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
+
+import { MARKUP, inFiveClicks, inspect, logIn, visit, withBrowser } from './browser.mjs';
+import { DOMAIN, ann, bob, createPeople, dan } from './company.mjs';
+import { api, imap, send, waitFor } from './server.mjs';
+
+const inbox = (user) => imap(user, async (client) => (await client.status('INBOX', { messages: true })).messages);
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const top = (page) => page.locator('dialog').last();
+
+async function checkPolicy(page) {
+  const policy = await page.evaluate(async () => (await fetch('/')).headers.get('Content-Security-Policy'));
+  for (const directive of ["default-src 'none';", "script-src 'self';", "connect-src 'self';", "frame-ancestors 'none'"]) {
+    assert.ok(policy.includes(directive) && !policy.includes('unsafe'), policy);
+  }
+}
+
+async function checkBackups(page) {
+  await visit(page, '#/backups');
+  await button(page, 'Back up now').click();
+  await page.getByText('The backup is complete.').waitFor();
+  await inFiveClicks(page, 'is the backup of last night good', async (click) => {
+    await click(page.locator('#pages').getByText('Backups'));
+    await page.locator('.tile', { hasText: 'Last backup' }).getByText('Good').waitFor();
+    await click(button(page, 'Verify'));
+    await click(button(page, 'Start'));
+    await page.getByText('No problem was found.').waitFor();
+  });
+  await button(page, 'Done').click();
+
+  await imap(bob, async (client) => {
+    await client.mailboxOpen('INBOX');
+    await client.messageDelete('1:*');
+  });
+  await visit(page, `#/backups?account=${bob}`);
+  await inspect(page, 'backups-restore');
+  await button(top(page), 'Restore').click();
+  await page.getByText('Messages restored: 1').waitFor();
+  assert.equal(await inbox(bob), 1);
+  await button(page, 'Done').click();
+
+  const folder = /\/\S+/.exec((await api('GET', '/backups')).store)[0];
+  const files = readdirSync(folder, { recursive: true }).map((name) => join(folder, name)).filter((path) => statSync(path).isFile());
+  truncateSync(files.sort((one, other) => statSync(other).size - statSync(one).size)[0], 10);
+  await button(page, 'Verify').click();
+  await button(page, 'Start').click();
+  await page.locator('dialog .message.bad').getByText('Problems: ').waitFor();
+  await button(page, 'Done').click();
+}
+
+async function checkSettings(page) {
+  await visit(page, '#/settings');
+  await page.getByLabel('Postmaster').fill('no address');
+  await button(page, 'Save').click();
+  await page.locator('.field:has([name=postmaster][aria-invalid]) .error').waitFor();
+  await page.getByLabel('Postmaster').fill(ann);
+  await api('PATCH', '/settings', { postmaster: bob });
+  await button(page, 'Save').click();
+  await page.getByText('This was changed elsewhere').waitFor();
+  await visit(page, '#/settings');
+  await page.getByLabel('Postmaster').fill(ann);
+  await button(page, 'Save').click();
+  await waitFor('the postmaster', async () => (await api('GET', '/settings')).postmaster === ann);
+
+  await visit(page, '#/settings?tab=administrators');
+  assert.match(await page.getByRole('row', { name: dan }).innerText(), /example\.test/);
+  await visit(page, '#/settings?tab=storage');
+  await button(page, 'Replace').click();
+  await page.getByLabel('Type cluster.key to confirm').fill('cluster.key');
+  await button(top(page), 'Replace').click();
+  await page.getByText('The cluster key is replaced').waitFor();
+  await button(page, 'Done').click();
+  await button(page, 'Verify').click();
+  await page.getByLabel('Also read and decrypt').check();
+  await button(page, 'Start').click();
+  await page.getByText('No problem was found.').waitFor();
+  await button(page, 'Done').click();
+}
+
+async function checkQuarantine(page) {
+  await api('PATCH', `/domains/${DOMAIN}`, { rules: ['quarantine header Subject: casino'] });
+  for (const from of ['=win@partner.test', 'a@partner.test', 'b@partner.test']) await send({ from, to: dan, subject: `${MARKUP} casino` });
+  await waitFor('the quarantine', async () => (await api('GET', `/domains/${DOMAIN}/quarantine`)).items.length === 3);
+  await visit(page, '#/quarantine');
+  const download = page.waitForEvent('download');
+  await button(page, 'Export').click();
+  assert.match(readFileSync(await (await download).path(), 'utf8'), /,"'=win@partner\.test",/);
+  const row = page.getByRole('row', { name: '=win@partner.test' });
+  await button(row, 'Show').click();
+  await page.getByText(`${MARKUP} casino`).waitFor();
+  await inspect(page, 'quarantine-message');
+  await button(page, 'Done').click();
+  await button(row, 'Release').click();
+  await row.waitFor({ state: 'detached' });
+  assert.equal(await inbox(dan), 1);
+
+  await page.getByLabel('Select all').check();
+  await inspect(page, 'quarantine-selection');
+  await button(page.locator('.selection'), 'Delete').click();
+  await page.getByLabel('Type 2 to confirm').fill('2');
+  await button(top(page), 'Delete').click();
+  await page.getByText('The quarantine is empty.').waitFor();
+}
+
+async function checkRecall(page) {
+  await waitFor('the trace', async () => JSON.stringify(await api('GET', '/trace')).includes('released'));
+  await visit(page, '#/recall');
+  await page.getByLabel('Sender').fill('=win@partner.test');
+  await button(page, 'Find copies').click();
+  await page.getByText('Messages: 1. Copies in mailboxes: 1.').waitFor();
+  await button(page, 'Remove the copies').click();
+  await page.getByText('Copies removed: 1').waitFor();
+  assert.equal(await inbox(dan), 0);
+  await button(page, 'Restore').click();
+  await page.getByText('No message is recalled.').waitFor();
+  assert.equal(await inbox(dan), 1);
+}
+
+await createPeople({ staff: 2 });
+await send({ from: 'orders@partner.test', to: bob, subject: 'Invoice' });
+await withBrowser(async (page) => {
+  await logIn(page, ann);
+  await checkPolicy(page);
+  await checkBackups(page);
+  await checkSettings(page);
+  await logIn(page, dan);
+  await checkQuarantine(page);
+  await checkRecall(page);
+  await button(page, 'Log out').click();
+  await button(page, 'Log in').waitFor();
+});

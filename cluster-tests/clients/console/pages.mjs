@@ -1,0 +1,40 @@
+// Opens every page and tab that each kind of user can reach, and checks it with axe-core.
+
+import assert from 'node:assert/strict';
+
+import { inspect, logIn, visit, withBrowser } from './browser.mjs';
+import { DOMAIN, ann, bob, createPeople, dan, sendMail } from './company.mjs';
+import { api } from './server.mjs';
+
+const links = (page, selector) => page.locator(selector).evaluateAll((found) => found.map((link) => link.hash));
+
+/** Visits the pages of the navigation and `further` ones, with their tabs. Returns how many it has seen. */
+async function tour(page, user, further, look) {
+  await logIn(page, user);
+  let count = 0;
+  for (const fragment of [...await links(page, '#pages a'), ...further]) {
+    await visit(page, fragment);
+    for (const tab of [undefined, ...(await links(page, '.tabs a')).slice(1)]) {
+      if (tab) await visit(page, tab);
+      const name = decodeURIComponent(tab ?? fragment).replaceAll(/@[\w.]+|tab=|#\//g, '').replaceAll(/\W+/g, '-');
+      assert.deepEqual(await page.locator('main [role=alert].bad').allInnerTexts(), [], name);
+      await look?.(page, name);
+      count += 1;
+    }
+  }
+  return count;
+}
+
+await createPeople();
+await sendMail();
+await api('POST', '/backups');
+await api('POST', '/checks/runs');
+await withBrowser(async (page) => {
+  const further = [`#/accounts/${bob}`, `#/domains/${DOMAIN}`, `#/groups/team@${DOMAIN}`];
+  const count = await tour(page, ann, further, inspect);
+  assert.ok(count > 30, `only ${count} pages`);
+  console.log(`axe-core finds nothing on ${count} pages`);
+  // No page of a user with fewer rights may request what these rights do not allow.
+  await tour(page, dan, further);
+  await tour(page, bob, further.slice(2));
+});

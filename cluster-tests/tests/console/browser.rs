@@ -1,0 +1,108 @@
+//! The daily work in the console, with a company's data.
+
+use sterna_cluster_tests::cluster::{TestCluster, node};
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::require;
+use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+
+use super::script::{self, Company};
+use crate::regions::backup_mx::{found, in_region, join};
+
+fn run(name: &str) {
+    script::run(&Company::start("").server, name);
+}
+
+#[test]
+fn every_page_passes_axe_core() {
+    require!(script::needs());
+    run("pages");
+}
+
+#[test]
+fn accounts_are_sorted_searched_and_changed() {
+    require!(script::needs());
+    run("accounts");
+}
+
+#[test]
+fn aliases_and_groups_are_edited() {
+    require!(script::needs());
+    run("addresses");
+}
+
+#[test]
+fn one_account_is_administered() {
+    require!(script::needs());
+    run("account");
+}
+
+#[test]
+fn user_sets_up_own_account() {
+    require!(script::needs());
+    run("my_account");
+}
+
+#[test]
+fn domain_is_set_up() {
+    require!(script::needs());
+    run("domains");
+}
+
+#[test]
+fn overview_and_reports_have_charts() {
+    require!(script::needs());
+    run("overview");
+}
+
+#[test]
+fn trace_queue_and_changes_explain_mail() {
+    require!(script::needs());
+    run("mail_flow");
+}
+
+#[test]
+fn imports_show_preview_and_progress() {
+    require!(script::needs());
+    run("imports");
+}
+
+#[test]
+fn backups_and_settings_are_operated() {
+    require!(script::needs());
+    run("operation");
+}
+
+#[test]
+fn console_changes_leader_and_removes_node() {
+    require!(script::needs());
+    let cluster = TestCluster::start(&["ann"]);
+    cluster.nodes[0].cli(&["account", "role", &address("ann"), "--whole-server"]);
+    script::run(&cluster.nodes[0], "cluster");
+}
+
+#[test]
+fn console_of_backup_node_shows_regions() {
+    require!(script::needs());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let names = NameServer::start();
+    let prepare =
+        |region| node(&Options { name_server: Some(names.address()), ..in_region(region, &bodies) });
+    let mut primary = prepare("south");
+    let mut backup = prepare("north");
+    found(&mut primary);
+    join(&mut backup, &primary);
+    primary.cli(&["account", "role", &address("ann"), "--whole-server"]);
+    script::run(&backup, "regions");
+}
+
+#[test]
+fn console_allows_only_own_scripts() {
+    let server = TestServer::start(&[]);
+    let mut http = LineClient::connect(server.port(Service::Http));
+    http.send(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    let response = http.until_closed();
+    let policy = response.lines().find_map(|line| line.strip_prefix("content-security-policy: "));
+    let directives: Vec<&str> = policy.expect("a policy").split(';').map(str::trim).collect();
+    assert!(directives.contains(&"script-src 'self'"), "{directives:?}");
+}

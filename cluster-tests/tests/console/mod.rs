@@ -1,0 +1,5 @@
+//! The console: its source, and its pages in Chromium.
+
+mod browser;
+pub(crate) mod script;
+mod source;

@@ -1,0 +1,187 @@
+// @ts-check
+// Requests to the admin API, which is on the same host. A route is named by a literal text, such as
+// `GET /accounts/{address}`: its types come from the OpenAPI document, and a test finds it in the source.
+
+import { language, t } from './i18n.js';
+
+/** An error response, or a request that got no response. */
+export class ApiError extends Error {
+  /**
+   * @param {number} status
+   * @param {{kind: string, message: string, field?: string | null}} error
+   */
+  constructor(status, { kind, message, field }) {
+    super(translated(kind, message));
+    this.status = status;
+    this.kind = kind;
+    this.field = field;
+  }
+}
+
+/**
+ * Puts the kind of an error, in the user's language, before the server's English message.
+ * @param {string} kind
+ * @param {string} message
+ */
+function translated(kind, message) {
+  /** @type {Record<string, string>} */
+  const kinds = {
+    invalid: t('Not valid'),
+    unauthorized: t('The login has failed'),
+    code_needed: t('The code is missing or wrong'),
+    forbidden: t('Not allowed'),
+    not_found: t('Not found'),
+    exists: t('Already in use'),
+    too_large: t('Too large'),
+    locked: t('Too many attempts'),
+    over_quota: t('The quota is used up'),
+    unavailable: t('Try again later'),
+  };
+  if (kind === 'changed') return t('This was changed elsewhere in the meantime. Reload the page.');
+  if (kind === 'offline') return t('The server is not responding.');
+  return language() === 'en' ? message.replace(/^[a-z]+ /, (word) => word[0].toUpperCase() + word.slice(1)) : `${kinds[kind] ?? t('Error')}: ${message}`;
+}
+
+let csrfToken = '';
+let onLogout = () => {};
+
+/**
+ * The `ETag` of each reply that has one.
+ * @type {WeakMap<object, string>}
+ */
+const tags = new WeakMap();
+
+/**
+ * Sets the token that later requests send.
+ * @param {string} token
+ */
+export function useCsrfToken(token) {
+  csrfToken = token;
+}
+
+/**
+ * Calls `listener` when the session has ended.
+ * @param {() => void} listener
+ */
+export function whenLoggedOut(listener) {
+  onLogout = listener;
+}
+
+/**
+ * Returns the parameters as the query of a URL, with its `?`. Empty parameters are left out.
+ * @param {object} parameters
+ */
+export function queryOf(parameters) {
+  const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== null && value !== '');
+  return given.length ? `?${new URLSearchParams(given)}` : '';
+}
+
+/**
+ * @param {string} route
+ * @param {{path?: Record<string, string | number>, query?: object, body?: unknown, unchanged?: object, signal?: AbortSignal}} request
+ */
+async function send(route, { path = {}, query = {}, body, unchanged, signal }) {
+  const [method, template] = route.split(' ');
+  const url = `v1${template.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(path[name]))}${queryOf(query)}`;
+  const headers = new Headers({ 'X-CSRF-Token': csrfToken });
+  const isJson = body !== undefined && !(body instanceof Blob);
+  if (body !== undefined) headers.set('Content-Type', isJson ? 'application/json' : 'application/octet-stream');
+  const tag = unchanged && tags.get(unchanged);
+  if (tag) headers.set('If-Match', tag);
+  const response = await fetch(url, { method, headers, signal, body: isJson ? JSON.stringify(body) : body }).catch(offline);
+  if (response.ok) return response;
+  const reply = await response.json().catch(() => ({}));
+  if (response.status === 401 && !template.startsWith('/session')) onLogout();
+  throw new ApiError(response.status, reply.error ?? { kind: 'offline', message: '' });
+}
+
+/**
+ * @param {Error} error
+ * @returns {never}
+ */
+function offline(error) {
+  throw error.name === 'AbortError' ? error : new ApiError(0, { kind: 'offline', message: '' });
+}
+
+/**
+ * Sends a request, and returns the reply.
+ * @template {Route} R
+ * @param {R} route
+ * @param {RouteArguments<R>} request
+ * @returns {Promise<Reply<R>>}
+ */
+export async function call(route, ...request) {
+  const response = await send(route, /** @type {object} */ (request[0] ?? {}));
+  const reply = await response.json();
+  const tag = response.headers.get('ETag');
+  if (tag) tags.set(reply, tag);
+  return reply;
+}
+
+/**
+ * Returns the items of all pages of a list. Only for lists that a limit keeps short.
+ * @template {Route} R
+ * @param {R} route
+ * @param {RouteArguments<R>} request
+ * @returns {Promise<Item<R>[]>}
+ */
+export async function all(route, ...request) {
+  const first = /** @type {{query?: object}} */ (request[0] ?? {});
+  const items = [];
+  let after;
+  do {
+    /** @type {{items: Item<R>[], next?: string}} */
+    const page = await (await send(route, { ...first, query: { ...first.query, after } })).json();
+    items.push(...page.items);
+    after = page.next;
+  } while (after);
+  return items;
+}
+
+/**
+ * Starts a long operation, passes each report of progress to `report`, and returns the result.
+ * @template {Route} R
+ * @param {R} route
+ * @param {RouteRequest<R>} request
+ * @param {(done: number) => void} [report]
+ * @returns {Promise<LongResult<R>>}
+ */
+export async function follow(route, request, report) {
+  const response = await send(route, /** @type {object} */ (request));
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (;;) {
+    const text = (await reader?.read().catch(offline))?.value;
+    if (text === undefined) throw new ApiError(0, { kind: 'offline', message: '' });
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines.filter(Boolean).map((one) => JSON.parse(one))) {
+      if (line.error) throw new ApiError(500, line.error);
+      if ('result' in line) return line.result;
+      report?.(line.done);
+    }
+  }
+}
+
+/**
+ * Returns the reply, or `undefined` if the request fails with one of these statuses.
+ * @template T
+ * @param {Promise<T>} reply
+ * @param {number[]} statuses
+ */
+export async function unless(reply, ...statuses) {
+  try {
+    return await reply;
+  } catch (error) {
+    if (error instanceof ApiError && statuses.includes(error.status)) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Returns the text of something that was thrown.
+ * @param {unknown} error
+ */
+export function messageOf(error) {
+  return error instanceof Error ? error.message : String(error);
+}

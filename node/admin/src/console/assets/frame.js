@@ -1,0 +1,72 @@
+// @ts-check
+// What surrounds each page: the navigation, the search box, and the user's name.
+
+import { h } from './dom.js';
+import { language, setLanguage, t } from './i18n.js';
+import { readable } from './names.js';
+import { pageGroups } from './navigation.js';
+import { isAdmin } from './session.js';
+import { button, choice } from './ui.js';
+
+const SVG = 'http://www.w3.org/2000/svg';
+
+/**
+ * The choice of language.
+ * @param {() => void} done shows the page anew
+ * @returns {HTMLElement}
+ */
+export function languages(done) {
+  const select = choice('language', [['en', 'English'], ['zh', '中文']], language());
+  select.setAttribute('aria-label', 'Language / 语言');
+  select.addEventListener('change', () => {
+    setLanguage(select.value);
+    done();
+  });
+  return select;
+}
+
+/** @param {import('./navigation.js').Page} page */
+function link({ name, title, icon = '' }) {
+  const image = document.createElementNS(SVG, 'svg');
+  image.setAttribute('viewBox', '0 0 24 24');
+  image.setAttribute('aria-hidden', 'true');
+  image.appendChild(document.createElementNS(SVG, 'path')).setAttribute('d', icon);
+  return h('a', { href: `#/${name}`, 'data-page': name }, image, title);
+}
+
+/**
+ * Returns the frame, the element in it that takes the page, and a function that marks a page as the current one.
+ * @param {Visit['session']} session
+ * @param {{restart: () => void, logOut: () => void}} actions
+ */
+export function frame(session, { restart, logOut }) {
+  const groups = pageGroups().map(({ title, pages }) => {
+    const links = pages.filter((page) => page.isFor(session)).map(link);
+    return links.length > 0 && h('div', {}, title && h('span', { class: 'group' }, title), links);
+  });
+  /** @type {HTMLElement} */
+  const content = h('main', { id: 'content' });
+  /** @type {HTMLElement} */
+  const navigation = h('nav', { id: 'pages', 'aria-label': t('Pages') }, groups);
+  // On a phone the navigation is folded.
+  const menu = h('button', { type: 'button', class: 'button menu', 'aria-controls': 'pages', 'aria-expanded': 'false' }, t('Menu'));
+  menu.addEventListener('click', () => menu.setAttribute('aria-expanded', menu.ariaExpanded !== 'true'));
+  navigation.addEventListener('click', () => menu.setAttribute('aria-expanded', false));
+  const skip = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    content.querySelector('h1')?.focus();
+  };
+  const search = h('div', { class: 'search' });
+  if (isAdmin(session)) import('./search_box.js').then(({ searchBox }) => search.append(searchBox(session)), () => {});
+  const element = h('div', { class: 'frame' },
+    h('header', { class: 'top' },
+      h('a', { class: 'skip', href: '#content', onclick: skip }, t('Skip to the content')),
+      h('div', { class: 'brand' }, h('img', { src: 'console/icon.svg', alt: '', width: 26, height: 26 }), 'Sterna'),
+      menu, search,
+      h('div', { class: 'who' }, h('a', { href: '#/mine' }, readable(session.address)), languages(restart), button(t('Log out'), logOut, 'plain'))),
+    navigation, content);
+  const select = (/** @type {string} */ name) => {
+    for (const one of navigation.querySelectorAll('a')) one.ariaCurrent = one.dataset.page === name ? 'page' : null;
+  };
+  return { element, content, select };
+}
