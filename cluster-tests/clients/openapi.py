@@ -68,6 +68,8 @@ check("POST", "/groups", 201, {"address": "news@example.test", "list": True, "ow
 check("PATCH", "/groups/{address}/members", 200, {"add": [ann, bob], "remove": []}, address="news@example.test")
 check("PUT", "/accounts/{address}/scripts/{name}", 200, {"text": "keep;"}, address=ann, name="main")
 check("PUT", "/accounts/{address}/active-script", 200, {"name": "main"}, address=ann)
+rule = {"name": "", "enabled": True, "any": False, "conditions": [], "actions": [{"kind": "flag"}]}
+check("PATCH", "/accounts/{address}/filter", 200, {"rules": [rule]}, address=ann)
 check("POST", "/accounts/{address}/mailboxes", 200, {"name": "Work"}, address=ann)
 check("POST", "/accounts/{address}/import/lookup", 200, {"ids": ["0" * 32]}, address=ann)
 check("POST", "/accounts/{address}/app-passwords", 201, {"name": "Phone"}, address=ann)

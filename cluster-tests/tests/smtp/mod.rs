@@ -2,6 +2,7 @@
 
 mod dane;
 mod downtime;
+mod filter_rules;
 mod footer;
 mod forwarding;
 mod future_release;

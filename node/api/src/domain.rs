@@ -104,12 +104,19 @@ pub struct DomainView {
     /// Whether mail from outside the domain gets a header field and a keyword.
     #[serde(default)]
     pub mark_external: bool,
+    /// Whether users may forward their mail to other domains, in the console or with a mail filter.
+    #[serde(default = "default_external_forwarding")]
+    pub external_forwarding: bool,
     /// Text that is added to the mail that leaves the domain.
     #[serde(default)]
     pub footer: Option<String>,
     /// IP networks from which its accounts may log in; empty: from everywhere.
     #[serde(default)]
     pub login_networks: Vec<String>,
+}
+
+fn default_external_forwarding() -> bool {
+    true
 }
 
 fn default_quarantine_days() -> u32 {
@@ -163,6 +170,7 @@ impl From<&Arc<Domain>> for DomainView {
             quarantine_days: domain.quarantine_days,
             phishing_checks: domain.phishing_checks,
             mark_external: domain.mark_external,
+            external_forwarding: domain.external_forwarding,
             footer: domain.footer.clone(),
             login_networks: domain.login_networks.clone(),
         }
@@ -274,6 +282,9 @@ pub struct DomainChange {
     /// Whether mail from outside the domain gets a header field and a keyword.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mark_external: Option<bool>,
+    /// Whether users may forward their mail to other domains, in the console or with a mail filter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_forwarding: Option<bool>,
     /// Text that is added to the mail that leaves the domain, up to 4,000 octets.
     #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]

@@ -12,7 +12,7 @@
 //!   (`protocol::request_budget`).
 //!
 //! In reading order, in which each module uses only earlier ones: `protocol`, `mime`, `store`, `web_push`,
-//! `context`, `accounts`, `request`, `objects` (what all types have in common), `email`, `methods`,
+//! `console_script`, `context`, `accounts`, `request`, `objects` (what all types have in common), `email`, `methods`,
 //! `push`, `api`.
 
 mod accounts;
@@ -27,6 +27,7 @@ mod push;
 mod request;
 mod store;
 
+pub mod console_script;
 pub mod web_push;
 
 pub use api::routes::routes;

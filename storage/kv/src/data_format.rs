@@ -67,6 +67,8 @@ impl DataFormat {
     pub const LOGIN_NETWORKS: Self = Self(10);
     /// Every node passes new entries of the trace and the audit log on to webhooks.
     pub const WEBHOOKS: Self = Self(10);
+    /// The console's mail filters have all kinds of rules, and domains can forbid forwarding by filters.
+    pub const FILTER_RULES: Self = Self(10);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::LOGIN_NETWORKS;
 

@@ -9,4 +9,5 @@ mod password_links;
 mod queue;
 mod references;
 mod subdomains;
+mod unattended;
 mod worst_cases;

@@ -311,7 +311,8 @@ async fn run_chain<'s>(
         let mut chain = ScriptChain::new(&scripts, plan.earlier_edits());
         let (decision, ran) = loop {
             let ran = lookups.run(&mut chain, facts).await?;
-            match plan.decide(&ran.outcome).await? {
+            let decided = plan.decide(&ran.outcome, &actions_of_domain(&scripts, &ran.results)).await?;
+            match decided {
                 Ok(decision) => break (decision, ran),
                 Err((action, reason)) => chain.fail(&ran, &action, reason),
             }
@@ -327,6 +328,16 @@ async fn run_chain<'s>(
         let failure = ScriptResult::Failed(ScriptError::new(1, reason));
         too_large.push((scripts.remove(own.unwrap_or(scripts.len() - 1)), failure));
     }
+}
+
+fn actions_of_domain<'r>(scripts: &[ActiveScript<'_>], results: &'r [ScriptResult]) -> Vec<&'r Action> {
+    let mut actions = Vec::new();
+    for (script, result) in scripts.iter().zip(results) {
+        if let (true, ScriptResult::Finished(all)) = (script.is_of_domain, result) {
+            actions.extend(all);
+        }
+    }
+    actions
 }
 
 fn failed(error: Error) -> Reply {

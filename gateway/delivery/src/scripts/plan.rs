@@ -60,10 +60,11 @@ pub(super) struct Plan<'a> {
 
 impl Plan<'_> {
     /// Turns the actions into copies to file and recipients to forward to. The inner error contains an action
-    /// that cannot be carried out, and the reason.
+    /// that cannot be carried out, and the reason. `of_domain` are the actions of the domain's scripts.
     pub(super) async fn decide(
         &self,
         outcome: &Outcome,
+        of_domain: &[&Action],
     ) -> Result<std::result::Result<Decision, (Action, String)>> {
         let edits = outcome.edits.iter().map(change).collect();
         let mut decision = Decision {
@@ -91,7 +92,8 @@ impl Plan<'_> {
                         .err()
                 }
                 Action::Redirect { address, edits } => {
-                    self.redirect(address, &outcome.edits[..*edits], &mut decision).await?.err()
+                    let edits = &outcome.edits[..*edits];
+                    self.redirect(address, edits, of_domain.contains(&action), &mut decision).await?.err()
                 }
                 Action::Reject { reason, is_exact } => {
                     decision.rejection = Some(Rejection::new(reason, *is_exact));
@@ -221,6 +223,7 @@ impl Plan<'_> {
         &self,
         address: &str,
         edits: &[HeaderEdit],
+        is_of_domain: bool,
         decision: &mut Decision,
     ) -> Result<std::result::Result<(), String>> {
         let Ok(target) = address.parse::<SmtpAddress>() else {
@@ -246,6 +249,8 @@ impl Plan<'_> {
             self.add_copy(&mut decision.filing, FiledCopy::usual(edits.len()));
             return Ok(Ok(()));
         }
+        let is_allowed =
+            is_of_domain || self.directory.may_forward(self.account, target.address().as_ref()).await?;
         let resolved = match target.address() {
             Some(address) => self.directory.resolve(&address).await?,
             None => Resolution::NotLocal { is_current: true },
@@ -266,7 +271,9 @@ impl Plan<'_> {
         let octets = new.octets() + decision.redirects.iter().map(Redirect::octets).sum::<usize>();
         decision.breaks_signature |= elsewhere > 0 && breaks_signature == Some(true);
         let elsewhere = decision.forwarded_elsewhere + elsewhere;
-        let obstacle = if let Some(refusal) = self.group_refusal(&groups).await? {
+        let obstacle = if !is_allowed {
+            "the domain allows no forwarding to other domains".to_owned()
+        } else if let Some(refusal) = self.group_refusal(&groups).await? {
             refusal
         } else if octets > self.redirect_octets {
             "the message has too many recipients".to_owned()

@@ -6,6 +6,7 @@ use axum::extract::{RawPathParams, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use sterna_storage_stores::directory::Account;
 use sterna_storage_types::{Address, DomainName};
 
 use super::caller::{Caller, Proof};
@@ -32,6 +33,9 @@ pub(in crate::http) enum Access {
     Group,
     /// Only the account itself and the admin token, for example because the route shows the account's mail.
     Own,
+    /// As [`Self::Own`]. If the account is a shared mailbox or is suspended, also the administrators that
+    /// [`Self::Address`] allows to change it, provided that they have the right `mail_access`.
+    Unattended,
     /// All callers, even without a login.
     Anyone,
     /// Every account. The handler checks which objects the account may see.
@@ -73,7 +77,7 @@ impl Access {
                 }
                 return caller.check_domain(state, address.domain()).await.map(|()| None);
             }
-            Self::Address | Self::Account | Self::Own => {
+            Self::Address | Self::Account | Self::Own | Self::Unattended => {
                 let address = parameter::<Address>(path, "address")?;
                 let account = state.directory.account_by_address(&address).await?;
                 let is_own =
@@ -87,6 +91,10 @@ impl Access {
                 }
                 caller.check_domain(state, address.domain()).await?;
                 match account {
+                    Some(account) if self == Self::Unattended => {
+                        check_unattended(caller, &account)?;
+                        caller.covers(&state.directory.effective_admin_role(account.id).await?)
+                    }
                     Some(account) if !is_read => {
                         caller.covers(&state.directory.effective_admin_role(account.id).await?)
                     }
@@ -98,6 +106,19 @@ impl Access {
             true => Ok(own),
             false => Err(ApiError::forbidden("this needs more rights than your account has")),
         }
+    }
+}
+
+/// Fails unless an administrator may reach the mail of the account.
+fn check_unattended(caller: &Caller, account: &Account) -> ApiResult<()> {
+    if account.may_log_in() {
+        return Err(ApiError::forbidden(
+            "only the account itself may do this, unless it is shared or suspended",
+        ));
+    }
+    match caller.has_mail_access() {
+        true => Ok(()),
+        false => Err(ApiError::forbidden("this may expose other users' mail: your role needs mail_access")),
     }
 }
 

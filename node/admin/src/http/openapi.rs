@@ -144,6 +144,7 @@ fn description(route: &Route) -> String {
 fn mail_access(route: &Route) -> String {
     let condition = match route.mail_access {
         _ if route.access == Access::Own => return String::new(),
+        _ if route.access == Access::Unattended => String::new(),
         MailAccess::Free => return String::new(),
         MailAccess::Always | MailAccess::ForOthers => String::new(),
         MailAccess::Except(fields) => format!(", except for `{}`", fields.join("`, `")),
@@ -160,6 +161,10 @@ fn callers(access: Access) -> &'static str {
         Access::Account => "administrators of the domain, and the account itself",
         Access::Group => "administrators of the domain, and the owners of the group",
         Access::Own => "the account itself, and the admin token",
+        Access::Unattended => {
+            "the account itself, the admin token, and administrators of the domain if the account is shared or \
+             suspended"
+        }
         Access::Anyone => "everyone, without a login",
         Access::Everyone => "every account",
     }

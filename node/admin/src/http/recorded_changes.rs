@@ -22,7 +22,7 @@ use super::views::{ObjectView, SECRETS};
 
 /// Query parameters that are stored with their values. Most routes ignore unknown parameters, so a client may
 /// have put a secret into any other one.
-const QUERY_PARAMETERS: [&str; 20] = [
+const QUERY_PARAMETERS: [&str; 21] = [
     "account",
     "accounts",
     "after",
@@ -43,6 +43,7 @@ const QUERY_PARAMETERS: [&str; 20] = [
     "recipient",
     "sender",
     "state",
+    "suspended",
 ];
 
 /// Fields that change without a request, and are therefore not compared.

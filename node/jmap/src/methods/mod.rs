@@ -2,11 +2,10 @@
 //!
 //! In reading order: `principal_ids`, `share_with`, `share_notification`, `mailbox_get`, `mailbox_patch`,
 //! `mailbox_set`, `blob`, `blob_copy`; `list_query`, `derived_list`, `identity`; `submission_envelope`, `submission_get`, `submission`;
-//! `console_script`, `scripts`, `vacation`, `sieve_get`, `sieve_set`; `quota`.
+//! `scripts`, `vacation`, `sieve_get`, `sieve_set`; `quota`.
 
 pub(crate) mod blob;
 pub(crate) mod blob_copy;
-mod console_script;
 mod derived_list;
 pub(crate) mod identity;
 mod list_query;

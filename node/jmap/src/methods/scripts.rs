@@ -7,7 +7,7 @@ use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, Directory, ScriptId, ScriptSet, StoredScript};
 use sterna_storage_types::{AccountId, Error};
 
-use super::console_script::{CONSOLE_SCRIPT, ConsoleScript};
+use crate::console_script::{CONSOLE_SCRIPT, ConsoleScript};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::request_budget::{Held, RequestBudget};
@@ -76,7 +76,7 @@ impl Scripts {
 
     /// Returns the settings in the console's script, if the account has that script.
     fn console(&self) -> Option<ConsoleScript> {
-        ConsoleScript::read(&self.set.scripts.get(CONSOLE_SCRIPT)?.text)
+        ConsoleScript::stored(&self.set)
     }
 
     fn active_console(&self) -> Option<ConsoleScript> {
@@ -85,8 +85,7 @@ impl Scripts {
 
     /// Returns the stored name of the script that is shown as active.
     fn active(&self) -> Option<String> {
-        let included = self.active_console().and_then(|console| console.include);
-        included.filter(|name| self.set.scripts.contains_key(name)).or_else(|| self.set.active.clone())
+        self.settings().include.or_else(|| self.set.active.clone())
     }
 
     /// Returns all scripts.
@@ -109,17 +108,12 @@ impl Scripts {
 
     /// Returns the console's settings as they apply now. When they are saved, the active filter goes on working.
     pub(super) fn settings(&self) -> ConsoleScript {
-        let mut console = self.console().unwrap_or_default();
-        console.note.active &= self.set.active.as_deref() == Some(CONSOLE_SCRIPT);
-        console.include = self.active().filter(|name| name != CONSOLE_SCRIPT);
-        console
+        ConsoleScript::current(&self.set)
     }
 
     /// Writes and activates the console's script.
     pub(super) fn save_settings(&mut self, console: &ConsoleScript) {
-        let id = self.set.scripts.get(CONSOLE_SCRIPT).map_or_else(rand::random, |script| script.id);
-        self.set.scripts.insert(CONSOLE_SCRIPT.to_owned(), StoredScript { id, text: console.write() });
-        self.set.active = Some(CONSOLE_SCRIPT.to_owned());
+        console.activate(&mut self.set);
     }
 
     /// Adds a script, or replaces the one with this id. No other script may have the name.

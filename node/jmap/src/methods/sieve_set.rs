@@ -10,9 +10,9 @@ use sterna_gateway_sieve::{SIEVE_SCRIPT_OCTETS, Script};
 use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, ScriptId, check_script_name};
 use sterna_storage_types::Credential;
 
-use super::console_script::CONSOLE_SCRIPT;
 use super::scripts::{Scripts, ShownScript};
 use super::sieve_get::{LIST, hashes, object};
+use crate::console_script::CONSOLE_SCRIPT;
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;

@@ -6,8 +6,8 @@ use sterna_gateway_delivery::scripts::parse_within_budget;
 use sterna_gateway_sieve::{SIEVE_SCRIPT_OCTETS, Script};
 use sterna_storage_stores::directory::ACCOUNT_SCRIPTS;
 
-use super::console_script::Note;
 use super::scripts::Scripts;
+use crate::console_script::Note;
 use crate::objects::{GetArguments, SetArguments, SetResults};
 use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
@@ -17,8 +17,6 @@ use crate::store::state;
 
 const ID: &str = "singleton";
 const PROPERTIES: [&str; 7] = ["id", "isEnabled", "fromDate", "toDate", "subject", "textBody", "htmlBody"];
-/// Octets of the console's script that are kept free for the name of an included script, which it has twice.
-const INCLUDE_OCTETS: usize = 1100;
 
 fn object(note: &Note) -> Map<String, Value> {
     let text = |text: &str| if text.is_empty() { Value::Null } else { text.into() };
@@ -84,10 +82,7 @@ async fn update(scripts: &mut Scripts, patch: &Value) -> Result<Value, SetError>
     }
     let mut settings = scripts.settings();
     apply(&mut settings.note, patch)?;
-    let text = settings.write();
-    if text.len() + INCLUDE_OCTETS > SIEVE_SCRIPT_OCTETS {
-        return Err(too_large());
-    }
+    let text = settings.write_within_limit().ok_or_else(too_large)?;
     let parsed = parse_within_budget(&text, || Script::parse(&text).map(drop)).await?;
     parsed.map_err(|error| SetError::invalid(["textBody"], error.to_string()))?;
     if scripts.shown().iter().filter(|script| !script.has_note).count() >= ACCOUNT_SCRIPTS {

@@ -243,6 +243,12 @@ pub struct DomainChanges {
     /// Do not mark mail from outside the domain
     #[arg(long)]
     pub no_mark_external: bool,
+    /// Let users forward their mail to other domains, which is the default
+    #[arg(long, conflicts_with = "no_external_forwarding")]
+    pub external_forwarding: bool,
+    /// Let users and their mail filters forward mail only within the domain
+    #[arg(long)]
+    pub no_external_forwarding: bool,
     /// Add this text to the mail that leaves the domain. It may have several lines
     #[arg(long, value_name = "TEXT", conflicts_with = "no_footer", allow_hyphen_values = true)]
     pub footer: Option<String>,

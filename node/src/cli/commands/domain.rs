@@ -131,6 +131,7 @@ impl ApiCommands {
             quarantine_days: changes.quarantine_days,
             phishing_checks: switch(changes.phishing_checks, changes.no_phishing_checks),
             mark_external: switch(changes.mark_external, changes.no_mark_external),
+            external_forwarding: switch(changes.external_forwarding, changes.no_external_forwarding),
             footer: changes.footer.map(Some).or(changes.no_footer.then_some(None)),
             journal: changes.journal.map(Some).or(changes.no_journal.then_some(None)),
             relay_to: changes.relay_to.map(Some).or(changes.no_relay.then_some(None)),

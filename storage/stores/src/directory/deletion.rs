@@ -160,6 +160,16 @@ impl Directory {
 
     /// Restores a closed account. Fails with `Exists` if its address is in use again.
     pub async fn reopen_account(&self, closed: &RestorableAccount) -> Result<Arc<Account>> {
+        self.reopen(closed, false).await
+    }
+
+    /// Like [`Self::reopen_account`], but the account comes back suspended, without forwarding and without an
+    /// active script. So its former user can neither log in nor get its new mail.
+    pub async fn reopen_suspended(&self, closed: &RestorableAccount) -> Result<Arc<Account>> {
+        self.reopen(closed, true).await
+    }
+
+    async fn reopen(&self, closed: &RestorableAccount, is_suspended: bool) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("deleted account {}", closed.address).into());
         if !self.is_assigned(&closed.address).await? {
             self.withdraw_leftover_rights(&[(closed.domain, &closed.address)]).await?;
@@ -167,6 +177,11 @@ impl Directory {
         self.change(async |tx| {
             let mut account = take_restorable(tx, closed.key()).await?.ok_or_else(missing)?;
             account.address_since = Some(Timestamp::now());
+            if is_suspended {
+                account.enabled = false;
+                account.forward.clear();
+                tx.clear(keys::active_script(account.id));
+            }
             let [address, record] = insert_account(tx, &account).await?;
             unsettled::mark(tx, account.id);
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await

@@ -87,6 +87,9 @@ impl Shared {
         if !domain.login_networks.is_empty() && !tx.may_write(DataFormat::LOGIN_NETWORKS) {
             return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
         }
+        if !domain.external_forwarding && !tx.may_write(DataFormat::FILTER_RULES) {
+            return Err(Error::Invalid("cannot forbid forwarding until all nodes run this release".into()));
+        }
         if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
             return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
         }

@@ -88,6 +88,7 @@ impl Directory {
             phishing_checks: false,
             mark_external: false,
             login_networks: Vec::new(),
+            external_forwarding: true,
             footer: None,
         };
         check(&domain)?;

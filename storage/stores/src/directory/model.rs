@@ -63,6 +63,8 @@ pub struct Domain {
     pub phishing_checks: bool,
     /// Whether mail from outside the domain gets a header field and a keyword.
     pub mark_external: bool,
+    /// Whether the mail filters of its accounts may forward mail to other domains.
+    pub external_forwarding: bool,
     /// Text that is added to the mail that leaves the domain.
     pub footer: Option<String>,
     /// IP networks, as text, from which its accounts may log in; empty: from everywhere.

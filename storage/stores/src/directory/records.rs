@@ -87,6 +87,9 @@ pub(super) struct DomainRecord {
     /// Requires [`DataFormat::LOGIN_NETWORKS`].
     #[serde(default)]
     login_networks: Vec<String>,
+    /// Requires [`DataFormat::FILTER_RULES`].
+    #[serde(default)]
+    forbids_external_forwarding: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -159,6 +162,7 @@ impl From<&Domain> for DomainRecord {
             quarantine_days: Some(domain.quarantine_days),
             phishing_checks: domain.phishing_checks,
             mark_external: domain.mark_external,
+            forbids_external_forwarding: !domain.external_forwarding,
             footer: domain.footer.clone(),
             login_networks: domain.login_networks.clone(),
         }
@@ -203,6 +207,7 @@ impl From<DomainRecord> for Domain {
             quarantine_days: record.quarantine_days.unwrap_or(DEFAULT_QUARANTINE_DAYS),
             phishing_checks: record.phishing_checks,
             mark_external: record.mark_external,
+            external_forwarding: !record.forbids_external_forwarding,
             footer: record.footer,
             login_networks: record.login_networks,
         }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
 
 use super::account::check_exists;
 use super::cache::CachedValue;
 use super::change_log::{self, CacheKey};
 use super::keys;
-use super::model::{DomainScripts, FilterScript, FilterScriptEntry, ScriptOwner, ScriptStage};
+use super::model::{Account, DomainScripts, FilterScript, FilterScriptEntry, ScriptOwner, ScriptStage};
 use super::source::ReadSource;
 use super::store::{Directory, encode_bounded};
 
@@ -81,6 +81,16 @@ impl Directory {
             CachedValue::DomainScripts(scripts) => Ok(scripts),
             _ => Ok(Arc::default()),
         }
+    }
+
+    /// Returns whether the domain of an account lets the account's mail filters forward mail to a target.
+    /// `None` stands for an address literal.
+    pub async fn may_forward(&self, account: &Account, target: Option<&Address>) -> Result<bool> {
+        if self.domain_by_id(account.domain).await?.is_none_or(|domain| domain.external_forwarding) {
+            return Ok(true);
+        }
+        let Some(target) = target else { return Ok(false) };
+        Ok(self.receiving_domain(target.domain()).await?.is_some_and(|domain| domain.id == account.domain))
     }
 
     /// Returns the text of a script, or `None` if its owner has none with that name.

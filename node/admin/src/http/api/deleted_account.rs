@@ -21,6 +21,17 @@ pub(in crate::http) struct DeletedAccountQuery {
     id: Option<u64>,
 }
 
+/// Selects a deleted account, and how it comes back.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::http) struct AccountRestoreQuery {
+    /// Id of the account. Default: the one that was deleted last.
+    id: Option<u64>,
+    /// Whether to restore it only for its mail: suspended, without forwarding and active mail filter, and outside
+    /// its former groups.
+    suspended: bool,
+}
+
 pub(in crate::http) async fn list(
     state: Context,
     name: ApiPath<DomainName>,
@@ -35,17 +46,22 @@ pub(in crate::http) async fn restore(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
-    query: ApiQuery<DeletedAccountQuery>,
+    query: ApiQuery<AccountRestoreQuery>,
 ) -> ApiResult<Json<WithPropagation<AccountView>>> {
     let closed = state.directory.restorable_account(&address.0, query.0.id.map(AccountId)).await?;
     if !matches!(state.mail.remains_of(closed.id).await?, AccountAfterLoss::Intact) {
         return Err(ApiError::invalid("the account's mail is gone: restore the account from a backup"));
     }
     check_domain_quota(&state, closed.id, closed.address.domain()).await?;
-    let account = state.directory.reopen_account(&closed).await?;
+    let account = match query.0.suspended {
+        true => state.directory.reopen_suspended(&closed).await?,
+        false => state.directory.reopen_account(&closed).await?,
+    };
     tracing::info!(account = %account.address, "deleted account restored");
     settle(&state, &account).await;
-    if let Err(error) = Box::pin(state.directory.restore_places(&account, caller.domains())).await {
+    if !query.0.suspended
+        && let Err(error) = Box::pin(state.directory.restore_places(&account, caller.domains())).await
+    {
         tracing::warn!(account = %account.address, %error, "cannot restore the account's groups and aliases");
     }
     Ok(state.changed(AccountView::from(&account)).await)

@@ -177,6 +177,7 @@ mod tests {
             phishing_checks: false,
             mark_external: false,
             login_networks: Vec::new(),
+            external_forwarding: true,
             footer: None,
         };
         let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();

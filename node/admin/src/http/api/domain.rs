@@ -175,6 +175,7 @@ pub(in crate::http) async fn update(
         domain.trash_days = change.trash_days.unwrap_or(domain.trash_days);
         domain.personal_aliases = change.personal_aliases.unwrap_or(domain.personal_aliases);
         domain.subdomains = change.subdomains.unwrap_or(domain.subdomains);
+        domain.external_forwarding = change.external_forwarding.unwrap_or(domain.external_forwarding);
         apply_content_settings(domain, &content)?;
         let any_recipient = domain.relay.as_ref().is_some_and(|relay| relay.any_recipient);
         if let Some(relay) = &relay_to {

@@ -1,7 +1,7 @@
 //! Routes for accounts, their roles and their shares.
 
 use super::route::{Section, delete, get, patch, post, put};
-use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server};
+use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server, Unattended};
 use crate::http::api::{
     account, account_list, deleted_account, file_import, import, password, password_link, role, share,
 };
@@ -117,18 +117,24 @@ pub(super) fn shares() -> Section {
     let routes = vec![
         get(
             "/accounts/{address}/shares",
-            Own,
-            Free,
+            Unattended,
+            ForOthers,
             "Lists the users that an account shares mailboxes with",
             share::list,
         )
         .shows_object(),
-        put("/accounts/{address}/shares", Own, ForOthers, "Shares mailboxes with a user", share::update)
-            .details("Replaces the rights of that user on one mailbox or on all, and returns all shares.")
-            .errors("413 if the list of entries is full."),
+        put(
+            "/accounts/{address}/shares",
+            Unattended,
+            ForOthers,
+            "Shares mailboxes with a user",
+            share::update,
+        )
+        .details("Replaces the rights of that user on one mailbox or on all, and returns all shares.")
+        .errors("413 if the list of entries is full."),
         post(
             "/accounts/{address}/shares/repair",
-            Own,
+            Unattended,
             ForOthers,
             "Removes entries of deleted accounts from the shares of an account",
             share::repair,

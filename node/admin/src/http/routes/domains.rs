@@ -23,6 +23,7 @@ const DOMAIN_POLICY: &[&str] = &[
     "quarantine_days",
     "phishing_checks",
     "mark_external",
+    "external_forwarding",
     "footer",
 ];
 

@@ -1,8 +1,8 @@
 //! Routes for stored mail and mail filters.
 
 use super::route::{Section, delete, get, patch, post, put};
-use crate::http::access::Access::{Account, Address, Domain, Own, Server};
-use crate::http::api::{deleted, hold, mail_export, mail_import, mailbox, scripts, search};
+use crate::http::access::Access::{Account, Address, Domain, Own, Server, Unattended};
+use crate::http::api::{deleted, filter, hold, mail_export, mail_import, mailbox, scripts, search};
 use crate::http::mail_access::MailAccess::{Always, ForOthers, Free};
 
 pub(super) fn scripts() -> Section {
@@ -80,6 +80,26 @@ pub(super) fn scripts() -> Section {
             "Selects the active script",
             scripts::activate,
         ),
+        get(
+            "/accounts/{address}/filter",
+            Account,
+            ForOthers,
+            "Shows absence note, rules and forwarding",
+            filter::show,
+        )
+        .shows_object(),
+        patch(
+            "/accounts/{address}/filter",
+            Account,
+            ForOthers,
+            "Changes absence note, rules and forwarding",
+            filter::update,
+        )
+        .details(
+            "Writes and activates the script `Sterna console`. A script that was active before is included, and \
+             runs after the rules.",
+        )
+        .errors("403 for an address to which the domain allows no forwarding; 413 if the script is too long."),
     ];
     Section { title: "Mail filters", introduction: "", routes }
 }
@@ -143,13 +163,19 @@ pub(super) fn deleted_mail() -> Section {
     let routes = vec![
         get(
             "/accounts/{address}/deleted",
-            Own,
+            Unattended,
             Free,
             "Lists mailboxes with deleted messages",
             deleted::mailboxes,
         ),
-        get("/accounts/{address}/deleted/{mailbox}", Own, ForOthers, "Lists deleted messages", deleted::list)
-            .details("The highest UID comes first."),
+        get(
+            "/accounts/{address}/deleted/{mailbox}",
+            Unattended,
+            ForOthers,
+            "Lists deleted messages",
+            deleted::list,
+        )
+        .details("The highest UID comes first."),
         get(
             "/accounts/{address}/deleted/{mailbox}/messages",
             Own,
@@ -160,7 +186,7 @@ pub(super) fn deleted_mail() -> Section {
         .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
         post(
             "/accounts/{address}/deleted/{mailbox}/restore",
-            Own,
+            Unattended,
             ForOthers,
             "Restores deleted messages",
             deleted::restore,

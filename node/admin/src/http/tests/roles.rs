@@ -98,6 +98,8 @@ const OWN: &[&str] = &[
     "PUT /accounts/{address}/scripts/{name}",
     "DELETE /accounts/{address}/scripts/{name}",
     "PUT /accounts/{address}/active-script",
+    "GET /accounts/{address}/filter",
+    "PATCH /accounts/{address}/filter",
     "GET /accounts/{address}/spam",
     "DELETE /accounts/{address}/spam",
     "POST /accounts/{address}/spam/learn",

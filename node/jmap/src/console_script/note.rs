@@ -1,8 +1,4 @@
-//! The Sieve script that JMAP and the console write: the absence note, and the console's filter rules.
-//!
-//! The script's first line contains these settings as JSON. In the console, the note's period consists of whole days.
-//! The exact times that a JMAP client sets are kept in separate JSON fields, which are lost when the console saves the
-//! note.
+//! The absence note. Its period is stored as whole days in UTC, which earlier releases read, and as exact times.
 
 use serde::{Deserialize, Serialize};
 use sterna_gateway_message::search::displayed_text;
@@ -12,100 +8,35 @@ use sterna_storage_types::calendar::Day;
 
 use crate::protocol::dates;
 
-/// Name of the Sieve script. The console uses the same name (see `console/assets/filter_script.js`).
-pub(super) const CONSOLE_SCRIPT: &str = "Sterna console";
-const HEAD: &str = "# sterna-console ";
-/// Separates the text and the HTML of a note. The console uses the same boundary.
+/// Separates the text and the HTML of a note.
 const BOUNDARY: &str = "=_sterna-note";
 /// Text of a note for which the user has written none.
 const DEFAULT_TEXT: &str = "I am away and will read your message later.";
 
-/// What the first line of the script contains.
+/// An automatic reply for a period.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct ConsoleScript {
-    pub(super) note: Note,
-    rules: Vec<Rule>,
-    /// Name of another script that this script includes.
-    pub(super) include: Option<String>,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Note {
-    pub(super) active: bool,
-    pub(super) subject: String,
+pub struct Note {
+    /// Whether the note is sent.
+    pub active: bool,
+    /// Subject of the reply. If empty, it derives from that of the message.
+    pub subject: String,
     /// The plain text that is sent.
     text: String,
     /// Whether the user has written no plain text.
     #[serde(rename = "isTextGenerated", skip_serializing_if = "std::ops::Not::not")]
     is_text_generated: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) html: String,
+    pub(crate) html: String,
     /// First day, such as `2026-07-01`. If empty, the note applies at once.
     from: String,
     /// Last day. If empty, the note has no end date.
     until: String,
-    /// The exact start and end times, if a JMAP client has set them.
+    /// The exact start and end times. The console of earlier releases did not store them.
     #[serde(rename = "fromDate", skip_serializing_if = "Option::is_none")]
     from_date: Option<String>,
     #[serde(rename = "toDate", skip_serializing_if = "Option::is_none")]
     to_date: Option<String>,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-struct Rule {
-    field: String,
-    contains: String,
-    folder: String,
-}
-
-impl ConsoleScript {
-    /// Reads a script. Returns `None` if it was written by another program.
-    pub(super) fn read(script: &str) -> Option<Self> {
-        let first = script.strip_prefix(HEAD)?.lines().next()?;
-        serde_json::from_str(first).ok()
-    }
-
-    /// Returns whether the script does nothing besides including another one.
-    pub(super) fn is_idle(&self) -> bool {
-        !self.note.active && self.rules.is_empty()
-    }
-
-    /// Writes the script.
-    pub(super) fn write(&self) -> String {
-        let head = serde_json::to_string(self).expect("strings and booleans always serialize");
-        let mut lines = vec![
-            format!("{HEAD}{head}"),
-            r#"require ["fileinto", "mailbox", "vacation", "date", "relational", "include"];"#.to_owned(),
-        ];
-        if self.note.active {
-            let mut tests = vec!["true".to_owned()];
-            tests.extend(self.note.begins().map(|time| since(time, false)));
-            tests.extend(self.note.ends().map(|time| since(time, true)));
-            let subject = match self.note.subject.as_str() {
-                "" => String::new(),
-                subject => format!(":subject {} ", quote(subject)),
-            };
-            lines.push(format!("if allof ({}) {{", tests.join(", ")));
-            lines.push(format!("    vacation {subject}{};", self.note.reason()));
-            lines.push("}".to_owned());
-        }
-        for Rule { field, contains, folder } in &self.rules {
-            let field = field.as_str();
-            let contains = quote(contains);
-            lines.push(match field {
-                "subject" => format!("if header :contains \"subject\" {contains} {{"),
-                _ => format!("if address :contains {} {contains} {{", quote(field)),
-            });
-            lines.push(format!("    fileinto :create {};", quote(folder)));
-            lines.push("    stop;".to_owned());
-            lines.push("}".to_owned());
-        }
-        lines.extend(self.include.as_ref().map(|name| format!("include :personal {};", quote(name))));
-        lines.join("\r\n") + "\r\n"
-    }
 }
 
 /// Returns a Sieve test on the current time. The test is true until `time` if `is_end` is set, and from
@@ -135,42 +66,91 @@ fn day_text(time: Timestamp) -> String {
 
 impl Note {
     /// Returns the start of the period in which the note is sent.
-    pub(super) fn begins(&self) -> Option<Timestamp> {
+    pub fn begins(&self) -> Option<Timestamp> {
         let exact =
             self.from_date.as_deref().and_then(dates::parse).filter(|time| day_text(*time) == self.from);
         exact.or_else(|| day(&self.from).map(Day::start))
     }
 
     /// Returns the end of the period in which the note is sent.
-    pub(super) fn ends(&self) -> Option<Timestamp> {
+    pub fn ends(&self) -> Option<Timestamp> {
         let last = |time: &Timestamp| day_text(Timestamp::from_secs(time.as_secs() - 1)) == self.until;
         let exact = self.to_date.as_deref().and_then(dates::parse).filter(last);
         exact.or_else(|| day(&self.until).map(|day| Day::from_epoch_days(day.to_epoch_days() + 1).start()))
     }
 
-    pub(super) fn set_from(&mut self, time: Option<Timestamp>) {
+    /// Sets the start of the period.
+    pub fn set_from(&mut self, time: Option<Timestamp>) {
         self.from = time.map(day_text).unwrap_or_default();
         self.from_date = time.map(dates::utc);
     }
 
-    pub(super) fn set_to(&mut self, time: Option<Timestamp>) {
+    /// Sets the end of the period.
+    pub fn set_to(&mut self, time: Option<Timestamp>) {
         self.until = time.map(|time| day_text(Timestamp::from_secs(time.as_secs() - 1))).unwrap_or_default();
         self.to_date = time.map(dates::utc);
     }
 
     /// Returns the text that the user has written, if there is one.
-    pub(super) fn own_text(&self) -> &str {
+    pub(crate) fn own_text(&self) -> &str {
         if self.is_text_generated { "" } else { &self.text }
     }
 
     /// Sets both bodies. An empty one is absent. Without a text, the note has that of the HTML, or a default.
-    pub(super) fn set_bodies(&mut self, text: String, html: String) {
+    pub(crate) fn set_bodies(&mut self, text: String, html: String) {
         self.is_text_generated = text.is_empty();
         self.text = if text.is_empty() { text_of_html(&html) } else { text };
         if self.text.is_empty() && self.active {
             DEFAULT_TEXT.clone_into(&mut self.text);
         }
         self.html = html;
+    }
+
+    /// Returns the plain text that is sent.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Sets the plain text. The HTML that a mail program has set stays only if the text is unchanged.
+    pub fn set_text(&mut self, text: &str) {
+        if text.is_empty() || text.replace('\r', "") != self.text.replace('\r', "") {
+            self.set_bodies(text.to_owned(), String::new());
+        }
+    }
+
+    /// Sets the exact times from `test`, the line that tests the period. The console of earlier releases wrote the
+    /// browser's time zone only into that line.
+    pub(super) fn read_zones(&mut self, test: &str) {
+        let midnight = |relation: &str, day: &str| {
+            let (before, _) = test.split_once(&format!("\" :value \"{relation}\" \"date\" \"{day}\""))?;
+            let (hours, minutes) = before.rsplit_once('"')?.1.split_at_checked(3)?;
+            dates::parse(&format!("{day}T00:00:00{hours}:{minutes}"))
+        };
+        if let Some(start) = midnight("ge", &self.from) {
+            self.set_from(Some(start));
+        }
+        if let Some(last_day) = midnight("le", &self.until) {
+            self.set_to(Some(Timestamp::from_secs(last_day.as_secs() + 24 * 60 * 60)));
+        }
+    }
+
+    /// Returns the lines of the script that send the note.
+    pub(super) fn lines(&self) -> Vec<String> {
+        if !self.active {
+            return Vec::new();
+        }
+        let mut tests = vec!["true".to_owned()];
+        tests.extend(self.begins().map(|time| since(time, false)));
+        tests.extend(self.ends().map(|time| since(time, true)));
+        let subject = match self.subject.as_str() {
+            "" => String::new(),
+            subject => format!(":subject {} ", quote(subject)),
+        };
+        vec![
+            format!("if allof ({}) {{", tests.join(", ")),
+            format!("    vacation {subject}{};", self.reason()),
+            "}".to_owned(),
+        ]
     }
 
     /// Returns the last arguments of the command `vacation`.
@@ -210,26 +190,12 @@ fn text_of_html(html: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use sterna_gateway_sieve::Script;
-
     use super::*;
 
     #[test]
     fn text_of_html_keeps_paragraphs() {
         let html = "<style>p {}</style><P>Away <b>until</b>\n Monday &amp; later</P><p>Ann<br/>Sales</p>";
         assert_eq!(text_of_html(html), "Away until Monday & later\nAnn\nSales");
-    }
-
-    #[test]
-    fn note_of_console_is_read_and_written() {
-        let line = r#"{"note":{"active":true,"from":"2026-07-01","until":"2026-07-14","subject":"Away","text":"Back \"soon\""},"rules":[{"field":"from","contains":"a","folder":"b"}],"include":"other"}"#;
-        let stored = ConsoleScript::read(&format!("{HEAD}{line}\r\nrequire [];\r\n")).expect("parses");
-        assert_eq!(stored.note.begins(), dates::parse("2026-07-01T00:00:00Z"));
-        assert_eq!(stored.note.ends(), dates::parse("2026-07-15T00:00:00Z"));
-        let written = stored.write();
-        Script::parse(&written).expect("valid");
-        assert_eq!(ConsoleScript::read(&written), Some(stored));
-        assert_eq!(ConsoleScript::read("keep;"), None);
     }
 
     #[test]
