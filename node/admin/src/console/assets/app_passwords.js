@@ -1,6 +1,6 @@
 // App passwords: further passwords of an account, each for one program.
 
-import { get, path, post, remove } from './api.js';
+import { call } from './client.js';
 import { fill, h } from './dom.js';
 import { ago, date } from './format.js';
 import { t } from './i18n.js';
@@ -31,7 +31,7 @@ function newPassword() {
 /** A card with the app passwords of an account. Only the account itself can create them. */
 export function appPasswords(address, isOwn) {
   const list = () => pages({
-    load: () => get(path(['accounts', address, 'app-passwords'])),
+    load: () => call('GET /accounts/{address}/app-passwords', { path: { address } }),
     show: (items) => table([
       [t('Name'), (one) => [one.name, h('span', { class: 'sub' }, t('created {date}', { date: date(one.created) }))]],
       [t('Works for'), scope],
@@ -46,7 +46,7 @@ export function appPasswords(address, isOwn) {
     text: t('The program can no longer log in. Other programs reconnect automatically.'),
     label: t('Delete'),
     submit: async () => {
-      changed(t('{name} is deleted.', { name }), await remove(path(['accounts', address, 'app-passwords', id])));
+      changed(t('{name} is deleted.', { name }), await call('DELETE /accounts/{address}/app-passwords/{id}', { path: { address, id } }));
       fill(content, list());
     },
   });
@@ -58,7 +58,7 @@ export function appPasswords(address, isOwn) {
       const protocols = all.filter((key) => chosen[key]);
       if (!protocols.length) throw new Error(t('Choose at least one protocol.'));
       const limits = { protocols: protocols.length < all.length ? protocols : undefined, days: days ? Number(days) : undefined };
-      const made = await post(path(['accounts', address, 'app-passwords']), { name, password, code, ...limits });
+      const made = await call('POST /accounts/{address}/app-passwords', { path: { address }, body: { name, password, code, ...limits } });
       fill(content, list());
       showSecret(name, t('Enter this password in the program. It is not shown again.'), made.password);
     },

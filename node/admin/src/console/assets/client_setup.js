@@ -1,13 +1,13 @@
 // Settings for phones and mail programs, with the profile for Apple's devices.
 
-import { get, path } from './api.js';
+import { call } from './client.js';
 import { fill, h } from './dom.js';
 import { t } from './i18n.js';
 import { card, qrCode } from './ui.js';
 
 /** A card that says how to set up a device for the account. */
 export function clientSetup(address) {
-  const content = h('div', { class: 'body stack' });
+  const content = h('div', { class: 'body stack', 'aria-busy': 'true' });
   const show = (setup) => {
     const server = (port) => h('dd', {}, t('{host}, port {port}, SSL/TLS', { host: setup.host_name, port }));
     const href = setup.profile_url ?? `data:application/x-apple-aspen-config;base64,${setup.profile}`;
@@ -26,6 +26,7 @@ export function clientSetup(address) {
         t('The profile contains no password. When the device asks for one, preferably enter an app password.'),
         !setup.profile_signed && ` ${t('The device warns that the profile is not signed.')}`));
   };
-  get(path(['accounts', address, 'client-setup'])).then(show).catch((error) => fill(content, h('p', {}, error.message)));
+  call('GET /accounts/{address}/client-setup', { path: { address } }).then(show).catch((error) => fill(content, h('p', {}, error.message)))
+    .finally(() => content.removeAttribute('aria-busy'));
   return card(t('Set up a phone or mail program'), content);
 }

@@ -1,6 +1,6 @@
 // Where an account is logged in: sessions in browsers, and recent logins of mail programs.
 
-import { get, path, remove } from './api.js';
+import { call } from './client.js';
 import { fill, h } from './dom.js';
 import { time } from './format.js';
 import { t } from './i18n.js';
@@ -26,9 +26,9 @@ function credential({ credential: kind, app_password_name: name }) {
 
 /** A card with the sessions and logins of an account. */
 export function devices(address) {
-  const sessions = ['accounts', address, 'sessions'];
+  const path = { address };
   const load = async () => {
-    const both = await Promise.all([get(path(sessions)), get(path(['accounts', address, 'logins']))]);
+    const both = await Promise.all([call('GET /accounts/{address}/sessions', { path }), call('GET /accounts/{address}/logins', { path })]);
     return { items: both.flatMap((page) => page.items) };
   };
   const action = (one) => (one.current ? badge(t('This browser'), 'good') : one.id && button(t('End'), () => end(one), 'plain danger'));
@@ -45,7 +45,7 @@ export function devices(address) {
   });
   const content = h('div', {}, list());
   const end = ({ id }) => attempt(async () => {
-    await remove(path([...sessions, id]));
+    await call('DELETE /accounts/{address}/sessions/{id}', { path: { address, id } });
     notice(t('The session has ended.'));
     fill(content, list());
   });
@@ -54,7 +54,7 @@ export function devices(address) {
     text: t('Other browsers are logged out. Mail programs that know a valid password connect again: to keep one out, delete its app password or change the password.'),
     label: t('Disconnect'),
     submit: async () => {
-      changed(t('All other sessions have ended.'), await remove(path(sessions)));
+      changed(t('All other sessions have ended.'), await call('DELETE /accounts/{address}/sessions', { path }));
       fill(content, list());
     },
   });

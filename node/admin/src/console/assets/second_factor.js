@@ -1,6 +1,6 @@
 // The second factor of an account: a code of an authenticator app.
 
-import { get, path, post, put, remove } from './api.js';
+import { call } from './client.js';
 import { fill, h } from './dom.js';
 import { t } from './i18n.js';
 import { confirm, dialog, showSecret } from './forms.js';
@@ -12,28 +12,28 @@ const passwordField = () => field(t('Your password'), h('input', { name: 'passwo
 
 /** The fields in which a user confirms a new credential: the password, and a code if there is a second factor. */
 export async function confirmationFields(address) {
-  const { active } = await get(path(['accounts', address, 'second-factor']));
+  const { active } = await call('GET /accounts/{address}/second-factor', { path: { address } });
   return [passwordField(), active && codeField()];
 }
 
 /** A card that turns the second factor on and off. `done` is called after each change. */
 export function secondFactor(address, isOwn, done = () => {}) {
-  const where = path(['accounts', address, 'second-factor']);
-  const content = h('div', { class: 'body stack' });
+  const path = { address };
+  const content = h('div', { class: 'body stack', 'aria-busy': 'true' });
   const refresh = async () => {
-    const { active, recovery_codes: left } = await get(where);
+    const { active, recovery_codes: left } = await call('GET /accounts/{address}/second-factor', { path });
     const text = active ? t('Logins in the browser need a code. Mail programs need app passwords. Recovery codes left: {count}', { count: left }) : t('A password alone is enough to log in to this account.');
     const action = active ? button(t('Remove'), drop, 'danger') : isOwn && button(t('Set up'), create, 'primary');
     fill(content, h('p', {}, text), action && h('div', {}, action));
   };
   const create = () => dialog({ title: t('Second factor'), content: passwordField(), submit: showNewSecret, label: t('Continue') });
   const showNewSecret = async ({ password }) => {
-    const { secret, image } = await post(where, { password });
+    const { secret, image } = await call('POST /accounts/{address}/second-factor', { path, body: { password } });
     dialog({
       title: t('Second factor'),
       content: [h('p', {}, t('Scan this with an authenticator app, or type the secret. Mail programs then need app passwords: create them next.')), qrCode(image), h('p', { class: 'code break' }, secret), codeField()],
       submit: async ({ code }) => {
-        const { recovery_codes: codes } = await put(where, { code });
+        const { recovery_codes: codes } = await call('PUT /accounts/{address}/second-factor', { path, body: { code } });
         await refresh();
         showSecret(t('Recovery codes'), t('Keep these codes in case you lose your phone. They are not shown again.'), codes.join(' ')).addEventListener('close', done);
       },
@@ -41,12 +41,12 @@ export function secondFactor(address, isOwn, done = () => {}) {
     });
   };
   const off = async (code) => {
-    changed(t('Saved.'), await remove(path(['accounts', address, 'second-factor'], { code })));
+    changed(t('Saved.'), await call('DELETE /accounts/{address}/second-factor', { path, query: { code } }));
     await refresh();
   };
   const drop = () => (isOwn
     ? dialog({ title: t('Remove the second factor?'), content: codeField(), submit: ({ code }) => off(code), label: t('Remove'), kind: 'danger' })
     : confirm({ title: t('Remove the second factor?'), text: t('The password alone is then enough to log in.'), label: t('Remove'), submit: () => off() }));
-  refresh().catch((error) => fill(content, h('p', {}, error.message)));
+  refresh().catch((error) => fill(content, h('p', {}, error.message))).finally(() => content.removeAttribute('aria-busy'));
   return card(t('Second factor'), content);
 }

@@ -1,66 +1,95 @@
-// The logged-in account's own page: password, devices, aliases, absence note, deleted mail and message trace.
+// @ts-check
+// The page of the account that has logged in.
 
-import { get, path, put, remove } from '../api.js';
-import { absence } from '../absence.js';
-import { aliasesOf } from '../aliases.js';
+import { absence, forwarding } from '../account/absence.js';
+import { addresses } from '../account/addresses.js';
+import { ownPassword } from '../account/own_password.js';
+import { rulesCard } from '../account/rules.js';
+import { scripts } from '../account/scripts.js';
+import { senders, spamFilter } from '../account/senders.js';
+import { sharing } from '../account/sharing.js';
+import { folders, storageTiles } from '../account/storage.js';
+import { tokens } from '../account/tokens.js';
 import { appPasswords } from '../app_passwords.js';
 import { changesByOthers } from '../changes.js';
+import { call } from '../client.js';
 import { clientSetup } from '../client_setup.js';
 import { deletedMail } from '../deleted.js';
 import { devices } from '../devices.js';
 import { fill, h } from '../dom.js';
-import { groupsOfOwner } from '../groups.js';
 import { t } from '../i18n.js';
+import { head, tabs, tile } from '../layout.js';
+import { href } from '../location.js';
+import { readable } from '../names.js';
 import { secondFactor } from '../second_factor.js';
+import { isAdmin } from '../session.js';
 import { messages } from '../steps.js';
-import { usage } from '../usage.js';
-import { form } from '../forms.js';
-import { head } from '../layout.js';
-import { card, changed, checkbox, choice, field } from '../ui.js';
+import { choice } from '../ui.js';
 
+/** @param {string} address */
+const filterOf = (address) => call('GET /accounts/{address}/filter', { path: { address } });
+
+/** @param {Visit} visit */
 export async function show({ session }) {
   const { address } = session;
-  const account = await get(path(['accounts', address]));
-  const below = h('p', { class: 'muted number' }, t('{name}, storage used: ', { name: account.name || address }), usage(account));
+  const account = await call('GET /accounts/{address}', { path: { address } });
+  const rules = async () => {
+    const filter = await filterOf(address);
+    return [rulesCard(address, filter, true), scripts(address, filter)];
+  };
   return [
-    head(t('My account'), { below }),
-    h('div', { class: 'columns' },
-      h('div', { class: 'stack' }, absence(address), clientSetup(address)),
-      h('div', { class: 'stack' }, password(account), secondFactor(address, true), appPasswords(address, true), aliasesOf(address), groupsOfOwner(address))),
+    head(t('My account'), { below: [account.name, readable(address)].filter(Boolean).join(' · ') }),
+    await tabs([
+      { name: 'overview', title: t('Overview'), show: () => overview(account) },
+      { name: 'security', title: t('Security'), show: () => security(account, session) },
+      { name: 'programs', title: t('Mail programs'), show: () => clientSetup(address) },
+      { name: 'absence', title: t('Absence note'), show: async () => absence(address, await filterOf(address)) },
+      { name: 'rules', title: t('Rules'), show: rules },
+      { name: 'forwarding', title: t('Forwarding'), show: async () => forwarding(account, await filterOf(address)) },
+      { name: 'senders', title: t('Senders'), show: async () => [senders(address), await spamFilter(address, true)] },
+      { name: 'sharing', title: t('Sharing'), show: () => sharing(account, true) },
+      { name: 'addresses', title: t('Aliases and groups'), show: () => addresses(address, true) },
+      { name: 'deleted', title: t('Deleted mail'), show: () => deletedMail(address) },
+    ]),
+  ];
+}
+
+/** @param {Schema<'AccountDetails'>} account */
+async function overview(account) {
+  const { note, forwarding: own } = await filterOf(account.address);
+  const targets = [...own.to, ...account.forward];
+  /** @type {(label: string, tab: string, isOn: boolean, below: string) => HTMLElement} */
+  const state = (label, tab, isOn, below) =>
+    tile({ label, value: isOn ? t('On') : t('Off'), below: isOn && h('span', { class: 'break' }, below), link: href(['mine'], { tab }) });
+  return [
+    storageTiles(account, [
+      state(t('Absence note'), 'absence', note.active && (note.until ?? Infinity) > Date.now(), note.subject),
+      state(t('Forwarding'), 'forwarding', targets.length > 0, targets.join(', ')),
+    ]),
+    folders(account.address),
+    ownMail(account.address),
+  ];
+}
+
+/**
+ * @param {Schema<'AccountDetails'>} account
+ * @param {Visit['session']} session
+ */
+function security(account, session) {
+  const { address } = account;
+  return [
+    h('div', { class: 'columns' }, ownPassword(account), h('div', { class: 'stack' }, secondFactor(address, true), appPasswords(address, true))),
+    isAdmin(session) && tokens(address, session),
     devices(address),
     changesByOthers(address),
-    deletedMail(address),
-    mail(address),
   ];
 }
 
-function password({ address, has_password, temporary_password_expires }) {
-  if (!has_password && !temporary_password_expires) {
-    const text = t('This server does not store your password. Change it in the directory of your organization, or ask an administrator.');
-    return card(t('Password'), h('p', { class: 'body muted' }, text));
-  }
-  const input = (name, autocomplete) => h('input', { name, type: 'password', autocomplete, required: true });
-  const content = [
-    h('input', { type: 'text', autocomplete: 'username', value: address, hidden: true }),
-    field(t('Current password'), input('current', 'current-password')),
-    field(t('New password'), input('new', 'new-password')),
-    field(t('New password again'), input('again', 'new-password')),
-    checkbox(t('Also revoke all app passwords and tokens'), 'revoke', false),
-  ];
-  const submit = async (given, element) => {
-    if (given.new !== given.again) throw new Error(t('The new passwords differ.'));
-    const answer = await put(path(['accounts', address, 'password']), { current: given.current, new: given.new });
-    element.reset();
-    changed(t('The password is changed. Other logins have ended.'), answer);
-    if (!given.revoke) return;
-    await remove(path(['accounts', address, 'credentials']));
-    dispatchEvent(new HashChangeEvent('hashchange'));
-  };
-  return card(t('Password'), form({ content, submit, label: t('Change the password'), class: 'body' }));
-}
-
-/** The trace of the account's own mail. */
-function mail(address) {
+/**
+ * The trace of the account's own mail.
+ * @param {string} address
+ */
+function ownMail(address) {
   const results = h('div');
   const direction = choice('direction', [['recipient', t('Received')], ['sender', t('Sent')]]);
   direction.setAttribute('aria-label', t('My mail'));

@@ -1,0 +1,80 @@
+// @ts-check
+// The absence note and the forwarding that a user sets.
+
+import { call, messageOf } from '../client.js';
+import { h } from '../dom.js';
+import { fieldError, form, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { card, changed, checkbox, field } from '../ui.js';
+
+/**
+ * Saves a part of the filter. An error about `note.text` is shown at the input `text`.
+ * @param {string} address
+ * @param {Schema<'FilterChange'>} body
+ */
+async function save(address, body) {
+  const reply = await call('PATCH /accounts/{address}/filter', { path: { address }, body }).catch((error) => {
+    throw fieldError(error.field?.split('.')[1] ?? '', messageOf(error));
+  });
+  changed(t('Saved.'), reply);
+}
+
+/**
+ * Returns the day of a time in this browser's zone, as a date field writes it.
+ * @param {number} time
+ */
+function dayOf(time) {
+  return new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
+}
+
+/**
+ * Returns the midnight that lies `days` after the start of a day, in this browser's zone.
+ * @param {string} day
+ * @param {number} days
+ */
+function midnight(day, days) {
+  const start = new Date(`${day}T00:00`);
+  return day ? start.setDate(start.getDate() + days) : null;
+}
+
+/**
+ * A card with the absence note.
+ * @param {string} address
+ * @param {Schema<'FilterView'>} filter
+ */
+export function absence(address, { note }) {
+  const first = note.from ? dayOf(note.from) : '';
+  const last = note.until ? dayOf(note.until - 1) : '';
+  const content = [
+    checkbox(t('Answer mail with this note'), 'active', note.active),
+    h('div', { class: 'fields' },
+      field(t('First day'), h('input', { name: 'from', type: 'date', value: first }), t('Empty: from now on')),
+      field(t('Last day'), h('input', { name: 'until', type: 'date', value: last }), t('Empty: until you switch it off'))),
+    field(t('Subject'), h('input', { name: 'subject', value: note.subject, placeholder: t('Away until 15 July') })),
+    field(t('Text'), h('textarea', { name: 'text', rows: 6, value: note.text }), t('Each sender gets the note at most once in seven days.')),
+  ];
+  const submit = (/** @type {FormValues} */ { active, subject, text, ...days }) => {
+    // A time of day that a mail program has set stays until its day is changed.
+    const from = days.from === first ? note.from : midnight(days.from, 0);
+    const until = days.until === last ? note.until : midnight(days.until, 1);
+    return save(address, { note: { active, subject, text: text === note.text.replaceAll('\r', '').trim() ? note.text : text, from, until } });
+  };
+  return card(t('Absence note'), form({ content, submit, label: t('Save'), class: 'body readable' }));
+}
+
+/**
+ * A card with the user's forwarding. It also names the addresses that an administrator has set.
+ * @param {Schema<'AccountView'>} account
+ * @param {Schema<'FilterView'>} filter
+ */
+export function forwarding({ address, forward }, { forwarding: { to, keep_copy: keepsCopy }, external_forwarding: isOpen }) {
+  const input = h('textarea', { name: 'to', rows: 3, value: to.join('\n'), autocapitalize: 'none', spellcheck: 'false' });
+  const content = [
+    forward.length > 0 && h('p', { class: 'message' }, t('An administrator forwards this mail to {names}.', { names: forward.join(', ') })),
+    !isOpen && h('p', { class: 'message warn' }, t('The domain allows forwarding only to its own addresses.')),
+    field(t('Forward all mail to'), input, t('One address on each line. Junk is not forwarded.')),
+    checkbox(t('Keep a copy of forwarded mail'), 'keep_copy', keepsCopy || !to.length),
+  ];
+  const submit = (/** @type {FormValues} */ given) => save(address, { forwarding: { to: words(given.to), keep_copy: given.keep_copy } });
+  return card(t('Forwarding'), form({ content, submit, label: t('Save'), class: 'body readable' }));
+}

@@ -1,0 +1,100 @@
+// @ts-check
+// How an account logs in, as an administrator sets it: passwords, single sign-on, and allowed networks.
+
+import { call } from '../client.js';
+import { h } from '../dom.js';
+import { date, time } from '../format.js';
+import { confirm, dialog, form, showSecret, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { body, facts } from '../layout.js';
+import { reloadPage } from '../location.js';
+import { generatePassword } from '../password.js';
+import { attempt, button, card, changed, checkbox, field } from '../ui.js';
+
+/** @param {string} address */
+function setPassword(address) {
+  const path = { address };
+  const input = h('input', { name: 'password', type: 'password', autocomplete: 'new-password' });
+  const submit = async (/** @type {FormValues} */ { password, revoke }) => {
+    const secret = password || generatePassword();
+    changed(t('The password is changed. Other logins have ended.'), await call('PATCH /accounts/{address}', { path, body: { password: secret } }));
+    if (!password) showSecret(address, t('This is the password. It is not shown again.'), secret);
+    if (revoke) await call('DELETE /accounts/{address}/credentials', { path });
+    reloadPage();
+  };
+  const content = [
+    field(t('New password'), input, t('Leave empty for a random password')),
+    checkbox(t('Also revoke all app passwords and tokens'), 'revoke', false),
+  ];
+  dialog({ title: t('Set a password'), content, submit, label: t('Save') });
+}
+
+/** @param {string} address */
+async function showPasswordLink(address) {
+  const link = await call('POST /accounts/{address}/password-link', { path: { address } });
+  const text = t('With this link the user sets a password. It works once, until {date}.', { date: date(link.expires) });
+  showSecret(address, text, link.url ?? new URL(`.${link.path}`, location.href).href);
+}
+
+/**
+ * Sets a temporary password and shows it, or ends it with `null`.
+ * @param {string} address
+ * @param {string | null} secret
+ */
+async function setTemporary(address, secret) {
+  changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: { temporary_password: secret } }));
+  if (secret) showSecret(address, t('This second password works for one day. The user sees each login with it.'), secret);
+  reloadPage();
+}
+
+/**
+ * A card with the passwords of another account.
+ * @param {Schema<'AccountView'>} account
+ * @param {boolean} mayChange
+ */
+export function passwords({ address, enabled, has_password: hasPassword, temporary_password_expires: expires }, mayChange) {
+  const until = expires && expires > Date.now() ? expires : undefined;
+  return card(t('Password'), body(
+    h('p', {}, hasPassword ? t('The account has a password on this server.') : t('The account has no password on this server.')),
+    until && h('p', { class: 'message warn' }, t('A temporary password works until {date}.', { date: time(until) })),
+    mayChange && h('div', { class: 'row' },
+      button(t('Set a password'), () => setPassword(address)),
+      enabled && button(t('Password link'), () => attempt(() => showPasswordLink(address))),
+      until
+        ? button(t('End the temporary password'), () => attempt(() => setTemporary(address, null)), 'danger')
+        : enabled && button(t('Temporary password'), () => attempt(() => setTemporary(address, generatePassword()))))));
+}
+
+/**
+ * A card with the user of an identity provider to which the account is bound, if there is one.
+ * @param {string} address
+ * @param {boolean} mayChange
+ */
+export async function identity(address, mayChange) {
+  const path = { address };
+  const { issuer, subject } = await call('GET /accounts/{address}/identity', { path });
+  const reset = () => confirm({
+    title: t('Reset single sign-on?'),
+    text: t('All sessions end. The next user of the provider that logs in with this address is bound to the account.'),
+    label: t('Reset'),
+    submit: async () => {
+      changed(t('Saved.'), await call('DELETE /accounts/{address}/identity', { path }));
+      reloadPage();
+    },
+  });
+  return issuer && card(t('Single sign-on'), body(
+    facts([[t('Provider'), issuer], [t('Id of the user'), subject]]), mayChange && h('div', {}, button(t('Reset'), reset, 'danger'))));
+}
+
+/**
+ * A card with the networks from which the account may log in.
+ * @param {Schema<'AccountView'>} account
+ */
+export function loginNetworks({ address, login_networks: networks = [] }) {
+  const input = h('textarea', { name: 'login_networks', rows: 2, value: networks.join('\n'), placeholder: '192.0.2.0/24', spellcheck: 'false' });
+  const content = field(t('Logins only from these networks'), input, t('One on each line. Empty: the setting of the domain applies.'));
+  const submit = async (/** @type {FormValues} */ given) => {
+    changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: { login_networks: words(given.login_networks) } }));
+  };
+  return card(t('Networks'), form({ content, submit, label: t('Save'), class: 'body' }));
+}

@@ -1,0 +1,31 @@
+// @ts-check
+// The rights that the console grants on folders, and the members of a new shared mailbox.
+
+import { call, messageOf } from '../client.js';
+import { h } from '../dom.js';
+import { fieldError, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { field } from '../ui.js';
+
+/** Letters of RFC 4314, in the order in which the server writes them. */
+export const RIGHTS = { read: 'lrs', write: 'lrswikxte', send: 'lrswipkxte' };
+
+/** The field `members`, for the form that creates a shared mailbox. */
+export function membersField() {
+  const input = h('textarea', { name: 'members', rows: 3, autocapitalize: 'none', spellcheck: 'false' });
+  return field(t('Members'), input, t('Addresses of people or groups. They may read, write, and send as the mailbox.'));
+}
+
+/**
+ * Grants rights on a folder, or on all folders, to each address in a text. An error names the field `members`.
+ * @param {string} address
+ * @param {string} text
+ * @param {{rights?: string, mailbox?: string}} [share]
+ */
+export async function addMembers(address, text, { rights = RIGHTS.send, mailbox } = {}) {
+  for (const member of words(text)) {
+    await call('PUT /accounts/{address}/shares', { path: { address }, body: { with: member, rights, mailbox } }).catch((error) => {
+      throw fieldError('members', `${member}: ${messageOf(error)}`);
+    });
+  }
+}

@@ -1,0 +1,43 @@
+// @ts-check
+// What an account administers.
+
+import { call } from '../client.js';
+import { h } from '../dom.js';
+import { form, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { reloadPage } from '../location.js';
+import { card, changed, checkbox, field } from '../ui.js';
+
+/**
+ * Returns whether the role `own` has every right of `other`. Only then may it change that account.
+ * @param {Schema<'RoleView'>} own
+ * @param {Schema<'RoleView'>} other
+ */
+export function covers(own, other) {
+  const hasScope = own.server || (!other.server && (other.domains ?? []).every((name) => own.domains?.includes(name)));
+  return Boolean(hasScope && (own.mail_access || !other.mail_access));
+}
+
+/**
+ * A card that changes the role of an account. It also names the role that an identity provider's groups give.
+ * @param {string} address
+ * @param {Schema<'RoleView'>} role
+ * @param {Visit['session']} session
+ */
+export async function roleCard(address, role, session) {
+  const path = { address };
+  const { role: given } = await call('GET /accounts/{address}/identity', { path });
+  const scope = given?.server ? t('the whole server') : given?.domains?.join(', ');
+  const domains = h('input', { name: 'domains', value: role.domains?.join(' '), placeholder: t('none'), autocapitalize: 'none' });
+  const content = [
+    !!scope && h('p', { class: 'message' }, t('By its groups at the identity provider, the account also administers: {scope}', { scope })),
+    session.role.server && checkbox(t('Administers the whole server'), 'server', role.server),
+    field(t('Administers these domains'), domains, t('Separate names with spaces')),
+    session.role.mail_access && checkbox(t('May set passwords and forwarding of others, and so read their mail'), 'mail_access', role.mail_access),
+  ];
+  const submit = async (/** @type {FormValues} */ { server = role.server, domains: names, mail_access }) => {
+    changed(t('Saved.'), await call('PUT /accounts/{address}/role', { path, body: { server, domains: words(names), mail_access } }));
+    reloadPage();
+  };
+  return card(t('Role'), form({ content, submit, label: t('Save'), class: 'body readable' }));
+}

@@ -1,0 +1,53 @@
+// @ts-check
+// The names of the parts of a rule, and a rule in words.
+
+import { size } from '../format.js';
+import { t } from '../i18n.js';
+
+/** @returns {Record<Schema<'RuleField'>, string>} */
+export const fieldNames = () => ({
+  from: t('Address of the sender'),
+  to: t('To'),
+  to_or_cc: t('To or Cc'),
+  subject: t('Subject'),
+  body: t('Text'),
+  list: t('Mailing list'),
+  header: t('Header field'),
+  size: t('Size'),
+});
+
+/** @returns {Record<Schema<'Comparison'>, string>} */
+export const comparisonNames = () => ({
+  contains: t('contains'),
+  not_contains: t('does not contain'),
+  is: t('is'),
+  is_not: t('is not'),
+  begins_with: t('begins with'),
+  ends_with: t('ends with'),
+  over: t('is over'),
+  under: t('is under'),
+});
+
+/** @returns {Record<Schema<'ActionKind'>, string>} */
+export const actionNames = () => ({
+  move: t('Move to a folder'),
+  copy: t('Copy to a folder'),
+  mark_read: t('Mark as read'),
+  flag: t('Flag'),
+  forward: t('Forward a copy to'),
+  discard: t('Discard'),
+  reject: t('Reject with a reason'),
+  stop: t('Skip the following rules'),
+});
+
+/** @param {Schema<'FilterRule'>} rule */
+export function conditionsInWords({ conditions, any }) {
+  const parts = conditions.map(({ field, header, comparison, value = '', octets }) =>
+    `${header ?? fieldNames()[field]} ${comparisonNames()[comparison]} ${field === 'size' ? size(octets ?? 0) : `“${value}”`}`);
+  return parts.join(` ${any ? t('or') : t('and')} `) || t('All mail');
+}
+
+/** @param {Schema<'FilterRule'>} rule */
+export function actionsInWords({ actions }) {
+  return actions.map(({ kind, value }) => (value ? `${actionNames()[kind]}: ${value}` : actionNames()[kind])).join(' · ');
+}

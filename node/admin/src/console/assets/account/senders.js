@@ -1,0 +1,108 @@
+// @ts-check
+// The senders that an account allows and blocks, and what its spam filter has learned.
+
+import { call, follow } from '../client.js';
+import { h } from '../dom.js';
+import { number } from '../format.js';
+import { confirm, dialog, withProgress, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { body, facts } from '../layout.js';
+import { list } from '../list.js';
+import { reloadPage } from '../location.js';
+import { attempt, badge, button, card, field, notice } from '../ui.js';
+
+/** The start of a message that suffices to judge it, in octets. */
+const EXPLAINED_OCTETS = 128 * 1024;
+
+/**
+ * A list of the allowed and blocked senders.
+ * @param {string} address
+ */
+export function senders(address) {
+  const path = { address };
+  const change = async (/** @type {Schema<'SenderListsChange'>} */ given) => {
+    await call('PATCH /accounts/{address}/senders', { path, body: given });
+    element.reload();
+  };
+  const adder = (/** @type {'allow' | 'block'} */ name, /** @type {string} */ title, /** @type {string} */ hint) => button(title, () => dialog({
+    title,
+    content: field(t('Addresses or domains'), h('textarea', { name, rows: 3, required: true, autocapitalize: 'none' }), hint),
+    label: t('Add'),
+    submit: (given) => change({ [name]: words(given[name]) }),
+  }));
+  const items = async () => {
+    const { allowed, blocked } = await call('GET /accounts/{address}/senders', { path });
+    return [...allowed.map((sender) => ({ sender, isAllowed: true })), ...blocked.map((sender) => ({ sender, isAllowed: false }))];
+  };
+  const verdict = (/** @type {{isAllowed: boolean}} */ one) => (one.isAllowed ? t('Allowed') : t('Blocked'));
+  const element = list({
+    title: t('Allowed and blocked senders'),
+    items,
+    columns: [
+      { title: t('Sender'), value: (one) => one.sender, sort: 'sender' },
+      { title: t('State'), cell: (one) => badge(verdict(one), one.isAllowed ? 'good' : 'bad'), value: verdict, sort: 'state' },
+      { title: '', cell: (one) => button(t('Remove'), () => attempt(() => change({ remove: [one.sender] })), 'plain danger'), kind: 'actions' },
+    ],
+    filters: [{ name: 'search', label: t('Search'), matches: (one, text) => one.sender.includes(text.toLowerCase()) }],
+    sort: 'sender',
+    buttons: [
+      adder('allow', t('Allow senders'), t('Their mail is never junk, provided that it really comes from them.')),
+      adder('block', t('Block senders'), t('Their mail goes to the folder Junk.')),
+    ],
+    empty: t('No sender is allowed or blocked yet.'),
+  });
+  return element;
+}
+
+/**
+ * Asks for a saved message, and shows what the spam filter says about it.
+ * @param {string} address
+ */
+function explain(address) {
+  const input = h('input', { type: 'file', required: true });
+  const weights = (/** @type {Schema<'WeightView'>[]} */ all) => all.map(({ name, weight }) => `${name} (${number(weight, 1)})`).join(', ');
+  const submit = async () => {
+    const octets = new Uint8Array(await input.files[0].slice(0, EXPLAINED_OCTETS).arrayBuffer());
+    const message = btoa(Array.from(octets, (octet) => String.fromCharCode(octet)).join(''));
+    const found = await call('POST /accounts/{address}/spam/explain', { path: { address }, body: { message_base64: message } });
+    dialog({
+      title: t('What the spam filter says'),
+      content: facts([
+        [t('Verdict'), found.junk ? badge(t('Junk'), 'warn') : badge(t('Not junk'), 'good')],
+        found.reasons.length && [t('Reasons'), weights(found.reasons)],
+        found.features.length && [t('Weightiest words'), weights(found.features)],
+        !!found.on_arrival && [t('On arrival'), found.on_arrival],
+      ]),
+    });
+  };
+  dialog({ title: t('Check a message'), content: field(t('Message'), input, t('A file that a mail program has saved (.eml)')), submit, label: t('Check') });
+}
+
+/**
+ * A card with the state of the account's spam filter.
+ * @param {string} address
+ * @param {boolean} mayExplain
+ */
+export async function spamFilter(address, mayExplain) {
+  const path = { address };
+  const { classifying, good, junk, sent } = await call('GET /accounts/{address}/spam', { path });
+  const learn = () => attempt(async () => {
+    await withProgress(t('Learn from the folders'), (report, signal) => follow('POST /accounts/{address}/spam/learn', { path, signal }, report));
+    notice(t('The filter has learned from the folders.'));
+    reloadPage();
+  });
+  const forget = () => confirm({
+    title: t('Forget what was learned?'),
+    text: t('The allowed and blocked senders stay.'),
+    label: t('Forget'),
+    submit: () => call('DELETE /accounts/{address}/spam', { path }).then(reloadPage),
+  });
+  return card(t('Spam filter'), body(
+    h('p', { class: 'muted' }, t('The filter learns from mail that is sent, or moved into and out of the folder Junk.')),
+    facts([
+      [t('State'), classifying ? badge(t('Judges mail'), 'good') : badge(t('Needs more examples'))],
+      [t('Examples'), t('{good} good, {junk} junk, {sent} sent', { good: number(good), junk: number(junk), sent: number(sent) })],
+    ]),
+    h('div', { class: 'row' }, button(t('Learn from the folders'), learn), mayExplain && button(t('Check a message'), () => explain(address)),
+      good + junk + sent > 0 && button(t('Forget'), forget, 'danger'))));
+}

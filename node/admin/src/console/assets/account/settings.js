@@ -1,0 +1,97 @@
+// @ts-check
+// What an administrator changes about an account itself: name, quota, forwarding, address, suspension, deletion.
+
+import { call } from '../client.js';
+import { h } from '../dom.js';
+import { number, size } from '../format.js';
+import { confirm, dialog, form, sizeField, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { href, reloadPage } from '../location.js';
+import { readable } from '../names.js';
+import { attempt, card, changed, checkbox, field } from '../ui.js';
+
+/**
+ * A card with the settings of an account.
+ * @param {Schema<'AccountDetails'>} account
+ * @param {Visit['session']} session
+ */
+export function settings(account, { role, address: own }) {
+  const { address, forward } = account;
+  const mayForward = role.mail_access || address === own;
+  const limit = { name: 'recipients_per_day', type: 'number', min: 0, value: account.recipients_per_day, placeholder: t('Server default') };
+  const content = [
+    h('div', { class: 'fields' },
+      field(t('Name'), h('input', { name: 'name', value: account.name })),
+      sizeField({ label: t('Quota'), name: 'quota_octets', octets: account.quota_octets, hint: t('Empty: only the quota of the domain') }),
+      role.server && role.mail_access && field(t('External recipients per day'), h('input', limit))),
+    field(t('Forward mail to'), h('textarea', { name: 'forward', rows: 2, value: forward.join('\n'), readonly: !mayForward }), t('One address on each line')),
+    mayForward && checkbox(t('Keep a copy of forwarded mail'), 'keep_copy', account.keep_copy),
+  ];
+  const submit = async (/** @type {FormValues} */ { name, quota_octets, keep_copy, recipients_per_day: perDay, ...given }) => {
+    const body = { name, quota_octets, keep_copy, forward: words(given.forward), recipients_per_day: perDay === '' ? null : perDay && Number(perDay) };
+    changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body, unchanged: account }));
+    reloadPage();
+  };
+  return card(t('Settings'), form({ content, submit, label: t('Save'), class: 'body' }));
+}
+
+/** @param {Schema<'AccountView'>} account */
+export function rename({ address }) {
+  const input = h('input', { name: 'address', value: readable(address), required: true, autocapitalize: 'none', spellcheck: 'false' });
+  dialog({
+    title: t('Rename {name}', { name: readable(address) }),
+    content: field(t('New address'), input, t('The old address stays as an alias. Mail programs need the new one to log in.')),
+    label: t('Rename'),
+    submit: async (given) => {
+      const reply = await call('POST /accounts/{address}/rename', { path: { address }, body: { address: given.address } });
+      changed(t('Saved.'), reply);
+      location.replace(href(['accounts', reply.address]));
+    },
+  });
+}
+
+/**
+ * Enables an account, or asks and suspends it.
+ * @param {Schema<'AccountView'>} account
+ */
+export function toggleSuspension({ address, enabled, shared }) {
+  const submit = async () => {
+    changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: { enabled: !enabled } }));
+    reloadPage();
+  };
+  const text = shared ? t('Its members can no longer send as it. It still receives mail.') : t('The account cannot log in. It still receives mail.');
+  if (enabled) confirm({ title: t('Suspend {name}?', { name: readable(address) }), text, label: t('Suspend'), submit });
+  else attempt(submit);
+}
+
+/**
+ * Turns an account into a shared mailbox, or back.
+ * @param {Schema<'AccountView'>} account
+ */
+export function convert({ address, shared }) {
+  confirm({
+    title: readable(address),
+    text: shared
+      ? t('It becomes the account of one person, and then needs a password. Its members keep their access to the folders.')
+      : t('It keeps its mail, and loses its password. Only its members can then open it.'),
+    label: shared ? t('Make it a personal account') : t('Make it a shared mailbox'),
+    submit: async () => {
+      changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: { shared: !shared } }));
+      reloadPage();
+    },
+  });
+}
+
+/** @param {Schema<'AccountDetails'>} account */
+export function deleteAccount({ address, messages, used_octets: used }) {
+  confirm({
+    title: t('Delete {name}?', { name: readable(address) }),
+    text: t('{count} messages ({size}) are deleted with it. The account can be restored for 14 days.', { count: number(messages), size: size(used) }),
+    label: t('Delete the account'),
+    word: address,
+    submit: async () => {
+      changed(t('{name} is deleted.', { name: address }), await call('DELETE /accounts/{address}', { path: { address } }));
+      location.hash = '#/accounts';
+    },
+  });
+}

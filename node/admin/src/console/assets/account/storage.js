@@ -1,0 +1,92 @@
+// @ts-check
+// The stored mail of an account: its size, its folders, a legal hold, the search index and backups.
+
+import { all, call } from '../client.js';
+import { h } from '../dom.js';
+import { date, number, size } from '../format.js';
+import { confirm, dialog } from '../forms.js';
+import { t } from '../i18n.js';
+import { body, tile } from '../layout.js';
+import { list } from '../list.js';
+import { href, reloadPage } from '../location.js';
+import { attempt, button, card, field, notice } from '../ui.js';
+
+/** The share of the quota from which it is shown as nearly full. */
+const NEARLY_FULL = 0.9;
+
+/**
+ * Tiles with the used storage and the number of messages, followed by `further` ones.
+ * @param {Schema<'AccountDetails'>} account
+ * @param {Child} [further]
+ */
+export function storageTiles({ used_octets: used, quota_octets: quota, messages }, further) {
+  const text = quota ? t('of {size}', { size: size(quota) }) : t('No quota');
+  const meter = !!quota && h('meter', { min: 0, max: quota, high: quota * NEARLY_FULL, optimum: 0, value: used, 'aria-label': t('Storage') });
+  const kind = quota && used >= quota * NEARLY_FULL ? 'warn' : undefined;
+  return h('div', { class: 'tiles' },
+    tile({ label: t('Storage'), value: size(used), below: [text, meter], kind }), tile({ label: t('Messages'), value: number(messages) }), further);
+}
+
+/**
+ * A list of the user's own folders.
+ * @param {string} address
+ */
+export function folders(address) {
+  /** @param {Item<'GET /accounts/{address}/search'>} folder */
+  const indexed = (folder) => Math.min(folder.indexed, folder.messages);
+  return list({
+    title: t('Folders'),
+    items: () => all('GET /accounts/{address}/search', { path: { address } }),
+    columns: [
+      { title: t('Folder'), value: (one) => one.mailbox, sort: 'folder' },
+      { title: t('Messages'), value: (one) => one.messages, cell: (one) => number(one.messages), sort: 'messages', isDescending: true, kind: 'number right' },
+      { title: t('In the search index'), cell: (one) => number(indexed(one)), kind: 'number right' },
+    ],
+    sort: '-messages',
+    empty: t('none'),
+  });
+}
+
+/**
+ * A card with the legal hold of an account.
+ * @param {string} address
+ * @param {boolean} mayChange
+ */
+export async function legalHold(address, mayChange) {
+  const path = { address };
+  const { held, created, reason } = await call('GET /accounts/{address}/hold', { path });
+  const begin = () => dialog({
+    title: t('Legal hold'),
+    content: field(t('Reason'), h('input', { name: 'reason', required: true }), t('Only administrators of the server see it.')),
+    label: t('Begin the hold'),
+    submit: (given) => call('PUT /accounts/{address}/hold', { path, body: { reason: given.reason } }).then(reloadPage),
+  });
+  const end = () => confirm({
+    title: t('Release the legal hold?'),
+    text: t('Deleted mail that only the hold has kept is then removed for good.'),
+    label: t('Release the hold'),
+    submit: () => call('DELETE /accounts/{address}/hold', { path }).then(reloadPage),
+  });
+  return card(t('Legal hold'), body(
+    held && h('p', { class: 'message warn' }, t('On hold since {date}: {reason}', { date: date(created ?? 0), reason })),
+    h('p', { class: 'muted' }, t('Under a hold, deleted mail is kept without a time limit, and the account cannot be deleted.')),
+    mayChange && h('div', {}, held ? button(t('Release the hold'), end, 'danger') : button(t('Put under a legal hold'), begin))));
+}
+
+/** @param {string} address */
+export function searchIndex(address) {
+  const rebuild = () => attempt(async () => {
+    await call('POST /accounts/{address}/search/rebuild', { path: { address } });
+    notice(t('The index is rebuilt in the background.'));
+  });
+  return card(t('Search index'), body(
+    h('p', { class: 'muted' }, t('Rebuild the index if searches miss messages. Searches keep working meanwhile.')),
+    h('div', {}, button(t('Rebuild the index'), rebuild))));
+}
+
+/** @param {string} address */
+export function backupLink(address) {
+  return card(t('Backups'), body(
+    h('p', { class: 'muted' }, t('Mail that was deleted more than 14 days ago is only in backups.')),
+    h('div', {}, h('a', { class: 'button', href: href(['backups'], { account: address }) }, t('Restore from a backup')))));
+}
