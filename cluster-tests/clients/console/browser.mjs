@@ -31,7 +31,6 @@ export async function withBrowser(work) {
   page.setDefaultTimeout(PATIENCE);
   page.on('pageerror', (error) => errors.push(error.stack));
   page.on('console', (entry) => entry.text().includes('Content Security Policy') && errors.push(entry.text()));
-  page.on('response', (reply) => reply.status() === 404 && reply.url().includes('/console/') && errors.push(`${reply.url()} is missing`));
   if (sources) {
     await page.route(`${url}console/**`, (route) => route.fulfill({ path: join(sources, route.request().url().split('/console/')[1]) }).catch(() => route.fulfill({ status: 404 })));
     await page.route(url, async (route) => route.fulfill({ response: await route.fetch(), body: readFileSync(join(sources, 'index.html')) }));

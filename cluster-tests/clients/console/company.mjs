@@ -44,7 +44,7 @@ export async function createPeople({ staff = 60 } = {}) {
   for (const [name, targets] of [['info', [ann, bob]], ['sales', [carol]], ['jobs', [`former@${DOMAIN}`]]]) {
     await api('POST', '/aliases', { address: `${name}@${DOMAIN}`, targets });
   }
-  await api('POST', '/groups', { address: `team@${DOMAIN}`, name: 'The team', owners: [bob] });
+  await api('POST', '/groups', { address: `team@${DOMAIN}`, owners: [bob] });
   await api('PATCH', `/groups/team@${DOMAIN}/members`, { add: [bob, carol, people[0].address] });
 }
 
