@@ -15,3 +15,4 @@ mod quarantine;
 mod readme;
 mod recall;
 mod set_up;
+mod statistics;

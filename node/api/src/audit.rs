@@ -43,6 +43,18 @@ pub struct AuditValueView {
     pub new: Option<String>,
 }
 
+/// A kind of entry.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, clap::ValueEnum, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AuditKind {
+    /// Everything but logins
+    Changes,
+    /// Logins to the console
+    Logins,
+    /// What has given access to the mail of another account
+    MailAccess,
+}
+
 /// Query of the audit log. An entry must match all given filters.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -51,6 +63,8 @@ pub struct AuditQuery {
     pub actor: Option<String>,
     /// Address or domain that is affected. A domain also matches all its addresses.
     pub object: Option<String>,
+    /// Only entries of this kind.
+    pub kind: Option<AuditKind>,
     /// Earliest time, in milliseconds since 1970.
     #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,

@@ -39,6 +39,7 @@ mod settings;
 mod share;
 pub mod shown_id;
 mod spam;
+mod statistics;
 pub mod text_schemas;
 mod trace;
 mod typed_address;
@@ -54,7 +55,7 @@ pub use alias::{
 pub use api_token::{ApiTokenView, NewApiTokenReply, NewApiTokenView};
 pub use app_password::APP_PASSWORD_MAX_DAYS;
 pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
-pub use audit::{AuditQuery, AuditValueView, AuditView};
+pub use audit::{AuditKind, AuditQuery, AuditValueView, AuditView};
 pub use backups::{
     BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
     RestoredMailboxView, RestoredView, StoredBackupView,
@@ -87,7 +88,9 @@ pub use message::{
 pub use moving::{MoveRequest, MoveView};
 pub use page::{Page, PageQuery, SearchQuery};
 pub use propagation::{PendingNodeView, PropagationView, WithPropagation};
-pub use queue::{CountsView, FailureView, QueueActionResult, QueueQuery, QueueView, RecipientView};
+pub use queue::{
+    CountsView, FailureView, QueueActionResult, QueueMatchesView, QueueQuery, QueueView, RecipientView,
+};
 pub use reference::{ReferenceView, WithReferences};
 pub use region::{
     BackupView, BodyCopyView, DrillView, FailoverView, MergeView, MergedCountsView, MergedMailboxView,
@@ -107,7 +110,11 @@ pub use share::{ShareChange, ShareView, SharesRepaired};
 pub use spam::{
     ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView, WeightView,
 };
-pub use trace::{TraceQuery, TraceStepView, TraceView};
+pub use statistics::{
+    LastBackupState, LastBackupView, MailCountsView, StatisticsPeriod, StatisticsQuery, StatisticsRowView,
+    StatisticsView,
+};
+pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};
 pub use withheld::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};

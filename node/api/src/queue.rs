@@ -119,3 +119,12 @@ pub struct QueueActionResult {
     /// Number of messages that were changed.
     pub changed: u64,
 }
+
+/// Number of the messages that a filter selects.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct QueueMatchesView {
+    /// Matches among the messages that were examined.
+    pub matches: u64,
+    /// Whether all messages were examined. Otherwise there may be more matches.
+    pub complete: bool,
+}

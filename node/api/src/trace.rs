@@ -16,6 +16,38 @@ pub struct TraceView {
     pub created: Timestamp,
     /// The steps, in order.
     pub steps: Vec<TraceStepView>,
+    /// What has become of the message, judged by these steps.
+    pub outcome: TraceOutcome,
+    /// Position in `steps` of the step that explains `outcome`, from 0.
+    pub deciding_step: usize,
+}
+
+/// What has become of a message. If its recipients differ, the first of these values counts.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum, JsonSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum TraceOutcome {
+    /// It is on hold in the queue
+    Held,
+    /// Delivery was given up
+    Failed,
+    /// This server has refused it permanently
+    Refused,
+    /// An attempt has failed, and this server or the client tries again
+    Deferred,
+    /// A filter has discarded it, or it was cancelled or recalled
+    Discarded,
+    /// It is in quarantine
+    Quarantined,
+    /// It was filed as junk
+    Junk,
+    /// It waits for its first attempt
+    Pending,
+    /// It is in a mailbox, or another server or a group has taken it
+    Delivered,
+    /// This server has accepted it, and no later result is visible
+    Accepted,
 }
 
 /// One step in the processing of a message.
@@ -40,6 +72,10 @@ pub struct TraceQuery {
     pub recipient: Option<String>,
     /// Message-ID, with or without angle brackets.
     pub message_id: Option<String>,
+    /// Text that is a sender, a recipient or the Message-ID.
+    pub search: Option<String>,
+    /// Only messages with this outcome.
+    pub outcome: Option<TraceOutcome>,
     /// Earliest arrival, in milliseconds since 1970.
     #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,

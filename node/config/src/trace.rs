@@ -14,18 +14,20 @@ pub struct TraceSection {
     pub days: u64,
     /// Maximum total size of the stored steps. If it is exceeded, the oldest steps are deleted early.
     pub octets: u64,
+    /// Whether the subjects of messages are recorded.
+    pub subjects: bool,
 }
 
 impl Default for TraceSection {
     fn default() -> Self {
-        Self { days: 30, octets: 2_000_000_000 }
+        Self { days: 30, octets: 2_000_000_000, subjects: true }
     }
 }
 
 impl TraceSection {
     /// Returns a recorder of steps. The recorder does nothing if no steps are kept.
     pub fn recorder(&self) -> Trace {
-        if self.days > 0 { Trace::new() } else { Trace::default() }
+        if self.days > 0 { Trace::new().with_subjects(self.subjects) } else { Trace::default() }
     }
 
     /// Returns the retention limits that the cleanup applies to the message trace.

@@ -15,6 +15,7 @@ use sterna_node_config::Config;
 use sterna_node_jmap::JmapContext;
 use sterna_storage_stores::auxiliary::doctor::DoctorStore;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
+use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use sterna_storage_types::Secret;
 
@@ -43,6 +44,7 @@ pub(super) fn api_state(
         queue: context.stores.queue.clone(),
         trace: TraceStore::new(context.stores.mail_db.clone()),
         reports: ReportStore::new(context.stores.mail_db.clone()),
+        statistics: StatisticsStore::new(context.stores.mail_db.clone()),
         audit: config.audit.is_on().then(|| TraceStore::audit(context.stores.mail_db.clone())),
         recorder: context.trace.clone(),
         spam: context.stores.spam.clone(),

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::context::NodeContext;
+use crate::sampling;
 
 /// Returns this node's share. A node in a backup region has none, because it is far from the stores.
 pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> WorkSharing {
@@ -44,6 +45,18 @@ pub(crate) fn spawn_learning(
     let teacher = Teacher { store, mail, directory, budget: context.budget.clone() };
     let learning = in_background(teacher.run(sharing.shards(Duty::SpamLearning)));
     tasks.spawn(stop.clone().run_until_cancelled_owned(learning));
+}
+
+/// Starts the tasks that store the counts and the samples of the statistics.
+pub(crate) fn spawn_statistics(
+    context: &NodeContext,
+    sharing: &WorkSharing,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) {
+    tasks.spawn(context.trace.tally().clone().run(stop.clone()));
+    let samples = in_background(sampling::run(context.stores.clone(), sharing.shards(Duty::Expiry)));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(samples));
 }
 
 /// Returns the leases under which releases up to eec89f5c do this work.

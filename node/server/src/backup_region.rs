@@ -180,6 +180,7 @@ impl BackupRegion {
             futures::join!(watching, measuring, trimming, Box::pin(persisting), Box::pin(isolation));
         };
         self.tasks.spawn(self.mx.primary().trace().clone().run(stop.clone()));
+        self.tasks.spawn(self.mx.primary().trace().tally().clone().run(stop.clone()));
         let stop = stop.clone();
         self.tasks.spawn(async move { stop.run_until_cancelled(all).await });
     }

@@ -15,6 +15,7 @@ use sterna_storage_stores::auxiliary::counters::SharedCounters;
 use sterna_storage_stores::auxiliary::observations::ObservationStore;
 use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
+use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::{PERIOD_HOURS, Retention, TraceStore};
 use sterna_storage_stores::spam::Owner;
 use sterna_storage_types::{Error, Result, Timestamp};
@@ -199,6 +200,7 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
     for (domain, _) in deleted {
         if !stores.directory.is_key_used_elsewhere(domain, &expired).await? {
             stores.spam.delete(Owner::Domain(domain)).await?;
+            StatisticsStore::new(stores.mail_db.clone()).delete(domain).await?;
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;
             tracing::info!(%domain, "encryption key of a deleted domain destroyed");

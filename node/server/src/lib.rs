@@ -16,6 +16,7 @@ mod monitoring;
 pub mod node;
 pub(crate) mod open_files;
 pub mod recovery;
+mod sampling;
 mod services;
 mod tls_files;
 

@@ -28,6 +28,7 @@ use sterna_node_jmap::web_push::{PushClient, VapidKey};
 use sterna_node_mailbox::search::Indexer;
 use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_stores::auxiliary::counters::SharedCounters;
+use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -267,6 +268,7 @@ impl NodeStart<'_> {
         let acme = Acme::open(config, &stores.certificates, &tls).await;
         let trace = config.trace.recorder();
         trace.connect(TraceStore::new(stores.mail_db.clone()));
+        trace.tally().connect(StatisticsStore::new(stores.mail_db.clone()), stores.directory.clone());
         let probing = ProbingLimit::new(config.policy.unknown_recipients);
         let backups = match is_backup {
             true => None,
@@ -421,6 +423,7 @@ impl Workers {
         tasks.spawn(context.rates.clone().share(counters.clone(), stop.clone()));
         tasks.spawn(context.probing.clone().share(counters, stop.clone()));
         tasks.spawn(context.trace.clone().run(stop.clone()));
+        background::spawn_statistics(context, &sharing, &tasks, &stop);
         tasks.spawn(context.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));
         if let Some(client) = context.push.clone().filter(|_| !is_backup) {
             let worker = PushWorker::new(

@@ -101,6 +101,7 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         Command::Queue(command) => commands.queue(command).await,
         Command::Report(command) => commands.report(command).await,
         Command::Audit(wanted) => commands.audit(wanted).await,
+        Command::Statistics(wanted) => commands.statistics(wanted).await,
         Command::Trace(wanted) => commands.trace(wanted).await,
         Command::Recall(wanted) => commands.recall(wanted).await,
         Command::Quarantine(command) => commands.quarantine(command).await,

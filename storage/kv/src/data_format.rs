@@ -65,6 +65,8 @@ impl DataFormat {
     pub const ALIAS_INDEX: Self = Self(9);
     /// Logins of accounts and domains can be limited to networks.
     pub const LOGIN_NETWORKS: Self = Self(10);
+    /// The message trace can contain subjects, which not every administrator may see.
+    pub const TRACED_SUBJECTS: Self = Self(10);
     /// Every node passes new entries of the trace and the audit log on to webhooks.
     pub const WEBHOOKS: Self = Self(10);
     /// The console's mail filters have all kinds of rules, and domains can forbid forwarding by filters.

@@ -88,6 +88,8 @@ pub mod subspace {
     pub const BACKUP: u8 = b'k';
     /// Reports from other mail systems about this system's domains.
     pub const REPORT: u8 = b'e';
+    /// Statistics of the server and of each domain, by hour and by day.
+    pub const STATISTICS: u8 = b'V';
     /// Audit log: what administrators and users have changed.
     pub const AUDIT: u8 = b'H';
     /// Index of the accounts that have push subscriptions, and the lease of the node that sends push

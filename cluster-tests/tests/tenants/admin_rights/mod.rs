@@ -8,6 +8,7 @@ mod mail_access;
 mod password_links;
 mod queue;
 mod references;
+mod searches;
 mod subdomains;
 mod unattended;
 mod worst_cases;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
 use sterna_storage_kv::{Database, Transaction, idempotency};
+use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use sterna_storage_stores::bodies::{BodyStore, Owner};
 use sterna_storage_stores::directory::Directory;
@@ -101,6 +102,8 @@ impl Primary {
     /// Records the newly opened stores, connects the trace to them, and marks the region as available.
     pub fn opened(&self, stores: PrimaryStores) {
         self.inner.trace.connect(TraceStore::new(stores.database.clone()));
+        let statistics = StatisticsStore::new(stores.database.clone());
+        self.inner.trace.tally().connect(statistics, stores.directory.clone());
         self.inner.stores.get_or_init(|| stores);
         self.set_available(true);
     }

@@ -27,6 +27,7 @@ use super::marks::{DomainMarks, EXTERNAL_FIELD};
 use super::paths::DeliveryPath;
 use super::routes::{Route, Routes};
 use super::submission::{FutureRelease, TrackedSubmission};
+use crate::tally::Party;
 
 /// A message's envelope and the state of each of its recipients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -250,6 +251,9 @@ pub struct LastFailure {
 /// Maximum number of recipients in a log line. `sterna queue show` lists all of them.
 const LOGGED_RECIPIENTS: usize = 20;
 
+/// Pending recipients of a message whose domains get a sample of its age.
+const SAMPLED_RECIPIENTS: usize = 20;
+
 impl Record for Envelope {
     const VERSION: u8 = 1;
 }
@@ -317,6 +321,29 @@ impl Envelope {
         let group = self.routes.as_ref().and_then(|routes| routes.usual.group);
         let domain = group.map_or(self.body_domain, |(_, domain)| domain);
         self.sending_account().map_or(Payer::Domain(domain), Payer::Account)
+    }
+
+    /// Returns the party in whose statistics the delivery to a recipient counts. A sender must not learn from
+    /// them what another domain does with the message, so a forwarded copy counts for the forwarding address.
+    pub(crate) fn party(&self, position: usize) -> Party {
+        let recipient = &self.recipients[position];
+        if let DeliveryTarget::Local { domain, .. } = recipient.target {
+            return Party::Domain(domain);
+        }
+        if let Some(forward) = self.forwards.iter().find(|one| one.recipients.contains(&(position as u32))) {
+            return Party::of_address(&forward.address);
+        }
+        match self.routes.as_ref().map(|routes| routes.of(position)) {
+            Some(Route { group: Some((_, domain)), .. }) => Party::Domain(*domain),
+            Some(Route { account: Some(account), .. }) => Party::Account(*account),
+            _ => Party::of_address(&recipient.address),
+        }
+    }
+
+    /// Returns the parties of the first pending recipients.
+    pub fn waiting_parties(&self) -> Vec<Party> {
+        let waiting = (0..self.recipients.len()).filter(|at| !self.recipients[*at].is_final());
+        waiting.take(SAMPLED_RECIPIENTS).map(|at| self.party(at)).collect()
     }
 
     /// Removes the results of scripts for the recipients that are final.

@@ -44,6 +44,7 @@ pub(super) async fn attempt(
     let retry_at = queue.now().plus(LOCAL_RETRY_FIRST);
     for (recipient, failure) in failures {
         metrics::not_delivered(&envelope.recipients[recipient].target, failure.is_temporary);
+        local.tally().count_failure(envelope.party(recipient), failure.is_temporary);
         envelope.record_failure(recipient, failure, retry_at);
     }
     end_claim(queue, database, &claim, &envelope).await;

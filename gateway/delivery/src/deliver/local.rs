@@ -12,6 +12,7 @@ use sterna_gateway_checks::spam_fields;
 use sterna_gateway_message::offload;
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
+use sterna_storage_stores::auxiliary::statistics::Measure;
 use sterna_storage_stores::bodies::{BodyStore, StagedBody};
 use sterna_storage_stores::mailstore::{
     Arrival, BodyRef, BodySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget,
@@ -28,6 +29,7 @@ use super::failure::RecipientFailure;
 use super::marking::is_marked_redirect;
 use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, PHISHING_KEYWORD, remove_forged};
 use super::metrics;
+use crate::tally::{Party, Tally};
 use crate::trace::{Trace, steps};
 
 /// Number of copies of one message that are delivered in parallel.
@@ -108,6 +110,11 @@ impl LocalDelivery {
         &self.mail
     }
 
+    /// Returns the counts for the statistics.
+    pub(super) fn tally(&self) -> &Tally {
+        self.trace.tally()
+    }
+
     /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
     /// recipients as delivered, and returns the failed recipients with their failures. The caller decides
     /// when to retry. Awaits `message` only if there is a local recipient.
@@ -129,7 +136,8 @@ impl LocalDelivery {
                 stream::iter(copies)
                     .map(|copy| async move {
                         let operation = local_operation(id, copy.account);
-                        (copy.recipient, self.deliver_copy(operation, about, message, copy).await)
+                        let delivered = self.deliver_copy(operation, about, message, &copy).await;
+                        (copy.recipient, delivered.inspect(|()| self.count(about, &copy)))
                     })
                     .buffer_unordered(LOCAL_DELIVERIES_PARALLEL)
                     .collect()
@@ -168,10 +176,27 @@ impl LocalDelivery {
             let copy = LocalCopy { is_queued: false, ..copy };
             // The operation id is random, because this delivery is never repeated and another message may
             // have the same queue id.
-            self.deliver_copy(OperationId::random(), envelope, message, copy).await?;
+            self.deliver_copy(OperationId::random(), envelope, message, &copy).await?;
+            self.count(envelope, &copy);
             metrics::delivered(&envelope.recipients[recipient].target);
         }
         Ok(())
+    }
+
+    /// Counts a delivered copy for the statistics, unless it is only the sender's copy of sent mail.
+    fn count(&self, envelope: &Envelope, copy: &LocalCopy) {
+        if let Some((account, mailbox)) = envelope.sent_copy
+            && let Some(filing) = envelope.filing(account).filter(|_| account == copy.account)
+            && filing.copies.iter().all(|filed| filed.mailbox == Some(mailbox))
+        {
+            return;
+        }
+        let is_junk = envelope.is_junk_for(copy.account, copy.domain) || quarantine(envelope, copy).is_some();
+        self.tally().count(
+            Party::Domain(copy.domain),
+            if is_junk { Measure::Junk } else { Measure::Received },
+            1,
+        );
     }
 
     /// Stores the message for one recipient: either one copy in the default mailbox, or the copies that the
@@ -181,13 +206,13 @@ impl LocalDelivery {
         operation: OperationId,
         envelope: &Envelope,
         message: &LocalMessage,
-        copy: LocalCopy,
+        copy: &LocalCopy,
     ) -> Result<()> {
         let redirected = envelope.edits_for(copy.recipient).map(|edits| edits.filing(copy.account));
         let Some(filing) = envelope.filing(copy.account).or(redirected.as_ref()) else {
-            let (target, reason) = usual_mailbox(envelope, &copy);
+            let (target, reason) = usual_mailbox(envelope, copy);
             let place = Place { operation, target, flags: Flags::default(), reason };
-            return self.store(envelope, message, &copy, place).await;
+            return self.store(envelope, message, copy, place).await;
         };
         if filing.copies.is_empty() {
             let recipient = envelope.recipients[copy.recipient].address.to_string();
@@ -205,11 +230,11 @@ impl LocalDelivery {
                     (MailboxTarget::Mailbox(mailbox), "copy of sent mail")
                 }
                 Some(mailbox) => (MailboxTarget::Mailbox(mailbox), MAIL_FILTER),
-                None => usual_mailbox(envelope, &copy),
+                None => usual_mailbox(envelope, copy),
             };
             let place = Place { operation, target, flags: filed.stored_flags(), reason };
             if filed.edits == 0 {
-                self.store_or_keep(envelope, message, &copy, place).await?;
+                self.store_or_keep(envelope, message, copy, place).await?;
                 continue;
             }
             let store_edited = async {
@@ -218,7 +243,7 @@ impl LocalDelivery {
                 let added_header = envelope.added_header_for(copy.account, domain);
                 let is_marked = is_marked_redirect(envelope, copy.recipient);
                 let edited = edited(&added_header, message, edits, is_marked).await?;
-                self.store_or_keep(envelope, &edited, &copy, place).await
+                self.store_or_keep(envelope, &edited, copy, place).await
             };
             copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;
         }

@@ -1,20 +1,28 @@
-//! Records received and refused mail in the message trace.
+//! Records received and refused mail in the message trace, and counts it for the statistics.
 
 use std::net::IpAddr;
 
-use sterna_gateway_message::{authors, header};
+use sterna_gateway_message::{authors, encoded_word, header};
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::Transaction;
+use sterna_storage_stores::auxiliary::statistics::Measure;
 use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_stores::directory::Account;
 use sterna_storage_types::{QueueId, Timestamp};
 
 use super::receive::PendingMessage;
 use super::recipients::Admission;
 use super::verdict_steps::{self, TracedVerdict};
 use crate::deliver::forwarding::TRACE_RECIPIENTS;
+use crate::tally::Party;
 use crate::trace::Trace;
 use crate::trace::steps::{self, StepBuilder};
+
+/// Characters of a subject that are recorded.
+const SUBJECT_CHARACTERS: usize = 150;
+/// Octets of the field that are decoded. Encoded words take at most 27 octets for a character.
+const SUBJECT_FIELD_OCTETS: usize = 27 * SUBJECT_CHARACTERS;
 
 /// What the trace records about a received message. It is collected in advance, because the functions that
 /// accept or refuse a message take ownership of the message.
@@ -23,6 +31,9 @@ pub(super) struct MessageTrace {
     client: IpAddr,
     details: StepBuilder,
     terms: Vec<Term>,
+    /// For each recipient, the party in whose statistics it counts.
+    parties: Vec<Party>,
+    is_submitted: bool,
     is_discarded: bool,
     verdict: Option<TracedVerdict>,
     /// The verdicts of the recipients, if they differ.
@@ -31,7 +42,7 @@ pub(super) struct MessageTrace {
 
 impl MessageTrace {
     /// Describes a message. `login` is the account that has submitted it.
-    pub(super) fn new(message: &PendingMessage, peer: &Peer, login: Option<String>) -> Self {
+    pub(super) fn new(trace: &Trace, message: &PendingMessage, peer: &Peer, login: Option<&Account>) -> Self {
         let transaction = &message.transaction;
         let section = &message.octets[..header::length(&message.octets)];
         let authors: Vec<SmtpAddress> = authors::authors(section)
@@ -54,17 +65,20 @@ impl MessageTrace {
             .with("helo", transaction.client_helo.name.clone())
             .with("protocol", message.protocol)
             .with_some("tls", peer.tls.as_ref().map(|tls| format!("{} {}", tls.version, tls.cipher)))
-            .with_some("login", login)
+            .with_some("login", login.map(|account| account.address.to_string()))
             .with("sender", logged_sender(&transaction.sender))
             .with_some("author", author.map(ToString::to_string))
             .with("recipients", logged_recipients(transaction))
             .with_some("message_id", message_id)
+            .with_some(steps::SUBJECT, trace.records_subjects().then(|| subject(section)).flatten())
             .with("size_octets", message.octets.len().to_string());
         Self {
             id: message.id,
             client: peer.address.ip(),
             details,
             terms,
+            parties: parties(transaction, login),
+            is_submitted: login.is_some(),
             is_discarded: false,
             verdict: None,
             separate_verdicts: Vec::new(),
@@ -85,6 +99,11 @@ impl MessageTrace {
 
     /// Records the result.
     pub(super) fn record(self, trace: &Trace, outcome: Result<(), &Reply>) {
+        match outcome {
+            Ok(()) if self.is_submitted => count(trace, &self.parties, Measure::Sent),
+            Ok(()) => {}
+            Err(reply) => count_refusal(trace, &self.parties, reply),
+        }
         let mut details = self.details;
         if self.is_discarded {
             details = details.with("discarded", "by a milter");
@@ -112,7 +131,7 @@ impl MessageTrace {
 /// A refusal before the message was complete.
 pub(super) struct Refusal<'r> {
     /// The account, for submitted mail.
-    pub(super) login: Option<String>,
+    pub(super) login: Option<&'r Account>,
     /// The refused recipient; `None` if the sender or the whole message was refused.
     pub(super) recipient: Option<&'r ForwardPath>,
     pub(super) reply: &'r Reply,
@@ -126,6 +145,15 @@ pub(super) fn record_refusal(
     refusal: Refusal<'_>,
 ) {
     let Refusal { login, recipient, reply } = refusal;
+    let mut refused = match (recipient, login) {
+        (None, _) => parties(transaction, login),
+        (Some(ForwardPath::Mailbox(mailbox)), None) => vec![Party::of_address(mailbox)],
+        (Some(_), _) => Vec::new(),
+    };
+    if refused.is_empty() {
+        refused.push(login.map_or(Party::Server, |account| Party::Domain(account.domain)));
+    }
+    count_refusal(trace, &refused, reply);
     trace.record_refusal(peer.address.ip(), |left_out| {
         let mut terms = transaction_terms(transaction);
         if let Some(ForwardPath::Mailbox(mailbox)) = recipient {
@@ -137,12 +165,39 @@ pub(super) fn record_refusal(
         };
         let step = steps::step("refused")
             .with("client", peer.address.ip().to_string())
-            .with_some("login", login)
+            .with_some("login", login.map(|account| account.address.to_string()))
             .with("sender", logged_sender(&transaction.sender))
             .with("recipients", recipients);
         let step = refusal_details(step, reply, left_out);
         TracedSteps { terms, ..step.of(QueueId::new(Timestamp::now())) }
     });
+}
+
+/// Returns for each recipient the domain of the account that submits the message, or else its own.
+fn parties(transaction: &Transaction<Admission>, login: Option<&Account>) -> Vec<Party> {
+    let submitter = login.map(|account| account.domain);
+    let domains = transaction.recipients.iter().map(|recipient| submitter.or(recipient.admission.domain));
+    domains.map(|domain| domain.map_or(Party::Server, Party::Domain)).collect()
+}
+
+fn count(trace: &Trace, parties: &[Party], measure: Measure) {
+    for same in parties.chunk_by(|one, other| one == other) {
+        trace.tally().count(same[0].clone(), measure, same.len());
+    }
+}
+
+/// Counts a permanent refusal. After a temporary one the client sends the message again.
+fn count_refusal(trace: &Trace, parties: &[Party], reply: &Reply) {
+    if reply.code() >= 500 {
+        count(trace, parties, Measure::Refused);
+    }
+}
+
+/// Returns the beginning of the decoded subject.
+fn subject(section: &[u8]) -> Option<String> {
+    let text = header::fields(section).find(|field| field.is("Subject"))?.text();
+    let decoded = encoded_word::decode(&text[..text.len().min(SUBJECT_FIELD_OCTETS)]);
+    Some(decoded.chars().filter(|character| !character.is_control()).take(SUBJECT_CHARACTERS).collect())
 }
 
 /// Adds two details to the step: the reply, and the number of this client's earlier refusals that were left

@@ -141,7 +141,7 @@ impl Policy for MxPolicy {
         };
         let path = if self.role == Role::Lmtp { DeliveryPath::Lmtp } else { DeliveryPath::Mx };
         let mut message = PendingMessage::new(message, memory, path);
-        let mut traced = MessageTrace::new(&message, peer, None);
+        let mut traced = MessageTrace::new(self.mx.acceptor.trace(), &message, peer, None);
         let passed = self.check(peer, &mut message).await;
         if passed == Ok(MilterOutcome::Discarded) {
             traced.note_discarded();

@@ -329,8 +329,7 @@ impl SubmissionPolicy {
         recipient: Option<&ForwardPath>,
         reply: &Reply,
     ) {
-        let login = self.account.as_ref().map(|account| account.address.to_string());
-        let refusal = Refusal { login, recipient, reply };
+        let refusal = Refusal { login: self.account.as_deref(), recipient, reply };
         message_trace::record_refusal(self.shared.acceptor.trace(), peer, transaction, refusal);
     }
 
@@ -342,7 +341,7 @@ impl SubmissionPolicy {
         {
             return Err(REVOKED);
         }
-        let mut traced = MessageTrace::new(&message, peer, Some(account.address.to_string()));
+        let mut traced = MessageTrace::new(self.shared.acceptor.trace(), &message, peer, Some(&account));
         let taken = self.accept(peer, &account, message, &mut traced).await;
         traced.record(self.shared.acceptor.trace(), taken.as_ref().map(|_| ()));
         taken

@@ -245,6 +245,7 @@ impl Worker {
             let text = &failure.text;
             tracing::info!(%id, recipient = %recipient.address, status, text, "not delivered");
             metrics::not_delivered(&recipient.target, failure.is_temporary);
+            self.trace().tally().count_failure(envelope.party(at), failure.is_temporary);
             let next_attempt = self.schedule_for(&envelope.sender, recipient, servers).next_attempt(
                 now,
                 recipient.attempts + 1,
@@ -286,6 +287,7 @@ impl Worker {
             let step = steps::step("expired").with("recipient", recipient.address.to_string());
             self.trace().record(step.with("reply", text).of(claim.entry.id));
             metrics::not_delivered(&recipient.target, false);
+            self.trace().tally().count_failure(envelope.party(at), false);
             envelope.finish_recipient(at, RecipientState::Failed);
         }
     }

@@ -10,6 +10,7 @@ use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_sieve::HeaderEdit;
 use sterna_gateway_smtp::client::{OutgoingRecipient, OutgoingTransaction};
 use sterna_gateway_smtp::codec::MailDomain;
+use sterna_storage_stores::auxiliary::statistics::Measure;
 use sterna_storage_stores::queue::{Claim, Entry};
 use sterna_storage_types::spans::span;
 use sterna_storage_types::{QueueId, Result};
@@ -24,6 +25,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
 use crate::deliver::group_delivery::ListCopy;
 use crate::deliver::{RecipientFailure, metrics, signatures};
 use crate::outbound::{Content, DeliveryRequest, DeliveryResult, Destination, RecipientResult};
+use crate::tally::Party;
 use crate::trace::steps;
 
 /// Average backoff of a queue entry after its claim could not be verified.
@@ -335,6 +337,11 @@ impl Worker {
                                 .with("reply", reply.clone());
                             self.trace().record(step.of(id));
                             metrics::delivered(&recipient.target);
+                            if let Some(domain) = servers.relay_domain(recipient) {
+                                let measure =
+                                    if envelope.is_junk(domain) { Measure::Junk } else { Measure::Received };
+                                self.trace().tally().count(Party::Domain(domain), measure, 1);
+                            }
                             envelope.finish_recipient(at, RecipientState::Relayed { host, dsn, reply });
                         }
                         RecipientResult::Refused(refusal) => refused.push((at, refusal)),

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::refusal_limit::RefusalLimit;
 use super::steps::party_terms;
+use crate::tally::Tally;
 
 /// In-memory size of a batch of trace steps that is written in one transaction, in octets. The stored form is
 /// smaller.
@@ -25,6 +26,8 @@ const TRACE_PENDING_OCTETS: usize = 8 << 20;
 #[derive(Clone, Default)]
 pub struct Trace {
     pub(super) inner: Option<Arc<Inner>>,
+    tally: Tally,
+    has_subjects: bool,
 }
 
 pub(super) struct Inner {
@@ -56,7 +59,24 @@ impl Trace {
             refusals: RefusalLimit::new(),
             losses: LogRateLimit::new(Duration::from_secs(60)),
         };
-        Self { inner: Some(Arc::new(inner)) }
+        Self { inner: Some(Arc::new(inner)), ..Self::default() }
+    }
+
+    /// Sets whether the subjects of messages are recorded.
+    #[must_use]
+    pub fn with_subjects(self, has_subjects: bool) -> Self {
+        Self { has_subjects, ..self }
+    }
+
+    /// Returns whether the subjects of messages are recorded now.
+    pub(crate) fn records_subjects(&self) -> bool {
+        let store = self.inner.as_ref().and_then(|inner| inner.store.get());
+        self.has_subjects && store.is_some_and(TraceStore::may_store_subjects)
+    }
+
+    /// Returns the counts for the statistics, which are kept even if no steps are.
+    pub fn tally(&self) -> &Tally {
+        &self.tally
     }
 
     /// Sets the store. Only the first call has an effect.

@@ -14,6 +14,8 @@ pub const ACCOUNT_ID: &str = "account_id";
 /// Name of the detail that contains a mailbox id. The mailbox belongs to the account in the step's
 /// `ACCOUNT_ID` detail. The trace shows the mailbox's name instead of the id.
 pub const MAILBOX_ID: &str = "mailbox_id";
+/// Name of the detail that contains the subject. Only callers that may read the message may see it.
+pub const SUBJECT: &str = "subject";
 /// Name of the step with the verdict of some recipients.
 pub const JUDGED: &str = "judged";
 /// Name of the detail that marks a step whose verdict is not that of all recipients.

@@ -18,6 +18,7 @@ use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_jmap::JmapContext;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
+use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_stores::directory::Directory;
@@ -53,6 +54,8 @@ pub struct ApiServices {
     pub trace: TraceStore,
     /// Reports received from other mail systems.
     pub reports: ReportStore,
+    /// Counts of mail, and samples of queue and storage.
+    pub statistics: StatisticsStore,
     /// The audit log of changes by administrators and users; `None` if the audit log is off.
     pub audit: Option<TraceStore>,
     /// Records what administrators do with queued messages.

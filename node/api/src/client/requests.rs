@@ -9,6 +9,7 @@ use super::request::Request;
 use super::streams::MessageStream;
 use crate::finding::Finding;
 use crate::spam::{ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView};
+use crate::statistics::{StatisticsQuery, StatisticsView};
 use crate::{
     AcceptanceView, AccountChange, AccountDetails, AccountRename, AccountView, ActiveScriptChange,
     AddressGroupView, AdministratorView, AliasDetails, AliasDomainView, AliasView, ApiTokenView,
@@ -232,6 +233,7 @@ requests! {
     retry_queued(id: QueueId) -> Empty = POST "/queue/{id}/retry";
     traces() filter(TraceQuery) -> Page<TraceView> = GET "/trace";
     trace(id: QueueId) -> TraceView = GET "/trace/{id}";
+    statistics() filter(StatisticsQuery) -> StatisticsView = GET "/statistics";
     dmarc_reports() filter(ReportQuery) -> Page<DmarcSourceView> = GET "/reports/dmarc";
     tls_reports() filter(ReportQuery) -> Page<TlsResultView> = GET "/reports/tls";
 

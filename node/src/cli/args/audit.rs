@@ -1,6 +1,7 @@
 //! Arguments of `sterna audit`.
 
 use clap::Args;
+use sterna_node_api::AuditKind;
 
 use crate::cli::moment::Moment;
 
@@ -13,6 +14,9 @@ pub struct AuditArgs {
     /// Address or domain that was changed. A domain also matches all its addresses
     #[arg(long, value_name = "NAME")]
     pub object: Option<String>,
+    /// Only entries of this kind
+    #[arg(long, value_enum)]
+    pub kind: Option<AuditKind>,
     /// Only changes since this time: an age such as 30m, 2h or 3d, or a time such as 2027-01-31 or
     /// 2027-01-31T14:00 (UTC)
     #[arg(long, value_name = "TIME")]

@@ -25,6 +25,7 @@ use super::search::SearchCommand;
 use super::settings::SettingsCommand;
 use super::sieve::SieveCommand;
 use super::spam::SpamCommand;
+use super::statistics::StatisticsArgs;
 use super::trace::TraceArgs;
 use super::withheld::{QuarantineCommand, RecallArgs};
 use crate::cli::moment::Moment;
@@ -132,6 +133,8 @@ pub enum Command {
     /// List, release and delete the messages in quarantine
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
+    /// Show how much mail was received, sent and refused, by hour or by day
+    Statistics(StatisticsArgs),
     /// Show what other mail systems report about your domains
     #[command(subcommand)]
     Report(ReportCommand),

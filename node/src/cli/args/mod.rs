@@ -25,6 +25,7 @@ mod search;
 mod settings;
 mod sieve;
 mod spam;
+mod statistics;
 mod trace;
 mod withheld;
 
@@ -55,5 +56,6 @@ pub use search::SearchCommand;
 pub use settings::SettingsCommand;
 pub use sieve::{ScriptOwner, SieveCommand};
 pub use spam::{ExplainArgs, SendersArgs, SpamCommand, SpamOwner};
+pub use statistics::StatisticsArgs;
 pub use trace::TraceArgs;
 pub use withheld::{QuarantineCommand, RecallArgs};

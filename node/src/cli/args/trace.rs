@@ -1,6 +1,7 @@
 //! Arguments of `sterna trace`.
 
 use clap::Args;
+use sterna_node_api::TraceOutcome;
 use sterna_storage_types::QueueId;
 
 use crate::cli::moment::Moment;
@@ -10,7 +11,7 @@ use crate::cli::moment::Moment;
 pub struct TraceArgs {
     /// Show all steps of the message with this queue id. The id is in the log, and in the reply that the
     /// sending client got
-    #[arg(conflicts_with_all = ["sender", "recipient", "message_id", "since", "until", "limit"])]
+    #[arg(conflicts_with_all = ["sender", "recipient", "message_id", "outcome", "since", "until", "limit"])]
     pub id: Option<QueueId>,
     /// Address or domain of the sender, in the envelope or in From
     #[arg(long, alias = "from", value_name = "ADDRESS")]
@@ -21,6 +22,9 @@ pub struct TraceArgs {
     /// Message-ID from the header
     #[arg(long, value_name = "ID")]
     pub message_id: Option<String>,
+    /// Only messages with this outcome
+    #[arg(long, value_enum)]
+    pub outcome: Option<TraceOutcome>,
     /// Only messages that arrived since this time: an age such as 30m, 2h or 3d, or a time such as 2027-01-31
     /// or 2027-01-31T14:00 (UTC)
     #[arg(long, value_name = "TIME")]

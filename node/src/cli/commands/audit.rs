@@ -12,6 +12,7 @@ impl ApiCommands {
         let query = AuditQuery {
             actor: wanted.actor,
             object: wanted.object,
+            kind: wanted.kind,
             since: wanted.since.map(|moment| moment.0),
             until: wanted.until.map(|moment| moment.0),
             ..AuditQuery::default()

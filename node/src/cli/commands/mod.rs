@@ -38,5 +38,6 @@ pub(in crate::cli) mod settings;
 pub(in crate::cli) mod share;
 pub(in crate::cli) mod sieve;
 mod spam;
+pub(in crate::cli) mod statistics;
 pub(in crate::cli) mod trace;
 mod withheld;

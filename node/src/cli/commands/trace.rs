@@ -32,6 +32,7 @@ impl ApiCommands {
             sender: wanted.sender,
             recipient: wanted.recipient,
             message_id: wanted.message_id,
+            outcome: wanted.outcome,
             since: wanted.since.map(|since| since.0),
             until: wanted.until.map(|until| until.0),
             ..TraceQuery::default()

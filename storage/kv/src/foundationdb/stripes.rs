@@ -8,8 +8,8 @@ use std::ops::Range;
 use crate::key::subspace::{
     ACCOUNT, ACCOUNT_OBJECT, ACL, BODY, BODY_PIECE, CHANGE, COUNTER, COUNTERS, DOMAIN_USAGE, DUE,
     EMAIL_INDEX, ENGINE, EXPUNGED, IMPORTED, KEYWORD, MAILBOX, MAILBOX_NAME, MESSAGE, OPERATION,
-    OPERATION_EXPIRY, OUTLINE, QUEUE, REFERENCE, SEARCH, SEGMENT, SENT, SPAM, SUMMARY, TRACE, UPLOAD,
-    WITHHELD, WORK,
+    OPERATION_EXPIRY, OUTLINE, QUEUE, REFERENCE, SEARCH, SEGMENT, SENT, SPAM, STATISTICS, SUMMARY, TRACE,
+    UPLOAD, WITHHELD, WORK,
 };
 use crate::range::KeyRange;
 
@@ -31,6 +31,8 @@ pub(super) fn selecting_offset(key: &[u8]) -> usize {
         [BODY_PIECE, b'p' | b's' | b'c' | b'w', ..] | [UPLOAD, ..] => 17,
         [OPERATION_EXPIRY, ..] => 21,
         [COUNTER, ..] => 5,
+        // By domain.
+        [STATISTICS, ..] => 9,
         // Examples, by account.
         [SPAM, b'a', ..] => 9,
         [SPAM, ..] => 1,

@@ -7,4 +7,5 @@ pub mod key_arrival;
 pub mod observations;
 pub mod policy_cache;
 pub mod reports;
+pub mod statistics;
 pub mod trace;

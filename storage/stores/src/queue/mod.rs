@@ -19,6 +19,7 @@ mod heartbeat;
 mod held_junk;
 mod known_ids;
 mod late_entries;
+mod oldest;
 mod sent;
 mod store;
 mod submitted;

@@ -304,7 +304,7 @@ impl Queue {
     }
 
     /// Reads at most `limit` headers after the entry `after`, and skips the payloads between them.
-    async fn heads(
+    pub(super) async fn heads(
         &self,
         tx: &mut Transaction,
         after: Option<QueueId>,

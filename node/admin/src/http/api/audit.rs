@@ -1,11 +1,12 @@
 //! Handler for the audit log.
 
 use axum::Json;
-use sterna_node_api::{AuditQuery, AuditValueView, AuditView, Page};
+use sterna_node_api::{AuditKind, AuditQuery, AuditValueView, AuditView, Page};
 use sterna_storage_stores::auxiliary::trace::{Scope, Search, Step, Term};
 use sterna_storage_types::QueueId;
 
 use super::log_page::LogPage;
+use super::trace_scope::detail;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiQuery;
@@ -23,7 +24,7 @@ pub(in crate::http) async fn search(
     let Some(audit) = &state.audit else {
         return Err(ApiError::invalid("the audit log is off: audit.days is 0"));
     };
-    let AuditQuery { actor, object, since, until, after, limit } = query.0;
+    let AuditQuery { actor, object, kind, since, until, after, limit } = query.0;
     let mut scope = CallerScope::of(&state.directory, &caller);
     let mut start = None;
     if let Some(scope) = &mut scope {
@@ -39,12 +40,17 @@ pub(in crate::http) async fn search(
     // The object comes first, because it usually has fewer entries than the actor.
     let terms = [object.clone().map(Term::Object), actor.map(Term::Actor)].into_iter().flatten().collect();
     let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
-    let mut page = LogPage::start(audit, start, Search { terms, since, until, before }, limit).await?;
+    let search = Search { terms, since, until, before };
+    let mut page = LogPage::start(audit, start, search, limit, kind.is_some()).await?;
     while let Some((id, steps)) = page.next_entry().await? {
         for mut step in steps {
             if let Some(scope) = &mut scope
                 && !restrict(scope, &mut step).await?
             {
+                continue;
+            }
+            if kind.is_some_and(|kind| !is_of_kind(&step, kind)) {
+                page.skip(id);
                 continue;
             }
             let is_shown = object.as_ref().is_none_or(|wanted| shows_object(&step, wanted));
@@ -54,6 +60,15 @@ pub(in crate::http) async fn search(
         }
     }
     Ok(Json(page.finish()))
+}
+
+fn is_of_kind(step: &Step, kind: AuditKind) -> bool {
+    let is_login = detail(step, "summary").is_some_and(|summary| summary.starts_with("Logs in"));
+    match kind {
+        AuditKind::Changes => !is_login,
+        AuditKind::Logins => is_login,
+        AuditKind::MailAccess => detail(step, "mail_access").is_some(),
+    }
 }
 
 /// Removes the objects outside the caller's scope from an entry. Returns whether the entry is visible.

@@ -39,18 +39,21 @@ pub(super) struct LogPage<'s, T> {
 }
 
 impl<'s, T> LogPage<'s, T> {
-    /// Starts a page. `scope` is `None` if the caller may see everything.
+    /// Starts a page. `scope` is `None` if the caller may see everything. `is_filtered` says that the caller
+    /// will [`Self::skip`] entries.
     pub(super) async fn start(
         store: &'s TraceStore,
         scope: Option<Scope>,
         search: Search,
         limit: Option<usize>,
+        is_filtered: bool,
     ) -> Result<Self> {
         let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS).clamp(1, ADMIN_TRACE_ITEMS);
         let source = match scope {
             Some(scope) => Source::Scoped(Box::new(store.search_within(scope, search).await?)),
             None => {
-                let found = store.search(&search, limit).await?;
+                let found =
+                    store.search(&search, if is_filtered { ADMIN_TRACE_ITEMS } else { limit }).await?;
                 Source::All(found.messages.into_iter(), found.next)
             }
         };
@@ -92,6 +95,14 @@ impl<'s, T> LogPage<'s, T> {
             self.end = Some(id);
         }
         Ok(is_selected)
+    }
+
+    /// Counts an entry that the caller may see, but has not asked for.
+    pub(super) fn skip(&mut self, id: QueueId) {
+        self.examined += 1;
+        if self.examined >= EXAMINED_ENTRIES {
+            self.end = Some(id);
+        }
     }
 
     /// Adds the entry that [`Self::select`] has just selected.

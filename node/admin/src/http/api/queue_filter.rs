@@ -11,7 +11,7 @@ use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::Recipient;
 use sterna_gateway_delivery::deliver::redirect::{RedirectTarget, Redirected};
 use sterna_gateway_delivery::trace::steps;
-use sterna_node_api::{Page, QueueActionResult, QueueQuery, QueueView};
+use sterna_node_api::{Page, QueueActionResult, QueueMatchesView, QueueQuery, QueueView};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_stores::auxiliary::trace::Term;
 use sterna_storage_stores::queue::ListedEntry;
@@ -74,6 +74,30 @@ pub(in crate::http) async fn list(
             if is_full || examined >= ADMIN_QUEUE_BATCHES * ADMIN_QUEUE_BATCH {
                 return Ok(Json(Page { items, next: after.map(|after| after.to_string()) }));
             }
+        }
+    }
+}
+
+/// Counts the selected messages among as many as one page examines.
+pub(in crate::http) async fn count(
+    state: Context,
+    caller: Caller,
+    query: ApiQuery<QueueQuery>,
+) -> ApiResult<Json<QueueMatchesView>> {
+    let mut after = None;
+    let mut matches = 0;
+    let mut examined = 0;
+    loop {
+        let listed = candidates(&state, &query.0, after, ADMIN_QUEUE_BATCH).await?;
+        let Some(last) = listed.last() else { return Ok(Json(QueueMatchesView { matches, complete: true })) };
+        after = Some(last.entry.id);
+        for entry in listed {
+            let Some(entry) = queue_scope::visible(&state.directory, &caller, entry).await? else { continue };
+            if examined == ADMIN_QUEUE_BATCHES * ADMIN_QUEUE_BATCH {
+                return Ok(Json(QueueMatchesView { matches, complete: false }));
+            }
+            examined += 1;
+            matches += u64::from(selects(&query.0, &entry, state.queue.now()));
         }
     }
 }

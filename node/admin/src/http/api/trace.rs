@@ -3,14 +3,14 @@
 use std::collections::HashMap;
 
 use axum::Json;
-use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, MAILBOX_ID};
+use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, MAILBOX_ID, SUBJECT};
 use sterna_node_api::{Page, TraceQuery, TraceStepView, TraceView};
-use sterna_storage_stores::auxiliary::trace::{Search, Step, Term};
+use sterna_storage_stores::auxiliary::trace::{Scope, Search, Step, Term};
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Error, MailboxId, QueueId};
 
 use super::log_page::LogPage;
-use super::trace_scope;
+use super::{trace_outcome, trace_scope};
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -22,12 +22,13 @@ pub(in crate::http) async fn search(
     caller: Caller,
     query: ApiQuery<TraceQuery>,
 ) -> ApiResult<Json<Page<TraceView>>> {
-    let TraceQuery { sender, recipient, message_id, since, until, after, limit } = query.0;
+    let TraceQuery { sender, recipient, message_id, search, outcome, since, until, after, limit } = query.0;
     let bare = |id: String| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
     let address = |text: String| text.trim().trim_start_matches('@').to_owned();
+    let text = search.map(|text| address(bare(text))).filter(|text| !text.is_empty());
     // An account without a role sees only its own mail. If it searches without any term, the search returns
     // the mail that the account has received.
-    let has_term = sender.is_some() || recipient.is_some() || message_id.is_some();
+    let has_term = sender.is_some() || recipient.is_some() || message_id.is_some() || text.is_some();
     let own = caller.signed_in().filter(|_| !caller.is_admin() && !has_term);
     let recipient =
         recipient.or_else(|| own.map(|signed_in| signed_in.account.address.to_string())).map(address);
@@ -49,12 +50,31 @@ pub(in crate::http) async fn search(
             to_show = Some(recipient);
         }
     }
+    let mut text_to_show = None;
+    if let Some(text) = text {
+        let is_in_scope = match &mut scope {
+            Some(scope) => scope.includes(&text).await?,
+            None => true,
+        };
+        if is_in_scope {
+            let any = [Term::Sender, Term::Recipient, Term::MessageId].map(|term| term(text.clone()));
+            start = Some(Scope { terms: any.to_vec(), earlier_terms: any.to_vec() });
+        } else {
+            text_to_show = Some(text);
+        }
+    }
     let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
-    let mut page = LogPage::start(&state.trace, start, Search { terms, since, until, before }, limit).await?;
+    let search = Search { terms, since, until, before };
+    let mut page = LogPage::start(&state.trace, start, search, limit, outcome.is_some()).await?;
     let mut names = FolderNames::new(&state.mail);
     while let Some((id, steps)) = page.next_entry().await? {
-        let Some(steps) = visible(&mut scope, id, steps).await? else { continue };
-        let is_shown = to_show.as_ref().is_none_or(|wanted| trace_scope::shows_recipient(&steps, wanted));
+        let Some(steps) = visible(&caller, &mut scope, id, steps).await? else { continue };
+        if outcome.is_some_and(|wanted| trace_outcome::of(&steps).0 != wanted) {
+            page.skip(id);
+            continue;
+        }
+        let is_shown = to_show.as_ref().is_none_or(|wanted| trace_scope::shows_recipient(&steps, wanted))
+            && text_to_show.as_ref().is_none_or(|wanted| trace_scope::shows_text(&steps, wanted));
         if page.select(id, &steps, is_shown).await? {
             page.push(view(id, steps, &mut names).await?);
         }
@@ -70,17 +90,28 @@ pub(in crate::http) async fn show(
     let id: QueueId = id.0.parse()?;
     let steps = match state.trace.steps(id).await {
         Err(Error::NotFound(_)) => None,
-        steps => visible(&mut CallerScope::of(&state.directory, &caller), id, steps?).await?,
+        steps => visible(&caller, &mut CallerScope::of(&state.directory, &caller), id, steps?).await?,
     };
     let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
     Ok(Json(view(id, steps, &mut FolderNames::new(&state.mail)).await?))
 }
 
+/// Returns what the caller may see of the steps. A subject is part of the mail: administrators need
+/// `mail_access`, and an account does not see that of a message which was kept from it.
 async fn visible(
+    caller: &Caller,
     scope: &mut Option<CallerScope<'_>>,
     id: QueueId,
-    steps: Vec<Step>,
+    mut steps: Vec<Step>,
 ) -> ApiResult<Option<Vec<Step>>> {
+    let is_withheld = |step: &Step| matches!(step.name.as_str(), "refused" | "quarantined" | "recalled");
+    let may_see_subject =
+        if caller.is_admin() { caller.has_mail_access() } else { !steps.iter().any(is_withheld) };
+    if !may_see_subject {
+        for step in &mut steps {
+            step.details.retain(|(name, _)| name != SUBJECT);
+        }
+    }
     match scope {
         Some(scope) => Ok(trace_scope::visible(scope, id, steps).await?),
         None => Ok(Some(steps)),
@@ -88,6 +119,7 @@ async fn visible(
 }
 
 async fn view(id: QueueId, steps: Vec<Step>, names: &mut FolderNames<'_>) -> Result<TraceView, ApiError> {
+    let (outcome, deciding_step) = trace_outcome::of(&steps);
     let mut shown = Vec::with_capacity(steps.len());
     for Step { at, name, details } in steps {
         let mut details: std::collections::BTreeMap<_, _> = details.into_iter().collect();
@@ -99,7 +131,7 @@ async fn view(id: QueueId, steps: Vec<Step>, names: &mut FolderNames<'_>) -> Res
         }
         shown.push(TraceStepView { at, step: name, details });
     }
-    Ok(TraceView { id: id.to_string(), created: id.time(), steps: shown })
+    Ok(TraceView { id: id.to_string(), created: id.time(), steps: shown, outcome, deciding_step })
 }
 
 /// Names of mailboxes, read once for each account.

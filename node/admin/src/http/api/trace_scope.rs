@@ -33,9 +33,19 @@ pub(super) async fn start(scope: &mut CallerScope<'_>, terms: &[Term]) -> Result
 /// Returns whether the steps name a recipient with this address or domain. A search must not confirm a
 /// recipient that the caller cannot see.
 pub(super) fn shows_recipient(steps: &[Step], wanted: &str) -> bool {
+    shows(steps, &["recipient", "recipients"], wanted)
+}
+
+/// Returns whether the steps name a sender, a recipient or the Message-ID that a search for `wanted` finds.
+pub(super) fn shows_text(steps: &[Step], wanted: &str) -> bool {
+    let has_id = |step: &Step| detail(step, "message_id").is_some_and(|id| id.eq_ignore_ascii_case(wanted));
+    steps.iter().any(has_id) || shows(steps, &["sender", "author", "recipient", "recipients"], wanted)
+}
+
+/// Returns whether one of these details has this address, or an address in this domain.
+fn shows(steps: &[Step], details: &[&str], wanted: &str) -> bool {
     let wanted = wanted.to_lowercase();
-    let lists =
-        steps.iter().flat_map(|step| [detail(step, "recipient"), detail(step, "recipients")]).flatten();
+    let lists = steps.iter().flat_map(|step| details.iter().filter_map(|name| detail(step, name)));
     lists.flat_map(addresses).map(str::to_lowercase).any(|address| {
         address == wanted || address.rsplit_once('@').is_some_and(|(_, domain)| domain == wanted)
     })
@@ -139,7 +149,8 @@ impl Viewer<'_, '_> {
     }
 }
 
-fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
+/// Returns a detail of a step.
+pub(super) fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
     step.details.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
 }
 

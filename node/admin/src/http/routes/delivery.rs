@@ -1,8 +1,8 @@
-//! Routes for the queue, the message trace, and reports from other mail systems.
+//! Routes for the queue, the message trace, statistics, and reports from other mail systems.
 
 use super::route::{Section, delete, get, post};
 use crate::http::access::Access::{Admins, Everyone, Server};
-use crate::http::api::{queue, queue_filter, report, trace};
+use crate::http::api::{queue, queue_filter, report, statistics, trace};
 use crate::http::mail_access::MailAccess::{Always, Free};
 
 pub(super) fn queue() -> Section {
@@ -27,6 +27,8 @@ pub(super) fn queue() -> Section {
         )
         .errors("400 without a filter, unless `all=true`."),
         get("/queue/counts", Server, Free, "Counts queued messages", queue::counts),
+        get("/queue/matches", Admins, Free, "Counts the selected messages", queue_filter::count)
+            .details("Examines the oldest 20,000 messages that the caller may see."),
         get("/queue/{id}", Admins, Free, "Shows a queued message", queue::show),
         delete("/queue/{id}", Admins, Free, "Deletes a queued message", queue::cancel)
             .details("Its sender gets no report."),
@@ -48,9 +50,17 @@ pub(super) fn trace() -> Section {
         get("/trace", Everyone, Free, "Searches the message trace", trace::search)
             .details("The newest message comes first. Pages may be short or empty."),
         get("/trace/{id}", Everyone, Free, "Shows what has happened to a message", trace::show)
-            .details("Shows only the steps that the caller may see."),
+            .details("Shows only the steps that the caller may see. Administrators see subjects only with `mail_access`."),
     ];
     Section { title: "Message trace", introduction: "", routes }
+}
+
+pub(super) fn statistics() -> Section {
+    let routes = vec![
+        get("/statistics", Admins, Free, "Shows counts of mail, queue age and storage", statistics::show)
+            .errors("404 without the domain."),
+    ];
+    Section { title: "Statistics", introduction: "", routes }
 }
 
 pub(super) fn reports() -> Section {

@@ -57,6 +57,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         mail::search_index(),
         delivery::queue(),
         delivery::trace(),
+        delivery::statistics(),
         delivery::reports(),
         server::settings(),
         server::audit_log(),

@@ -100,6 +100,7 @@ impl Server {
             jmap: None,
             mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
             trace: TraceStore::new(database.clone()),
+            statistics: sterna_storage_stores::auxiliary::statistics::StatisticsStore::new(database.clone()),
             reports: sterna_storage_stores::auxiliary::reports::ReportStore::new(database.clone()),
             audit: Some(TraceStore::audit(database.clone())),
             doctor: doctor(&database, &name_server),

@@ -197,6 +197,8 @@ const DOMAIN: &[&str] = &[
     "POST /queue/{id}/hold",
     "POST /queue/{id}/release",
     "POST /queue/{id}/retry",
+    "GET /queue/matches",
+    "GET /statistics",
     "GET /reports/dmarc",
     "GET /reports/tls",
 ];

@@ -1,0 +1,113 @@
+//! Subjects, outcomes and free searches in the trace, kinds in the audit log, and counts of the queue.
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, address};
+
+use super::customers::{self, ANN, BOSS, EVE, NONE, items, traced};
+use crate::support::mail;
+
+/// Returns a field of each item.
+fn each(page: &Value, field: &str) -> Vec<Value> {
+    items(page).iter().map(|item| item[field].clone()).collect()
+}
+
+#[test]
+fn subjects_need_mail_access() {
+    let settings = "[trace]\nsubjects = true\n".to_owned();
+    let (mut server, token) = customers::start_with(&Options { settings, ..Options::default() });
+    mail::deliver(&server, "ann", "=?utf-8?q?Gr=C3=BC=C3=9Fe=1B?=");
+    let id = traced(&token, &format!("recipient={ANN}"), "filed");
+    let subjects = |caller: &ApiCaller| {
+        let found = [caller.get(&format!("/trace/{id}")), caller.get("/trace")["items"][0].clone()];
+        assert!(found.iter().all(|message| message["id"] == id.as_str()), "{found:?}");
+        found.map(|message| message["steps"][0]["details"]["subject"].clone())
+    };
+    let ann = ApiCaller::log_in(&server, ANN);
+    for caller in [&token, &ann, &ApiCaller::log_in(&server, BOSS)] {
+        assert_eq!(subjects(caller), ["Grüße", "Grüße"]);
+    }
+    token.ok("PUT", &format!("/accounts/{BOSS}/role"), &json!({ "domains": [DOMAIN], "mail_access": false }));
+    assert_eq!(subjects(&ApiCaller::log_in(&server, BOSS)), [Value::Null, Value::Null]);
+    server.cli(&["recall", &id]);
+    traced(&token, &format!("recipient={ANN}"), "recalled");
+    assert_eq!(subjects(&ann), [Value::Null, Value::Null]);
+
+    server.restart_with("subjects = true", "subjects = false");
+    mail::deliver(&server, "boss", "confidential");
+    let token = ApiCaller::token(&server);
+    let id = traced(&token, &format!("recipient={BOSS}"), "filed");
+    assert!(!token.get(&format!("/trace/{id}")).to_string().contains("confidential"));
+}
+
+#[test]
+fn trace_is_searched_by_text_and_outcome() {
+    let (server, token) = customers::start();
+    server.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: offer"]);
+    let port = server.port(Service::Mx);
+    mail::send_text(port, &address("unknown"), "one", "Hello.").expect_err("refused");
+    mail::send_text(port, ANN, "offer", "Hello.").expect("sent");
+    mail::send_text(port, EVE, "private\r\nMessage-ID: <private@elsewhere.test>", "Hello.").expect("sent");
+    mail::submit(&server, "ann", &[BOSS], "Message-ID: <own@far.test>\r\nSubject: two\r\n\r\nHello.\r\n");
+    traced(&token, &format!("recipient={BOSS}"), "filed");
+
+    let boss = ApiCaller::log_in(&server, BOSS);
+    let outcomes = |caller: &ApiCaller, query: &str| {
+        let mut found = each(&caller.get(&format!("/trace?{query}")), "outcome");
+        found.sort_by_key(Value::to_string);
+        found
+    };
+    for caller in [&token, &boss] {
+        assert_eq!(outcomes(caller, &format!("search={ANN}")), ["delivered", "junk"]);
+        assert_eq!(outcomes(caller, "search=%3Cown@far.test%3E"), ["delivered"]);
+        // The page is not short, although newer messages do not match.
+        assert_eq!(outcomes(caller, "outcome=refused&limit=1"), ["refused"]);
+        assert_eq!(outcomes(caller, "search=elsewhere.test&outcome=junk"), ["junk"]);
+    }
+    for hidden in [EVE, "other.test", "private@elsewhere.test"] {
+        assert_eq!(outcomes(&token, &format!("search={hidden}")), ["delivered"]);
+        assert_eq!(boss.get(&format!("/trace?search={hidden}")), json!({ "items": [] }));
+    }
+    assert_eq!(token.call("GET", "/trace?outcome=lost", NONE).0, 400);
+    let table = server.cli(&["trace", "--outcome", "refused"]).stdout;
+    assert!(table.contains("unknown@") && !table.contains(ANN), "{table}");
+}
+
+#[test]
+fn audit_log_names_restores_and_separates_logins() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let (server, token) = customers::start_with(&Options { settings, ..Options::default() });
+    assert_eq!(token.get("/statistics")["backup"]["state"], "missing");
+    token.ok("POST", "/backups", NONE);
+    assert_eq!(token.get("/statistics")["backup"]["state"], "good");
+    token.ok("POST", &format!("/backups/restore?account={ANN}"), NONE);
+    let boss = ApiCaller::log_in(&server, BOSS);
+    ApiCaller::log_in(&server, ANN);
+    for caller in [&token, &boss] {
+        for kind in ["changes", "mail_access"] {
+            let newest = caller.get(&format!("/audit?kind={kind}&limit=1"));
+            assert_eq!(each(&newest, "action"), ["POST /backups/restore"]);
+            assert_eq!(each(&newest, "objects"), [json!([ANN])]);
+        }
+        assert_eq!(each(&caller.get("/audit?kind=logins"), "actor"), [ANN, BOSS]);
+    }
+}
+
+#[test]
+fn queue_counts_only_visible_matches() {
+    let (server, token) = customers::start();
+    token.ok("PATCH", &format!("/accounts/{EVE}"), &json!({ "forward": ["private@home.test"] }));
+    for recipient in ["one@far.test", "two@far.test", "one@near.test", EVE] {
+        mail::submit(&server, "ann", &[recipient], "Subject: one\r\n\r\nHello.\r\n");
+    }
+    let boss = ApiCaller::log_in(&server, BOSS);
+    for (query, of_server, of_domain) in
+        [("", 4, 3), ("recipient=far.test", 2, 2), ("recipient=home.test", 1, 0)]
+    {
+        let path = format!("/queue/matches?{query}");
+        assert_eq!(token.get(&path), json!({ "matches": of_server, "complete": true }));
+        assert_eq!(boss.get(&path), json!({ "matches": of_domain, "complete": true }));
+    }
+}
