@@ -58,10 +58,13 @@ impl Company {
         names.add_mx(DOMAIN, 10, HOST_NAME);
         names.add_address("far.test", Ipv4Addr::LOCALHOST);
         names.add_address("partner.test", Ipv4Addr::LOCALHOST);
+        names.add_address("mail.partner.test", Ipv4Addr::LOCALHOST);
+        names.add_host_name(Ipv4Addr::LOCALHOST, "mail.partner.test");
         names.add_text("partner.test", "v=spf1 ip4:127.0.0.1 -all");
         let backups = tempfile::tempdir().expect("a temporary folder");
         let settings = format!(
             "[public]\nhttps = [\"127.0.0.1:{}\"]\n\
+             [policy]\nunchecked_networks = []\n\
              [backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n{settings}",
             free_port(),
             backups.path()
