@@ -5,3 +5,4 @@ mod delivery_paths;
 mod import_cycles;
 mod links;
 mod source_rules;
+mod translations;

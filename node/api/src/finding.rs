@@ -4,6 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::OperationId;
 
+use super::text::{Phrase, Text};
+
 /// Subject of the findings about the server itself.
 pub const SERVER: &str = "server";
 
@@ -73,22 +75,46 @@ pub struct Finding {
     /// Whether an administrator has accepted the finding.
     #[serde(default)]
     pub accepted: bool,
+    /// `check`, `text` and `cure` in a form that can be translated.
+    #[serde(default)]
+    pub phrases: FindingPhrases,
+}
+
+/// The texts of a finding as keys and values. The lists are empty if an earlier release has stored the finding.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FindingPhrases {
+    /// The parts of `check`.
+    pub check: Vec<Phrase>,
+    /// The parts of `text`.
+    pub text: Vec<Phrase>,
+    /// The parts of `cure`.
+    pub cure: Vec<Phrase>,
 }
 
 impl Finding {
     /// Creates a finding without a suggested fix (`cure`). Its id is derived from its text.
-    pub fn new(subject: &str, check: &str, state: State, text: impl Into<String>) -> Self {
-        let subject = subject.to_owned();
-        let check = check.to_owned();
-        let text = text.into();
-        let value = text.clone();
-        Self { id: String::new(), subject, check, state, text, cure: String::new(), accepted: false }
-            .with_values([value])
+    pub fn new(subject: &str, check: &Text, state: State, text: Text) -> Self {
+        let finding = Self {
+            id: String::new(),
+            subject: subject.to_owned(),
+            check: check.english.clone(),
+            state,
+            text: text.english.clone(),
+            cure: String::new(),
+            accepted: false,
+            phrases: FindingPhrases { check: check.phrases.clone(), text: text.phrases, cure: Vec::new() },
+        };
+        finding.with_values([text.english])
     }
 
     /// Sets the suggested fix.
-    pub fn with_cure(self, cure: impl Into<String>) -> Self {
-        Self { cure: cure.into(), ..self }
+    pub fn with_cure(self, cure: Text) -> Self {
+        Self { cure: cure.english, phrases: FindingPhrases { cure: cure.phrases, ..self.phrases }, ..self }
+    }
+
+    /// Returns what was found, for use in another finding.
+    pub fn into_text(self) -> Text {
+        Text { english: self.text, phrases: self.phrases.text }
     }
 
     /// Derives the id from `values`, regardless of their order. By default the id is derived from the

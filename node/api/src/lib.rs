@@ -40,6 +40,7 @@ mod share;
 pub mod shown_id;
 mod spam;
 mod statistics;
+mod text;
 pub mod text_schemas;
 mod trace;
 mod typed_address;
@@ -115,6 +116,8 @@ pub use statistics::{
     StatisticsView,
 };
 pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};
+pub use text::{Phrase, Text};
+pub use trace::{TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};
 pub use withheld::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};

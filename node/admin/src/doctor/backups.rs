@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
 use sterna_storage_types::Timestamp;
 
 use crate::backups::BackupService;
@@ -12,36 +13,39 @@ const BACKUP_LATE: Duration = Duration::from_secs(24 * 60 * 60);
 /// The interval that is assumed if backups are made only by command.
 const ASSUMED_BACKUP_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-fn finding(state: State, text: impl Into<String>) -> Finding {
-    Finding::new(SERVER, "backup", state, text)
+fn finding(state: State, text: Text) -> Finding {
+    Finding::new(SERVER, &text!("backup"), state, text)
 }
 
 /// Checks the state of backups that all nodes share.
 pub async fn check_backups(backups: &BackupService) -> Finding {
     if !backups.is_configured() {
-        return finding(State::Optional, "no backup is set up")
-            .with_cure("set [backup]: see docs/operate/backup.md");
+        return finding(State::Optional, text!("no backup is set up"))
+            .with_cure(text!("set [backup]: see docs/operate/backup.md"));
     }
     let state = match backups.state().await {
         Ok(state) => state,
-        Err(error) => return finding(State::Unknown, error.to_string()),
+        Err(error) => return finding(State::Unknown, Text::verbatim(error)),
     };
     match state.failure {
-        Some(failure) => finding(State::Problem, format!("the last backup failed: {}", failure.reason))
-            .with_values(["failed"])
-            .with_cure("remove the cause, then run `sterna backup run`"),
+        Some(failure) => {
+            finding(State::Problem, text!("the last backup failed: {reason}", reason = failure.reason))
+                .with_values(["failed"])
+                .with_cure(text!("remove the cause, then run `sterna backup run`"))
+        }
         None => judge_age(state.last.map(|last| Timestamp::now().since(last.at)), backups.interval()),
     }
 }
 
 fn judge_age(age: Option<Duration>, interval: Option<Duration>) -> Finding {
-    let cure = "run `sterna backup run`";
+    let cure = text!("run `sterna backup run`");
     let Some(age) = age else {
         // With a schedule, the first backup may be running.
         let state = if interval.is_some() { State::Unknown } else { State::Problem };
-        return finding(state, "no backup is complete yet").with_cure(cure);
+        return finding(state, text!("no backup is complete yet")).with_cure(cure);
     };
-    let text = format!("the last backup is {:.1} hours old", age.as_secs_f64() / 3600.0);
+    let hours = format!("{:.1}", age.as_secs_f64() / 3600.0);
+    let text = text!("the last backup is {hours} hours old", hours);
     match age.saturating_sub(interval.unwrap_or(ASSUMED_BACKUP_INTERVAL)) > BACKUP_LATE {
         true => finding(State::Problem, text).with_values(["old"]).with_cure(cure),
         false => finding(State::Ok, text).with_values(["recent"]),

@@ -7,6 +7,7 @@ use sterna_gateway_checks::blocklist::{BlocklistConfig, ListAnswer};
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
 
 /// Maximum addresses that are looked up in block lists for each network in `outbound.public_addresses`.
 const DOCTOR_NETWORK_ADDRESSES: usize = 16;
@@ -34,17 +35,24 @@ pub(super) async fn check_networks(
     networks: &[Network],
 ) -> Vec<Finding> {
     if lists.is_empty() {
-        let finding = Finding::new(SERVER, "block lists", State::Optional, "not checked: none is configured");
-        return vec![finding.with_cure("add lists to [[policy.dnsbl]]: see docs/admin/doctor.md")];
+        let finding = Finding::new(
+            SERVER,
+            &text!("block lists"),
+            State::Optional,
+            text!("not checked: none is configured"),
+        );
+        return vec![finding.with_cure(text!("add lists to [[policy.dnsbl]]: see docs/admin/doctor.md"))];
     }
     let mut findings = Vec::new();
     for network in networks {
         let mut addresses: Vec<IpAddr> = network.addresses().take(DOCTOR_NETWORK_ADDRESSES + 1).collect();
         if addresses.len() > DOCTOR_NETWORK_ADDRESSES {
             addresses.pop();
-            let text = format!("only the first {DOCTOR_NETWORK_ADDRESSES} addresses are checked");
-            let finding = Finding::new(SERVER, &format!("block lists for {network}"), State::Optional, text);
-            findings.push(finding.with_cure("name single addresses in outbound.public_addresses"));
+            let text =
+                text!("only the first {count} addresses are checked", count = DOCTOR_NETWORK_ADDRESSES);
+            let finding =
+                Finding::new(SERVER, &text!("block lists for {network}", network), State::Optional, text);
+            findings.push(finding.with_cure(text!("name single addresses in outbound.public_addresses")));
         }
         findings.extend(check_listings(resolver, lists, SERVER, &addresses).await);
     }
@@ -58,29 +66,33 @@ async fn check_listing(
     address: IpAddr,
 ) -> Finding {
     let name = list.name();
-    let finding = |state, text: String| Finding::new(subject, &format!("{address} in {name}"), state, text);
-    let unusable = |reason: String| {
-        finding(State::Unknown, format!("the list gives no usable answer: {reason}")).with_cure(
-            "check policy.dnsbl, and query the list through your own resolver: most refuse public resolvers",
-        )
+    let finding =
+        |state, text: Text| Finding::new(subject, &text!("{address} in {name}", address, name), state, text);
+    let unusable = |reason: Text| {
+        finding(State::Unknown, text!("the list gives no usable answer").then(reason)).with_cure(text!(
+            "check policy.dnsbl, and query the list through your own resolver: most refuse public resolvers"
+        ))
     };
     if let Err(reason) = list.test(resolver).await {
-        return unusable(reason);
+        return unusable(Text::verbatim(reason));
     }
     match list.ask(resolver, address).await {
-        ListAnswer::NotListed => finding(State::Ok, "not listed".into()),
+        ListAnswer::NotListed => finding(State::Ok, text!("not listed")),
         ListAnswer::Listed(codes) => {
             let codes: Vec<String> = codes.iter().map(ToString::to_string).collect();
-            let text =
-                format!("listed as {}: receivers that use the list refuse your mail", codes.join(", "));
-            let cure = format!(
-                "stop the cause (docs/admin/outgoing-mail.md), then ask the operator of {name} for removal"
+            let text = text!(
+                "listed as {list}: receivers that use the list refuse your mail",
+                list = codes.join(", ")
+            );
+            let cure = text!(
+                "stop the cause (docs/admin/outgoing-mail.md), then ask the operator of {name} for removal",
+                name
             );
             finding(State::Problem, text).with_values(codes).with_cure(cure)
         }
         ListAnswer::Other(code) | ListAnswer::Invalid(code) => {
-            unusable(format!("{code} is not among the answers in `listed`"))
+            unusable(text!("{code} is not among the answers in `listed`", code))
         }
-        ListAnswer::Unknown => unusable("the lookup failed".into()),
+        ListAnswer::Unknown => unusable(text!("the lookup failed")),
     }
 }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use futures::future::join_all;
 use sterna_gateway_net::dns::{CaaRecord, Resolver};
 use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
 use sterna_node_config::{ChallengeKind, Config};
 
 use super::lookup::unknown;
@@ -53,7 +54,7 @@ impl Orders {
     /// Checks one name. Goes up the DNS tree from that name, and uses the first set of CAA records that it
     /// finds (RFC 8659 §3).
     async fn check_name(&self, resolver: &Resolver, name: &str) -> Finding {
-        let check = format!("CAA for {name}");
+        let check = text!("CAA for {name}", name);
         let mut owner = name.trim_start_matches("*.");
         loop {
             let records = match resolver.caa(owner).await {
@@ -67,38 +68,46 @@ impl Orders {
             }
             match owner.split_once('.') {
                 Some((_, parent)) => owner = parent,
-                None => return Finding::new(SERVER, &check, State::Ok, "no record: any authority may issue"),
+                None => {
+                    return Finding::new(
+                        SERVER,
+                        &check,
+                        State::Ok,
+                        text!("no record: any authority may issue"),
+                    );
+                }
             }
         }
     }
 
     /// Returns the state, text and suggested fix of the finding for the CAA records of `owner`
     /// (RFC 8659 §4.2, §4.3, §4.5).
-    fn judge(&self, is_wildcard: bool, owner: &str, records: &[CaaRecord]) -> (State, String, String) {
-        let fine = |state, text: &str| (state, format!("the records of {owner} {text}"), String::new());
-        let problem = |text: &str, cure| {
-            (
-                State::Problem,
-                format!("the records of {owner} {text}: no certificate is issued or renewed"),
-                cure,
-            )
+    fn judge(&self, is_wildcard: bool, owner: &str, records: &[CaaRecord]) -> (State, Text, Text) {
+        let fine = |state, text: Text| (state, text, Text::default());
+        let problem = |text: Text, cure| {
+            (State::Problem, text.then(text!("no certificate is issued or renewed")), cure)
         };
         if let Some(one) = records.iter().find(|one| one.is_critical && !KNOWN_TAGS.contains(&&*one.tag)) {
-            let text = format!("have the unknown critical tag {:?}", one.tag);
-            return problem(&text, "delete that record, or set its flags to 0".to_owned());
+            let tag = format!("{:?}", one.tag);
+            let text = text!("the records of {owner} have the unknown critical tag {tag}", owner, tag);
+            return problem(text, text!("delete that record, or set its flags to 0"));
         }
         let has_own_tag = is_wildcard && records.iter().any(|one| one.tag == "issuewild");
         let tag = if has_own_tag { "issuewild" } else { "issue" };
         let grants: Vec<&str> = records.iter().filter(|one| one.tag == tag).map(|one| &*one.value).collect();
         if grants.is_empty() {
-            return fine(State::Ok, "allow any authority");
+            return fine(State::Ok, text!("the records of {owner} allow any authority", owner));
         }
         let Some(own) = self.issuers.first() else {
             return match grants.iter().all(|grant| issuer(grant).is_empty()) {
-                true => {
-                    problem("allow no authority", format!("add a CAA record for your authority at {owner}"))
+                true => problem(
+                    text!("the records of {owner} allow no authority", owner),
+                    text!("add a CAA record for your authority at {owner}", owner),
+                ),
+                false => {
+                    let text = text!("the records of {owner} are not checked", owner);
+                    fine(State::Optional, text.then(text!("the name of your authority is not known")))
                 }
-                false => fine(State::Optional, "are not checked: the name of your authority is not known"),
             };
         };
         let is_own = |grant: &&str| self.issuers.iter().any(|name| issuer(grant).eq_ignore_ascii_case(name));
@@ -108,14 +117,25 @@ impl Orders {
         };
         let usable: Vec<&str> = grants.into_iter().filter(is_own).filter(has_method).collect();
         if usable.is_empty() {
-            let cure = format!("keep the records, and add {owner}. CAA 0 {tag} \"{own}\"");
-            return problem(&format!("do not allow {own} with {}", self.method), cure);
+            let record = format!("{owner}. CAA 0 {tag} \"{own}\"");
+            let text = text!(
+                "the records of {owner} do not allow {own} with {method}",
+                owner,
+                own,
+                method = self.method
+            );
+            return problem(text, text!("keep the records, and add {record}", record));
         }
         match usable.iter().all(|grant| parameter(grant, "accounturi").is_some()) {
             true => {
-                fine(State::Optional, &format!("allow only certain accounts at {own}, which is not checked"))
+                let text = text!(
+                    "the records of {owner} allow only certain accounts at {own}, which is not checked",
+                    owner,
+                    own
+                );
+                fine(State::Optional, text)
             }
-            false => fine(State::Ok, &format!("allow {own}")),
+            false => fine(State::Ok, text!("the records of {owner} allow {own}", owner, own)),
         }
     }
 }

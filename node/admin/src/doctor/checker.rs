@@ -10,7 +10,7 @@ use sterna_gateway_net::ServerTls;
 use sterna_gateway_net::dns::{DnsConfig, DnsError, Resolver};
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_api::finding::{ADDRESS, Finding, SERVER, State};
-use sterna_node_api::{DnsRecord, RelayTarget};
+use sterna_node_api::{DnsRecord, RelayTarget, Text, text};
 use sterna_node_config::Config;
 use sterna_storage_types::{DomainName, Timestamp};
 
@@ -128,10 +128,10 @@ impl Checker {
                 Ok(_) if settings.client_ports.is_empty() => Vec::new(),
                 Ok(tls) => tls.check_ports(resolver, client_host, &settings.client_ports).await,
                 Err(error) => {
-                    let text = format!("{error}: the certificates of the ports are not checked");
+                    let text = text!("{error}: the certificates of the ports are not checked", error);
                     vec![
-                        Finding::new(SERVER, "TLS", State::Problem, text)
-                            .with_cure("correct doctor.authority"),
+                        Finding::new(SERVER, &Text::verbatim("TLS"), State::Problem, text)
+                            .with_cure(text!("correct doctor.authority")),
                     ]
                 }
             }

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use sterna_gateway_checks::spf::{self, SpfRequest, SpfResult};
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_api::finding::{Finding, State};
-use sterna_node_api::{DnsRecord, RelayTarget};
+use sterna_node_api::{DnsRecord, RelayTarget, Text, text};
 
 use super::lookup::{addresses, mail_hosts, unknown};
 use super::relay::check_relay;
@@ -48,43 +48,44 @@ fn is_spf(record: &DnsRecord) -> bool {
 }
 
 /// Returns the instruction to publish `record`.
-fn publish(record: &DnsRecord) -> String {
+fn publish(record: &DnsRecord) -> Text {
     let value = match record.kind == "TXT" {
         true => format!("\"{}\"", record.value),
         false => record.value.clone(),
     };
-    format!("publish {}. {} {value}", record.name, record.kind)
+    text!("publish {record}", record = format!("{}. {} {value}", record.name, record.kind))
 }
 
 async fn check_exchanges(resolver: &Resolver, domain: &str, hosts: &[String]) -> Finding {
     let found = match resolver.mx_hosts(domain).await {
         Ok(found) => found,
-        Err(error) => return unknown(domain, "MX", &error),
+        Err(error) => return unknown(domain, &Text::verbatim("MX"), &error),
     };
     let wanted = hosts.iter().map(|host| format!("wanted {host}"));
     judge_exchanges(domain, hosts, &found).with_values(wanted.chain(found))
 }
 
 fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding {
-    let finding = |state, text: String| Finding::new(domain, "MX", state, text);
+    let finding = |state, text: Text| Finding::new(domain, &Text::verbatim("MX"), state, text);
     let missing: Vec<&str> = hosts.iter().filter(|host| !found.contains(host)).map(String::as_str).collect();
     let foreign: Vec<&str> = found.iter().filter(|host| !hosts.contains(host)).map(String::as_str).collect();
-    let cure = format!("publish MX records for {}", missing.join(", "));
+    let cure = text!("publish MX records for {hosts}", hosts = missing.join(", "));
     match (missing.is_empty(), foreign.is_empty()) {
-        (true, true) => finding(State::Ok, found.join(", ")),
+        (true, true) => finding(State::Ok, Text::verbatim(found.join(", "))),
         (true, false) => {
-            let text = format!("{} may receive the domain's mail too", foreign.join(", "));
+            let text = text!("{hosts} may receive the domain's mail too", hosts = foreign.join(", "));
             finding(State::Problem, text)
-                .with_cure("remove these MX records, unless the servers forward the mail to Sterna")
+                .with_cure(text!("remove these MX records, unless the servers forward the mail to Sterna"))
         }
         (false, true) if found.is_empty() => {
-            finding(State::Problem, "there are no MX records: no mail arrives".into()).with_cure(cure)
+            finding(State::Problem, text!("there are no MX records: no mail arrives")).with_cure(cure)
         }
         (false, true) => {
-            finding(State::Problem, format!("records are missing for {}", missing.join(", "))).with_cure(cure)
+            finding(State::Problem, text!("records are missing for {hosts}", hosts = missing.join(", ")))
+                .with_cure(cure)
         }
         (false, false) => {
-            finding(State::Problem, format!("the domain's mail goes to {}", foreign.join(", ")))
+            finding(State::Problem, text!("the domain's mail goes to {hosts}", hosts = foreign.join(", ")))
                 .with_cure(cure)
         }
     }
@@ -94,51 +95,55 @@ fn judge_exchanges(domain: &str, hosts: &[String], found: &[String]) -> Finding 
 /// check for it evaluates all terms of the record.
 const FOREIGN_SENDER: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 0);
 
-const INVALID_SPF: &str = "the record is not valid, or needs more than ten lookups (RFC 7208 §4.6.4)";
+fn invalid_spf() -> Text {
+    text!("the record is not valid, or needs more than ten lookups (RFC 7208 §4.6.4)")
+}
 
 /// Evaluates the domain's SPF record to check that the mail hosts may send the domain's mail. The published
 /// record may differ from `wanted`.
 async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]) -> Finding {
     let domain = wanted.name.as_str();
+    let check = Text::verbatim("SPF");
     let cure = publish(wanted);
     let mut records = match resolver.txt(domain).await {
         Ok(texts) => texts,
-        Err(error) => return unknown(domain, "SPF", &error),
+        Err(error) => return unknown(domain, &check, &error),
     };
     records.retain(|text| is_version(text, b"v=spf1"));
-    let finding = |state, text: String| {
-        let values = records.iter().map(Vec::as_slice).chain([text.as_bytes()]);
-        Finding::new(domain, "SPF", state, &text).with_values(values)
+    let finding = |state, text: Text| {
+        let values = records.iter().map(Vec::as_slice).chain([text.english.as_bytes()]);
+        Finding::new(domain, &check, state, text.clone()).with_values(values)
     };
     match records.len() {
         0 => {
-            return finding(State::Problem, "there is no record: others may refuse your mail".into())
+            return finding(State::Problem, text!("there is no record: others may refuse your mail"))
                 .with_cure(cure);
         }
         1 => {}
         count => {
-            let text = format!("there are {count} records, so that none counts (RFC 7208 §4.5)");
-            return finding(State::Problem, text).with_cure("keep one record");
+            let text = text!("there are {count} records, so that none counts (RFC 7208 §4.5)", count);
+            return finding(State::Problem, text).with_cure(text!("keep one record"));
         }
     }
     let mut allowed = Vec::new();
     for host in hosts {
         let found = match addresses(resolver, host).await {
             Ok(found) => found,
-            Err(error) => return unknown(domain, "SPF", &error),
+            Err(error) => return unknown(domain, &check, &error),
         };
         for address in found {
             let request = SpfRequest { client: address, helo_name: host, domain, local_part: "postmaster" };
             match spf::check_host(resolver, request).await {
                 SpfResult::Pass => allowed.push(address.to_string()),
                 SpfResult::TempError => {
-                    return finding(State::Unknown, "a name server did not answer".into());
+                    return finding(State::Unknown, text!("a name server did not answer"));
                 }
                 SpfResult::PermError => {
-                    return finding(State::Problem, INVALID_SPF.into()).with_cure(cure);
+                    return finding(State::Problem, invalid_spf()).with_cure(cure);
                 }
                 _ => {
-                    let text = format!("the record does not allow {address}, the address of {host}");
+                    let text =
+                        text!("the record does not allow {address}, the address of {host}", address, host);
                     return finding(State::Problem, text).with_cure(cure);
                 }
             }
@@ -147,13 +152,13 @@ async fn check_senders(resolver: &Resolver, wanted: &DnsRecord, hosts: &[String]
     let request =
         SpfRequest { client: FOREIGN_SENDER.into(), helo_name: domain, domain, local_part: "postmaster" };
     match spf::check_host(resolver, request).await {
-        SpfResult::PermError => return finding(State::Problem, INVALID_SPF.into()).with_cure(cure),
-        SpfResult::TempError => return finding(State::Unknown, "a name server did not answer".into()),
+        SpfResult::PermError => return finding(State::Problem, invalid_spf()).with_cure(cure),
+        SpfResult::TempError => return finding(State::Unknown, text!("a name server did not answer")),
         _ => {}
     }
     match allowed.is_empty() {
-        true => finding(State::Unknown, "the mail hosts have no address to check".into()),
-        false => finding(State::Ok, format!("allows {}", allowed.join(", "))),
+        true => finding(State::Unknown, text!("the mail hosts have no address to check")),
+        false => finding(State::Ok, text!("allows {addresses}", addresses = allowed.join(", "))),
     }
 }
 
@@ -166,22 +171,22 @@ fn is_version(text: &[u8], version: &[u8]) -> bool {
 /// Checks a DKIM, DMARC, MTA-STS or TLS report record.
 async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
     let check = match wanted.name.strip_suffix(domain) {
-        Some("_dmarc.") => "DMARC".to_owned(),
-        Some("_mta-sts.") => "MTA-STS".to_owned(),
-        Some("_smtp._tls.") => "TLS reports".to_owned(),
-        _ => format!("DKIM {}", wanted.name.split('.').next().unwrap_or_default()),
+        Some("_dmarc.") => Text::verbatim("DMARC"),
+        Some("_mta-sts.") => Text::verbatim("MTA-STS"),
+        Some("_smtp._tls.") => text!("TLS reports"),
+        _ => Text::verbatim(format!("DKIM {}", wanted.name.split('.').next().unwrap_or_default())),
     };
     let found = match resolver.txt(&wanted.name).await {
         Ok(found) => found,
         Err(error) => return unknown(domain, &check, &error),
     };
-    let (state, text) = match check.as_str() {
+    let (state, text) = match check.english.as_str() {
         "DMARC" => judge_dmarc(&found),
         "MTA-STS" => judge_announcement(wanted, &found),
         "TLS reports" if found.iter().any(|text| is_version(text, b"v=TLSRPTv1")) => {
-            (State::Ok, "other servers can send you reports".into())
+            (State::Ok, text!("other servers can send you reports"))
         }
-        "TLS reports" => (State::Optional, "you get no reports when TLS to your server fails".into()),
+        "TLS reports" => (State::Optional, text!("you get no reports when TLS to your server fails")),
         _ => judge_key(wanted, &found),
     };
     let values = found.iter().map(Vec::as_slice).chain([wanted.value.as_bytes()]);
@@ -189,36 +194,38 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Fi
     if state == State::Ok { finding } else { finding.with_cure(publish(wanted)) }
 }
 
-fn judge_announcement(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) {
+fn judge_announcement(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, Text) {
     match found.iter().any(|text| text == wanted.value.as_bytes()) {
-        true => (State::Ok, "the policy is announced".into()),
+        true => (State::Ok, text!("the policy is announced")),
         false => {
-            (State::Problem, "the record is missing or has an old id: senders do not fetch the policy".into())
+            (State::Problem, text!("the record is missing or has an old id: senders do not fetch the policy"))
         }
     }
 }
 
-fn judge_dmarc(found: &[Vec<u8>]) -> (State, String) {
+fn judge_dmarc(found: &[Vec<u8>]) -> (State, Text) {
     let records = found.iter().filter(|text| is_version(text, b"v=DMARC1"));
     match &records.filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
-        [] => (State::Problem, "there is no record: large receivers refuse or junk your mail".into()),
-        [policy] => (State::Ok, format!("policy {policy}")),
-        _ => (State::Problem, SEVERAL_RECORDS.into()),
+        [] => (State::Problem, text!("there is no record: large receivers refuse or junk your mail")),
+        [policy] => (State::Ok, text!("policy {policy}", policy)),
+        _ => (State::Problem, several_records()),
     }
 }
 
-fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, String) {
+fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, Text) {
     match &found.iter().filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
-        [] => (State::Problem, "the key is not published: your signatures cannot be verified".into()),
+        [] => (State::Problem, text!("the key is not published: your signatures cannot be verified")),
         [key] if Some(key) == p_tag(wanted.value.as_bytes()).as_ref() => {
-            (State::Ok, "the key is published".into())
+            (State::Ok, text!("the key is published"))
         }
-        [_] => (State::Problem, "another key is published: your signatures fail".into()),
-        _ => (State::Problem, SEVERAL_RECORDS.into()),
+        [_] => (State::Problem, text!("another key is published: your signatures fail")),
+        _ => (State::Problem, several_records()),
     }
 }
 
-const SEVERAL_RECORDS: &str = "there are several records, so none of them is valid";
+fn several_records() -> Text {
+    text!("there are several records, so none of them is valid")
+}
 
 /// Returns the value of the tag `p`, a key or a policy, without white space.
 fn p_tag(text: &[u8]) -> Option<String> {
@@ -231,7 +238,8 @@ fn p_tag(text: &[u8]) -> Option<String> {
 /// MTA-STS policy. A CNAME is compared by the addresses that it resolves to, so A or AAAA records are
 /// accepted in its place.
 async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
-    let label = wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.').to_owned();
+    let label =
+        Text::verbatim(wanted.name.strip_suffix(domain).unwrap_or(&wanted.name).trim_end_matches('.'));
     let target = wanted.value.rsplit(' ').next().unwrap_or_default().trim_end_matches('.');
     // `found` holds two things: whether the record points to the target, and the hosts or addresses
     // that it does point to.
@@ -250,17 +258,18 @@ async fn check_optional(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -
         ),
     };
     match found {
-        Ok((true, _)) => Finding::new(domain, &label, State::Ok, target),
+        Ok((true, _)) => Finding::new(domain, &label, State::Ok, Text::verbatim(target)),
         Ok((false, places)) if !places.is_empty() => {
-            let text = format!("leads to another server, not {target}: mail programs get wrong settings");
+            let text =
+                text!("leads to another server, not {target}: mail programs get wrong settings", target);
             Finding::new(domain, &label, State::Problem, text).with_values(places).with_cure(publish(wanted))
         }
         Ok(_) if wanted.required => {
-            let text = "missing: other servers cannot read the MTA-STS policy";
+            let text = text!("missing: other servers cannot read the MTA-STS policy");
             Finding::new(domain, &label, State::Problem, text).with_cure(publish(wanted))
         }
         Ok(_) => {
-            let text = "missing: some mail programs do not find their settings";
+            let text = text!("missing: some mail programs do not find their settings");
             Finding::new(domain, &label, State::Optional, text).with_cure(publish(wanted))
         }
         Err(error) => unknown(domain, &label, &error),

@@ -51,6 +51,7 @@ pub(super) fn merge(earlier: &[StoredFinding], found: &[Finding]) -> Vec<StoredF
             cure: finding.cure.clone(),
             runs,
             is_confirmed: finding.state.needs_attention() && (runs >= DOCTOR_EQUAL_RESULTS || continues),
+            phrases: serde_json::to_string(&finding.phrases).unwrap_or_default(),
         }
     };
     let is_undecided = |check: &str| {

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
 use sterna_storage_types::DomainName;
 use tokio::net::TcpStream;
 
@@ -43,32 +44,34 @@ pub(super) async fn check_host(
 /// Checks that the address has a PTR record that resolves back to the address. Large receivers refuse mail
 /// from addresses without such a record.
 async fn check_name(resolver: &Resolver, host: &str, address: IpAddr) -> Finding {
-    let check = format!("name of {address}");
-    let cure = format!("ask the provider of the address to set its reverse name (PTR) to {host}");
+    let check = text!("name of {address}", address);
+    let cure = text!("ask the provider of the address to set its reverse name (PTR) to {host}", host);
     let names = match resolver.host_names(address).await {
         Ok(names) => names,
         Err(error) => return unknown(host, &check, &error),
     };
-    let problem = |text: String| Finding::new(host, &check, State::Problem, text).with_cure(cure.clone());
+    let problem = |text: Text| Finding::new(host, &check, State::Problem, text).with_cure(cure.clone());
     let Some(first) = names.iter().min() else {
-        return problem("the address has no name: large receivers refuse your mail".into());
+        return problem(text!("the address has no name: large receivers refuse your mail"));
     };
     for name in &names {
         match addresses(resolver, name).await {
-            Ok(found) if found.contains(&address) => return Finding::new(host, &check, State::Ok, name),
+            Ok(found) if found.contains(&address) => {
+                return Finding::new(host, &check, State::Ok, Text::verbatim(name));
+            }
             Ok(_) => {}
             Err(error) => return unknown(host, &check, &error),
         }
     }
-    problem(format!("its name {first} does not lead back to it: large receivers refuse your mail"))
+    problem(text!("its name {first} does not lead back to it: large receivers refuse your mail", first))
 }
 
 /// Checks that this machine can connect to a mail host of another domain. Many hosting providers block
 /// outgoing connections to port 25.
 pub(super) async fn check_outbound(resolver: &Resolver, domain: Option<&DomainName>, port: u16) -> Finding {
-    let finding = |state, text: String| Finding::new(SERVER, "outgoing mail", state, text);
+    let finding = |state, text: Text| Finding::new(SERVER, &text!("outgoing mail"), state, text);
     let Some(domain) = domain else {
-        return finding(State::Optional, "not checked".into()).with_cure("set doctor.outbound_domain");
+        return finding(State::Optional, text!("not checked")).with_cure(text!("set doctor.outbound_domain"));
     };
     let mut reasons = Vec::new();
     for host in resolver.mx_hosts(domain.as_str()).await.unwrap_or_default().into_iter().take(OUTBOUND_HOSTS)
@@ -77,34 +80,39 @@ pub(super) async fn check_outbound(resolver: &Resolver, domain: Option<&DomainNa
         let Some(address) = found.into_iter().find(|address| resolver.is_usable(*address)) else { continue };
         match check_greeting(&host, (address, port).into()).await {
             Finding { state: State::Ok, .. } => {
-                return finding(State::Ok, format!("{host} answers at port {port}"));
+                return finding(State::Ok, text!("{host} answers at port {port}", host, port));
             }
             failure => reasons.push(failure),
         }
     }
     match reasons.pop() {
-        Some(Finding { subject, state, text, .. }) => {
-            finding(state, format!("{subject}: {text}: mail stays in the queue"))
+        Some(failure) => {
+            let state = failure.state;
+            let cause = Text::verbatim(&failure.subject).then(failure.into_text());
+            finding(state, cause.then(text!("mail stays in the queue")))
                 .with_values([domain.as_str()])
-                .with_cure(format!("ask the provider to open port {port}, or use a relay host"))
+                .with_cure(text!("ask the provider to open port {port}, or use a relay host", port))
         }
-        None => finding(State::Unknown, format!("no mail host of {domain} was found")),
+        None => finding(State::Unknown, text!("no mail host of {domain} was found", domain)),
     }
 }
 
 pub(super) async fn check_greeting(host: &str, at: SocketAddr) -> Finding {
-    let check = format!("port {} of {}", at.port(), at.ip());
+    let check = text!("port {port} of {address}", port = at.port(), address = at.ip());
     let greeting = async { read_greeting(TcpStream::connect(at).await?).await };
     match tokio::time::timeout(GREETING_TIMEOUT, greeting).await {
-        Ok(Ok(line)) if line.starts_with("220") => Finding::new(host, &check, State::Ok, line),
-        Ok(Ok(line)) => {
-            let text = format!("no mail server greets there: {line:?}");
-            Finding::new(host, &check, State::Problem, text).with_cure("check which program uses the port")
+        Ok(Ok(line)) if line.starts_with("220") => {
+            Finding::new(host, &check, State::Ok, Text::verbatim(line))
         }
-        Ok(Err(error)) => Finding::new(host, &check, State::Problem, format!("no connection: {error}"))
-            .with_cure("open the port in the firewall, and check smtp.mx in the configuration"),
+        Ok(Ok(line)) => {
+            let text = text!("no mail server greets there: {line}", line = format!("{line:?}"));
+            Finding::new(host, &check, State::Problem, text)
+                .with_cure(text!("check which program uses the port"))
+        }
+        Ok(Err(error)) => Finding::new(host, &check, State::Problem, text!("no connection: {error}", error))
+            .with_cure(text!("open the port in the firewall, and check smtp.mx in the configuration")),
         // Many routers do not let a machine reach its own public address.
-        Err(_) => Finding::new(host, &check, State::Unknown, "timed out from this machine")
-            .with_cure("try it from another network: a firewall may be blocking all mail"),
+        Err(_) => Finding::new(host, &check, State::Unknown, text!("timed out from this machine"))
+            .with_cure(text!("try it from another network: a firewall may be blocking all mail")),
     }
 }

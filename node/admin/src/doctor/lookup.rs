@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use sterna_gateway_net::dns::{LookupError, Resolver};
-use sterna_node_api::DnsRecord;
-use sterna_node_api::finding::{ADDRESS, Finding, State};
+use sterna_node_api::finding::{Finding, State};
+use sterna_node_api::{DnsRecord, Text, text};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
 /// Timeout for connecting and for the greeting. Real senders wait longer, but a healthy server answers within
@@ -22,16 +22,26 @@ pub fn mail_hosts(wanted: &[DnsRecord]) -> impl Iterator<Item = String> {
 }
 
 /// Returns the finding for a failed DNS lookup.
-pub(super) fn unknown(domain: &str, check: &str, error: &LookupError) -> Finding {
-    Finding::new(domain, check, State::Unknown, format!("{error}: try again later"))
+pub(super) fn unknown(domain: &str, check: &Text, error: &LookupError) -> Finding {
+    Finding::new(
+        domain,
+        check,
+        State::Unknown,
+        text!("DNS lookup of {name} failed: try again later", name = error.name),
+    )
 }
 
 /// Returns the addresses of a mail host, or a finding if the host has no addresses.
 pub(super) async fn mail_host_addresses(resolver: &Resolver, host: &str) -> Result<Vec<IpAddr>, Finding> {
-    let found = addresses(resolver, host).await.map_err(|error| unknown(host, ADDRESS, &error))?;
+    let found = addresses(resolver, host).await.map_err(|error| unknown(host, &text!("address"), &error))?;
     if found.is_empty() {
-        let finding = Finding::new(host, ADDRESS, State::Problem, "the name has no address: no mail arrives");
-        return Err(finding.with_cure(format!("publish an A record for {host}, and AAAA if it has IPv6")));
+        let finding = Finding::new(
+            host,
+            &text!("address"),
+            State::Problem,
+            text!("the name has no address: no mail arrives"),
+        );
+        return Err(finding.with_cure(text!("publish an A record for {host}, and AAAA if it has IPv6", host)));
     }
     Ok(found)
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use rustls::sign::CertifiedKey;
 use sterna_gateway_message::documents::{DocumentConverter, SandboxState};
 use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
 use sterna_storage_types::Timestamp;
 use tokio::net::UdpSocket;
 use x509_parser::extensions::GeneralName;
@@ -39,77 +40,94 @@ fn check_certificate(octets: &[u8], now: Timestamp) -> Option<Finding> {
     let (_, leaf) = X509Certificate::from_der(octets).ok()?;
     let names = leaf.subject_alternative_name().ok().flatten();
     let check = match names.and_then(|names| names.value.general_names.first()) {
-        Some(GeneralName::DNSName(name)) => format!("certificate for {name}"),
-        _ => "certificate".to_owned(),
+        Some(GeneralName::DNSName(name)) => text!("certificate for {name}", name),
+        _ => text!("certificate"),
     };
     let from = leaf.validity().not_before;
     let until = leaf.validity().not_after;
     let notice = EXPIRY_NOTICE_SECONDS.min((until.timestamp() - from.timestamp()) / 4);
     let text = match until.timestamp() - now.as_secs() {
-        left if left < 0 => format!("expired on {until}: mail programs refuse to connect"),
-        left if left < notice => format!("expires on {until}: then mail programs refuse to connect"),
+        left if left < 0 => text!("expired on {until}: mail programs refuse to connect", until),
+        left if left < notice => text!("expires on {until}: then mail programs refuse to connect", until),
         _ if leaf.issuer() == leaf.subject() => {
-            let text = "the certificate is self-signed: mail programs warn, and senders that verify it cannot deliver";
+            let text = text!("the certificate is self-signed")
+                .then(text!("mail programs warn, and senders that verify it cannot deliver"));
             let finding = Finding::new(SERVER, &check, State::Optional, text);
-            return Some(finding.with_cure("get one from an authority: set [acme] or [tls]"));
+            return Some(finding.with_cure(text!("get one from an authority: set [acme] or [tls]")));
         }
-        _ => return Some(Finding::new(SERVER, &check, State::Ok, format!("valid until {until}"))),
+        _ => return Some(Finding::new(SERVER, &check, State::Ok, text!("valid until {until}", until))),
     };
     let finding = Finding::new(SERVER, &check, State::Problem, text);
-    Some(finding.with_cure("renew it; with [acme], the log says why renewal fails"))
+    Some(finding.with_cure(text!("renew it; with [acme], the log says why renewal fails")))
 }
 
 /// Checks the free space of the disk with the data folder.
 pub(super) fn check_disk(folder: &Path) -> Finding {
     match rustix::fs::statvfs(folder) {
         Ok(disk) => judge_disk(disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize),
-        Err(error) => Finding::new(SERVER, "disk", State::Unknown, format!("{}: {error}", folder.display())),
+        Err(error) => Finding::new(
+            SERVER,
+            &text!("disk"),
+            State::Unknown,
+            Text::verbatim(folder.display()).then(Text::verbatim(error)),
+        ),
     }
 }
 
 fn judge_disk(free_octets: u64, size_octets: u64) -> Finding {
-    let text = format!("{:.1} of {:.1} GB are free", free_octets as f64 / 1e9, size_octets as f64 / 1e9);
+    let [free, size] = [free_octets, size_octets].map(|octets| format!("{:.1}", octets as f64 / 1e9));
+    let text = text!("{free} of {size} GB are free", free, size);
     match free_octets < AMPLE_DISK_OCTETS.min(size_octets / 10) {
-        true => Finding::new(SERVER, "disk", State::Problem, format!("{text}: a full disk blocks mail"))
-            .with_values(["low"])
-            .with_cure("free or add space for server.data"),
-        false => Finding::new(SERVER, "disk", State::Ok, text),
+        true => {
+            Finding::new(SERVER, &text!("disk"), State::Problem, text.then(text!("a full disk blocks mail")))
+                .with_values(["low"])
+                .with_cure(text!("free or add space for server.data"))
+        }
+        false => Finding::new(SERVER, &text!("disk"), State::Ok, text),
     }
 }
 
 /// Checks that the process that reads attached documents is confined. Without a converter there is no
 /// finding.
 pub(super) async fn check_sandbox(converter: Option<&DocumentConverter>) -> Option<Finding> {
-    let finding = |state, text: String| Finding::new(SERVER, "sandbox", state, text);
+    let finding = |state, text: Text| Finding::new(SERVER, &text!("sandbox"), state, text);
     Some(match converter?.test_sandbox().await {
-        SandboxState::Enforced => finding(State::Ok, "documents are read without files and network".into()),
+        SandboxState::Enforced => finding(State::Ok, text!("documents are read without files and network")),
         SandboxState::Missing(reason) => {
-            let text =
-                format!("documents are read without a sandbox ({reason}): a crafted one may expose the keys");
-            finding(State::Problem, text).with_cure(
-                "use a kernel and container runtime that allow seccomp, or set search.documents = false",
-            )
+            let text = text!(
+                "documents are read without a sandbox ({reason}): a crafted one may expose the keys",
+                reason
+            );
+            finding(State::Problem, text).with_cure(text!(
+                "use a kernel and container runtime that allow seccomp, or set search.documents = false"
+            ))
         }
-        SandboxState::Unknown(reason) => finding(State::Unknown, reason),
+        SandboxState::Unknown(reason) => finding(State::Unknown, Text::verbatim(reason)),
     })
 }
 
 /// Compares the clock with that of a time server.
 pub(super) async fn check_clock(server: Option<SocketAddr>) -> Finding {
-    let finding = |state, text: String| Finding::new(SERVER, "clock", state, text);
+    let finding = |state, text: Text| Finding::new(SERVER, &text!("clock"), state, text);
     let Some(server) = server else {
-        return finding(State::Optional, "not checked".into()).with_cure("set doctor.time_server");
+        return finding(State::Optional, text!("not checked")).with_cure(text!("set doctor.time_server"));
     };
     let asked = tokio::time::timeout(TIME_SERVER_TIMEOUT, clock_offset(server)).await;
     match asked.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         Ok(seconds) if seconds.unsigned_abs() <= CLOCK_OFFSET_SECONDS => {
-            finding(State::Ok, format!("agrees with {server}"))
+            finding(State::Ok, text!("agrees with {server}", server))
         }
         Ok(seconds) => {
-            let text = format!("differs by {seconds} seconds from {server}: signatures and login codes fail");
-            finding(State::Problem, text).with_values(["wrong"]).with_cure("synchronize the clock by NTP")
+            let text = text!(
+                "differs by {seconds} seconds from {server}: signatures and login codes fail",
+                seconds,
+                server
+            );
+            finding(State::Problem, text)
+                .with_values(["wrong"])
+                .with_cure(text!("synchronize the clock by NTP"))
         }
-        Err(error) => finding(State::Unknown, format!("time server {server}: {error}")),
+        Err(error) => finding(State::Unknown, text!("time server {server}: {error}", server, error)),
     }
 }
 

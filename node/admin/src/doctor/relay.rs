@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_api::finding::{Finding, State};
-use sterna_node_api::{DnsRecord, RelayTarget};
+use sterna_node_api::{DnsRecord, RelayTarget, Text, text};
 
 use super::host::check_greeting;
 use super::lookup::{addresses, mail_hosts, unknown};
@@ -26,23 +26,25 @@ pub(super) async fn check_relay(
 /// Checks that the MX records include the wanted hosts. Further hosts are allowed, because the server with
 /// the mailboxes may be listed too.
 async fn check_exchanges(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> Finding {
+    let check = Text::verbatim("MX");
     let found = match resolver.mx_hosts(domain).await {
         Ok(found) => found,
-        Err(error) => return unknown(domain, "MX", &error),
+        Err(error) => return unknown(domain, &check, &error),
     };
     let missing: Vec<String> = mail_hosts(wanted).filter(|host| !found.contains(host)).collect();
     match missing.is_empty() {
-        true => Finding::new(domain, "MX", State::Ok, found.join(", ")),
+        true => Finding::new(domain, &check, State::Ok, Text::verbatim(found.join(", "))),
         false => {
-            let text = format!("records are missing for {}: no mail arrives there", missing.join(", "));
-            Finding::new(domain, "MX", State::Problem, text)
-                .with_cure(format!("`sterna domain dns {domain}` prints them"))
+            let text =
+                text!("records are missing for {hosts}: no mail arrives there", hosts = missing.join(", "));
+            Finding::new(domain, &check, State::Problem, text)
+                .with_cure(text!("`sterna domain dns {domain}` prints them", domain))
         }
     }
 }
 
 async fn check_server(resolver: &Resolver, domain: &str, target: &RelayTarget) -> Finding {
-    let check = format!("relays to {target}");
+    let check = text!("relays to {target}", target);
     let found = match target.host.parse::<IpAddr>() {
         Ok(address) => vec![address],
         Err(_) => match addresses(resolver, &target.host).await {
@@ -55,17 +57,18 @@ async fn check_server(resolver: &Resolver, domain: &str, target: &RelayTarget) -
             domain,
             &check,
             State::Problem,
-            "the name has no address: mail waits in the queue",
+            text!("the name has no address: mail waits in the queue"),
         )
-        .with_cure(format!("`sterna domain set {domain} --relay-to` names another server"));
+        .with_cure(text!("`sterna domain set {domain} --relay-to` names another server", domain));
     };
     let greeting = check_greeting(domain, (*address, target.port).into()).await;
     match greeting.state {
-        State::Ok => Finding::new(domain, &check, State::Ok, greeting.text),
+        State::Ok => Finding::new(domain, &check, State::Ok, greeting.into_text()),
         _ => {
-            let text = format!("{}: mail waits in the queue", greeting.text);
-            Finding::new(domain, &check, State::Problem, text)
-                .with_cure("check that server, and whether its firewall allows connections from this server")
+            let text = greeting.into_text().then(text!("mail waits in the queue"));
+            Finding::new(domain, &check, State::Problem, text).with_cure(text!(
+                "check that server, and whether its firewall allows connections from this server"
+            ))
         }
     }
 }

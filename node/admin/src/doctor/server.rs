@@ -1,7 +1,7 @@
 //! Checks the state that the server reports: old messages in the queue, and nodes that are unavailable.
 
 use sterna_node_api::finding::{Finding, SERVER, State};
-use sterna_node_api::{ClusterView, CountsView};
+use sterna_node_api::{ClusterView, CountsView, Text, text};
 use sterna_storage_raft::cluster::Node;
 use sterna_storage_types::Timestamp;
 
@@ -10,48 +10,48 @@ const OLD_MESSAGE_HOURS: i64 = 4;
 
 /// Judges the state of the queue and the cluster. `cluster` is `None` on a single server.
 pub fn check_server(counts: &CountsView, cluster: Option<&ClusterView>) -> Vec<Finding> {
-    let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
+    let finding = |check: Text, state, text: Text| Finding::new(SERVER, &check, state, text);
     let waiting = |oldest: Timestamp| (Timestamp::now().as_millis() - oldest.as_millis()) / 3_600_000;
     let hours = counts.oldest.map_or(0, waiting);
     let queue = match hours >= OLD_MESSAGE_HOURS {
         true => {
-            let text = format!("a message has waited for {hours} hours");
-            finding("queue", State::Problem, text)
+            let text = text!("a message has waited for {hours} hours", hours);
+            finding(text!("queue"), State::Problem, text)
                 .with_values(["old"])
-                .with_cure("`sterna queue list` shows the reasons")
+                .with_cure(text!("`sterna queue list` shows the reasons"))
         }
-        false => finding("queue", State::Ok, format!("{} messages", counts.entries)),
+        false => finding(text!("queue"), State::Ok, text!("{count} messages", count = counts.entries)),
     };
     [queue].into_iter().chain(cluster.into_iter().flat_map(check_cluster)).collect()
 }
 
 fn check_cluster(cluster: &ClusterView) -> Vec<Finding> {
-    let finding = |check: &str, state, text: String| Finding::new(SERVER, check, state, text);
+    let finding = |check: Text, state, text: Text| Finding::new(SERVER, &check, state, text);
     let silent = cluster.nodes.iter().filter(|node| node.answers == Some(false)).map(|node| {
-        let text = format!("node {} at {} cannot be reached", node.id, node.address);
-        finding("cluster", State::Problem, text)
-            .with_cure("start it, or replace it: see docs/operate/cluster.md")
+        let text = text!("node {id} at {address} cannot be reached", id = node.id, address = node.address);
+        finding(text!("cluster"), State::Problem, text)
+            .with_cure(text!("start it, or replace it: see docs/operate/cluster.md"))
     });
     let mut findings: Vec<Finding> = silent.collect();
     if findings.is_empty() {
-        findings.push(finding("cluster", State::Ok, "all nodes answer".into()));
+        findings.push(finding(text!("cluster"), State::Ok, text!("all nodes answer")));
     }
     if cluster.groups.is_empty() {
         findings.push(match &cluster.warning {
-            Some(warning) => finding("quorum", State::Problem, warning.clone()),
-            None => finding("quorum", State::Ok, "FoundationDB answers".into()),
+            Some(warning) => finding(text!("quorum"), State::Problem, Text::verbatim(warning)),
+            None => finding(text!("quorum"), State::Ok, text!("FoundationDB answers")),
         });
         return findings;
     }
     let leaderless = cluster.groups.iter().find(|group| !group.voters.is_empty() && group.leader.is_none());
     findings.push(match leaderless {
         Some(group) => finding(
-            "quorum",
+            text!("quorum"),
             State::Problem,
-            format!("the group {} has no leader: it stores nothing", group.name),
+            text!("the group {name} has no leader: it stores nothing", name = group.name),
         )
-        .with_cure("start a majority of its voters: `sterna cluster status` lists them"),
-        None => finding("quorum", State::Ok, "each group has a leader".into()),
+        .with_cure(text!("start a majority of its voters: `sterna cluster status` lists them")),
+        None => finding(text!("quorum"), State::Ok, text!("each group has a leader")),
     });
     findings
 }
@@ -64,12 +64,19 @@ pub fn check_versions(nodes: &[Node]) -> Finding {
     let older = members().filter(|node| Some(node.data_format) < newest);
     let older: Vec<String> = older.map(|node| node.id.0.to_string()).collect();
     if older.is_empty() {
-        return Finding::new(SERVER, "versions", State::Ok, "all nodes read the same data format");
+        return Finding::new(
+            SERVER,
+            &text!("versions"),
+            State::Ok,
+            text!("all nodes read the same data format"),
+        );
     }
-    let text =
-        format!("nodes with an older release: {}; features that need new data are off", older.join(", "));
-    Finding::new(SERVER, "versions", State::Problem, text)
-        .with_cure("finish the upgrade: see docs/operate/upgrade.md")
+    let text = text!(
+        "nodes with an older release: {nodes}; features that need new data are off",
+        nodes = older.join(", ")
+    );
+    Finding::new(SERVER, &text!("versions"), State::Problem, text)
+        .with_cure(text!("finish the upgrade: see docs/operate/upgrade.md"))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use sterna_gateway_delivery::outbound::{StrictSender, TlsaComparison, compare_tl
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::presented_for;
 use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
 
 use super::lookup::{mail_host_addresses, unknown};
 
@@ -21,12 +22,12 @@ pub async fn check_tls(resolver: &Resolver, host: &str, port: u16, sender: &Stri
     let mut findings = Vec::new();
     for address in found {
         let address = SocketAddr::from((address, port));
-        let check = format!("TLS at {address}");
+        let check = text!("TLS at {address}", address);
         findings.push(match sender.connect(host, address).await {
-            Ok(()) => Finding::new(host, &check, State::Ok, "the certificate is valid for this name"),
-            Err(error) => Finding::new(host, &check, State::Problem, error).with_cure(
-                "senders that require TLS cannot deliver there: check the port and the certificate",
-            ),
+            Ok(()) => Finding::new(host, &check, State::Ok, text!("the certificate is valid for this name")),
+            Err(error) => Finding::new(host, &check, State::Problem, Text::verbatim(error)).with_cure(text!(
+                "senders that require TLS cannot deliver there: check the port and the certificate"
+            )),
         });
     }
     findings
@@ -40,19 +41,19 @@ pub(super) async fn check_tlsa(
     loaded: &[Arc<CertifiedKey>],
 ) -> Option<Finding> {
     let key = presented_for(loaded, Some(host))?;
-    let check = format!("TLSA of {host}");
+    let check = text!("TLSA of {host}", host);
     let TlsaComparison { published, is_match, proposed } =
         match compare_tlsa(resolver, host, 25, &key.cert).await {
             Ok(comparison) => comparison?,
             Err(error) => return Some(unknown(SERVER, &check, &error)),
         };
     Some(match is_match {
-        true => Finding::new(SERVER, &check, State::Ok, "a record matches the certificate"),
+        true => Finding::new(SERVER, &check, State::Ok, text!("a record matches the certificate")),
         false => {
-            let text = "no record matches the certificate: senders with DANE cannot deliver";
+            let text = text!("no record matches the certificate: senders with DANE cannot deliver");
             Finding::new(SERVER, &check, State::Problem, text)
                 .with_values(published)
-                .with_cure(format!("publish _25._tcp.{host}. TLSA {proposed}"))
+                .with_cure(text!("publish {record}", record = format!("_25._tcp.{host}. TLSA {proposed}")))
         }
     })
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use sterna_node_api::Text;
 use sterna_node_api::finding::ADDRESS;
 use sterna_node_config::Config;
 use sterna_storage_kv::{Database, MemoryEngine};
@@ -69,6 +70,10 @@ async fn run(doctor: &Doctor, findings: &[&Finding]) -> Tally {
     doctor.tally().await.expect("counted")
 }
 
+fn finding(subject: &str, check: &str, state: State, text: &str) -> Finding {
+    Finding::new(subject, &Text::verbatim(check), state, Text::verbatim(text))
+}
+
 async fn accept(doctor: &Doctor, finding: &Finding) {
     let Finding { id, subject, check, .. } = finding.clone();
     doctor.store().accept(&Acceptance { id, subject, check, note: String::new() }).await.expect("stored");
@@ -110,12 +115,12 @@ async fn one_node_runs_checks_once_a_day() {
 #[tokio::test]
 async fn alert_needs_three_equal_results_and_survives_timeouts() {
     let doctor = node(&Database::new(MemoryEngine::new()), 1);
-    let name = |state, text: &str| Finding::new(HOST, "name of 192.0.2.1", state, text);
+    let name = |state, text: &str| finding(HOST, "name of 192.0.2.1", state, text);
     let none = name(State::Problem, "no name");
     let wrong = name(State::Problem, "a wrong name");
     let good = name(State::Ok, HOST);
     let timeout = name(State::Unknown, "timeout");
-    let no_address = Finding::new(HOST, ADDRESS, State::Unknown, "timeout");
+    let no_address = finding(HOST, ADDRESS, State::Unknown, "timeout");
     let steps = [
         (&none, 0),
         (&none, 0),
@@ -141,9 +146,8 @@ async fn alert_needs_three_equal_results_and_survives_timeouts() {
 #[tokio::test]
 async fn accepted_finding_returns_when_value_changes() {
     let doctor = node(&Database::new(MemoryEngine::new()), 1);
-    let key =
-        |value: &str| Finding::new("a.example", "DKIM", State::Problem, "another key").with_values([value]);
-    let timeout = Finding::new("a.example", "DKIM", State::Unknown, "timeout");
+    let key = |value: &str| finding("a.example", "DKIM", State::Problem, "another key").with_values([value]);
+    let timeout = finding("a.example", "DKIM", State::Unknown, "timeout");
     accept(&doctor, &key("one")).await;
     for finding in [&key("one"), &key("one"), &timeout, &key("one")] {
         let Tally { problems, accepted, alerts, .. } = run(&doctor, &[finding]).await;

@@ -11,7 +11,8 @@ use sterna_gateway_delivery::outbound::StrictSender;
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::client_tls::verified as verified_tls;
 use sterna_gateway_net::dns::Resolver;
-use sterna_node_api::finding::{ADDRESS, Finding, State};
+use sterna_node_api::finding::{Finding, State};
+use sterna_node_api::{Text, text};
 use sterna_node_config::Config;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -64,7 +65,8 @@ impl TlsClient {
     /// Checks STARTTLS and the certificate of a mail host.
     pub(super) async fn check_starttls(&self, host: &str, at: SocketAddr) -> Finding {
         let outcome = timeout(GREETING_TIMEOUT, Box::pin(self.sender.connect(host, at))).await.ok();
-        self.judge(host, &format!("STARTTLS at {at}"), outcome, "senders that require TLS cannot deliver")
+        let check = text!("{protocol} at {at}", protocol = "STARTTLS", at);
+        self.judge(host, &check, outcome, text!("senders that require TLS cannot deliver"))
     }
 
     /// Checks each port at each address of `host`, which is the host that mail programs connect to.
@@ -76,12 +78,12 @@ impl TlsClient {
     ) -> Vec<Finding> {
         let found = match addresses(resolver, host).await {
             Ok(found) => found,
-            Err(error) => return vec![unknown(host, ADDRESS, &error)],
+            Err(error) => return vec![unknown(host, &text!("address"), &error)],
         };
         if found.is_empty() {
-            let text = "the name has no address: mail programs cannot connect";
-            let finding = Finding::new(host, ADDRESS, State::Problem, text);
-            return vec![finding.with_cure(format!("publish an A record for {host}"))];
+            let text = text!("the name has no address: mail programs cannot connect");
+            let finding = Finding::new(host, &text!("address"), State::Problem, text);
+            return vec![finding.with_cure(text!("publish an A record for {host}", host))];
         }
         let mut checks = Vec::new();
         for address in found {
@@ -102,9 +104,9 @@ impl TlsClient {
         let outcome = outcome.map(|result| result.map_err(|error| error.to_string()));
         self.judge(
             host,
-            &format!("{} at {at}", port.protocol),
+            &text!("{protocol} at {at}", protocol = port.protocol, at),
             outcome,
-            "mail programs warn or cannot connect",
+            text!("mail programs warn or cannot connect"),
         )
     }
 
@@ -112,28 +114,32 @@ impl TlsClient {
     fn judge(
         &self,
         host: &str,
-        check: &str,
+        check: &Text,
         outcome: Option<Result<(), String>>,
-        consequence: &str,
+        consequence: Text,
     ) -> Finding {
-        let finding = |state, text: String| Finding::new(host, check, state, text);
+        let finding = |state, text: Text| Finding::new(host, check, state, text);
         let reason = match outcome {
-            Some(Ok(())) => return finding(State::Ok, "answers, with a valid certificate".into()),
+            Some(Ok(())) => return finding(State::Ok, text!("answers, with a valid certificate")),
             // The check of the server's certificates reports this once for all ports.
             Some(Err(reason)) if self.is_self_signed && reason.contains("UnknownIssuer") => {
-                return finding(State::Ok, "answers with TLS".into());
+                return finding(State::Ok, text!("answers with TLS"));
             }
             Some(Err(reason)) => reason,
             // Many routers do not let a machine reach its own public address.
-            None => return finding(State::Unknown, "timed out from this machine".into()),
+            None => return finding(State::Unknown, text!("timed out from this machine")),
         };
         let (state, cure) = match (reason.contains("invalid peer certificate"), self.is_self_signed) {
-            (true, true) => (State::Optional, "replace the self-signed certificate: set [acme] or [tls]"),
-            (true, false) => {
-                (State::Problem, "use a valid certificate for this name; doctor.authority adds a CA")
+            (true, true) => {
+                (State::Optional, text!("replace the self-signed certificate: set [acme] or [tls]"))
             }
-            (false, _) => (State::Problem, "check the firewall, and which program or proxy uses this port"),
+            (true, false) => {
+                (State::Problem, text!("use a valid certificate for this name; doctor.authority adds a CA"))
+            }
+            (false, _) => {
+                (State::Problem, text!("check the firewall, and which program or proxy uses this port"))
+            }
         };
-        finding(state, format!("{reason}: {consequence}")).with_error(&reason).with_cure(cure)
+        finding(state, Text::verbatim(&reason).then(consequence)).with_error(&reason).with_cure(cure)
     }
 }

@@ -9,8 +9,8 @@ use anyhow::{Context as _, ensure};
 use futures::future::join_all;
 use reqwest::{Certificate, StatusCode, redirect};
 use sterna_gateway_net::dns::Resolver;
-use sterna_node_api::DnsRecord;
 use sterna_node_api::finding::{Finding, State};
+use sterna_node_api::{DnsRecord, Text, text};
 
 use super::lookup::{addresses, unknown};
 use crate::tls_policy::announcement;
@@ -28,7 +28,7 @@ struct Page {
     /// Text that a correct response contains.
     mark: &'static str,
     /// What happens if the page cannot be fetched.
-    consequence: &'static str,
+    consequence: fn() -> Text,
 }
 
 const POLICY: &str = "mta-sts";
@@ -38,19 +38,19 @@ const PAGES: [Page; 3] = [
         label: POLICY,
         path: "/.well-known/mta-sts.txt",
         mark: "STSv1",
-        consequence: "other servers cannot read the policy",
+        consequence: || text!("other servers cannot read the policy"),
     },
     Page {
         label: "autoconfig",
         path: "/mail/config-v1.1.xml",
         mark: "<clientConfig",
-        consequence: "Thunderbird does not find its settings there",
+        consequence: || text!("Thunderbird does not find its settings there"),
     },
     Page {
         label: "autodiscover",
         path: "/autodiscover/autodiscover.json?Protocol=AutodiscoverV1",
         mark: "autodiscover.xml",
-        consequence: "Outlook does not find its settings there",
+        consequence: || text!("Outlook does not find its settings there"),
     },
 ];
 
@@ -76,7 +76,7 @@ impl WebClient<'_> {
     async fn check_page(&self, page: &Page, domain: &str, wanted: &[DnsRecord]) -> Option<Finding> {
         let host = format!("{}.{domain}", page.label);
         let alias = wanted.iter().find(|record| record.name == host && record.kind == "CNAME")?;
-        let check = format!("https://{host}");
+        let check = Text::verbatim(format!("https://{host}"));
         let found =
             match tokio::try_join!(addresses(self.resolver, &host), addresses(self.resolver, &alias.value)) {
                 Ok((found, own)) => {
@@ -92,21 +92,25 @@ impl WebClient<'_> {
 
     async fn judge(&self, page: &Page, domain: &str, wanted: &[DnsRecord], at: &[IpAddr]) -> Finding {
         let host = format!("{}.{domain}", page.label);
-        let finding = |state, text: String| Finding::new(domain, &format!("https://{host}"), state, text);
+        let check = Text::verbatim(format!("https://{host}"));
+        let finding = |state, text: Text| Finding::new(domain, &check, state, text);
         let is_right = |text: &str| {
             let is_announced = || wanted.iter().any(|record| record.value == announcement(text));
             text.contains(page.mark) && (page.label != POLICY || is_announced())
         };
         let reason = match tokio::time::timeout(FETCH_TIMEOUT, self.fetch(&host, page.path, at)).await {
-            Ok(Ok(text)) if is_right(&text) => return finding(State::Ok, "answers".into()),
-            Ok(Ok(_)) => "the answer is not that of this installation".to_owned(),
-            Ok(Err(error)) => error.root_cause().to_string(),
+            Ok(Ok(text)) if is_right(&text) => return finding(State::Ok, text!("answers")),
+            Ok(Ok(_)) => text!("the answer is not that of this installation"),
+            Ok(Err(error)) => Text::verbatim(error.root_cause()),
             // Many routers do not let a machine reach its own public address.
-            Err(_) => return finding(State::Unknown, "timed out from this machine".into()),
+            Err(_) => return finding(State::Unknown, text!("timed out from this machine")),
         };
-        finding(State::Problem, format!("{reason}: {}", page.consequence)).with_error(&reason).with_cure(
-            format!("check public.https and the firewall, and use a certificate that is valid for {host}"),
-        )
+        finding(State::Problem, reason.clone().then((page.consequence)()))
+            .with_error(&reason.english)
+            .with_cure(text!(
+                "check public.https and the firewall, and use a certificate that is valid for {host}",
+                host
+            ))
     }
 
     async fn fetch(&self, host: &str, path: &str, at: &[IpAddr]) -> anyhow::Result<String> {

@@ -10,7 +10,7 @@ use sterna_node_admin::doctor::{
     CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts,
 };
 use sterna_node_api::client::{Refusal, Reply, requests};
-use sterna_node_api::{AcceptanceView, StoredFindingView, field};
+use sterna_node_api::{AcceptanceView, StoredFindingView, Text, field};
 use sterna_node_config::Config;
 use sterna_storage_types::{DomainName, Timestamp};
 
@@ -96,9 +96,13 @@ impl ApiCommands {
         // A server of an earlier release ignores `hosts=false`, so its findings about hosts are dropped here.
         findings.retain(|finding| finding.subject == SERVER);
         let files = file_checks::check(config, Timestamp::now());
-        let problem = |text: String| Finding::new(SERVER, "files", State::Problem, text);
+        let problem = |text: String| {
+            Finding::new(SERVER, &Text::verbatim("files"), State::Problem, Text::verbatim(text))
+        };
         let problems = files.errors.into_iter().chain(files.warnings);
-        findings.extend(problems.map(|text| problem(text).with_cure("see docs/start/installation.md")));
+        findings.extend(
+            problems.map(|text| problem(text).with_cure(Text::verbatim("see docs/start/installation.md"))),
+        );
         Ok(findings)
     }
 

@@ -7,8 +7,8 @@ use serde_json::json;
 use sterna_gateway_delivery::outbound::StrictSender;
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_admin::doctor::{Finding, State, check_tls};
-use sterna_node_api::DrillView;
 use sterna_node_api::client::requests;
+use sterna_node_api::{DrillView, Text};
 use sterna_node_config::Config;
 
 use crate::cli::api_commands::ApiCommands;
@@ -62,6 +62,11 @@ fn oldest_loss(drill: &DrillView) -> Option<u64> {
     Some(drill.copy_age_seconds?.max(bodies))
 }
 
+/// Returns a finding about the standby. Only the command line shows it, so it is not translated.
+fn standby_finding(check: &str, state: State, text: impl std::fmt::Display) -> Finding {
+    Finding::new(STANDBY, &Text::verbatim(check), state, Text::verbatim(text))
+}
+
 fn check_standby(drill: &DrillView) -> Vec<Finding> {
     let age = |check: &str, seconds: Option<u64>| {
         let (state, text) = match seconds {
@@ -71,11 +76,11 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
             Some(seconds) => (State::Problem, format!("complete {seconds} seconds ago")),
             None => (State::Problem, "not complete since the start".into()),
         };
-        let finding = Finding::new(STANDBY, check, state, text);
+        let finding = standby_finding(check, state, text);
         if state == State::Ok {
             finding
         } else {
-            finding.with_cure("`sterna region status` and the log say why")
+            finding.with_cure(Text::verbatim("`sterna region status` and the log say why"))
         }
     };
     let mut findings = Vec::from_iter(drill.reached_by_leader.map(check_link));
@@ -83,32 +88,34 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
     if drill.has_own_bodies {
         findings.push(age("copy of bodies", drill.bodies_age_seconds));
         findings.push(match drill.missing_messages {
-            0 => Finding::new(STANDBY, "messages without bodies", State::Ok, "none"),
+            0 => standby_finding("messages without bodies", State::Ok, "none"),
             missing => {
                 let text = format!("{missing}: their bodies are only in the primary region");
                 // The body of a new message is copied after a few seconds, so a short lag is not a problem.
                 let is_new =
                     drill.bodies_age_seconds.is_some_and(|age| age < STANDBY_COPY_AGE_ALARM.as_secs());
                 let state = if is_new && drill.bodies_problem.is_none() { State::Ok } else { State::Problem };
-                Finding::new(STANDBY, "messages without bodies", state, text)
+                standby_finding("messages without bodies", state, text)
             }
         });
     } else {
         let text = "in the bucket of the primary region: the bucket must survive the loss of that region";
-        findings.push(Finding::new(STANDBY, "bodies", State::Unknown, text).with_cure("set standby.bodies"));
+        findings.push(
+            standby_finding("bodies", State::Unknown, text).with_cure(Text::verbatim("set standby.bodies")),
+        );
     }
     findings.push(check_sample(drill));
     findings
 }
 
 fn check_link(is_reached: bool) -> Finding {
-    let finding = |state, text: &str| Finding::new(STANDBY, "replication", state, text);
+    let finding = |state, text: &str| standby_finding("replication", state, text);
     match is_reached {
         true => finding(State::Ok, "the leader reaches this node"),
         false => finding(State::Problem, "the leader does not reach this node, so nothing is copied")
-            .with_cure(
+            .with_cure(Text::verbatim(
                 "check that the primary region runs, and that its nodes can connect to cluster.address",
-            ),
+            )),
     }
 }
 
@@ -117,15 +124,15 @@ fn check_sample(drill: &DrillView) -> Finding {
     let damaged = &drill.damaged_bodies;
     match damaged.first() {
         None if read == 0 && drill.has_bodies => {
-            Finding::new(STANDBY, "sample of bodies", State::Problem, "0 read, although mail is stored")
-                .with_cure("`sterna region status` shows how far the bodies are copied")
+            standby_finding("sample of bodies", State::Problem, "0 read, although mail is stored")
+                .with_cure(Text::verbatim("`sterna region status` shows how far the bodies are copied"))
         }
-        None if read == 0 => Finding::new(STANDBY, "sample of bodies", State::Unknown, "no body to read")
-            .with_cure("repeat the drill once mail is stored"),
-        None => Finding::new(STANDBY, "sample of bodies", State::Ok, format!("{read} read")),
+        None if read == 0 => standby_finding("sample of bodies", State::Unknown, "no body to read")
+            .with_cure(Text::verbatim("repeat the drill once mail is stored")),
+        None => standby_finding("sample of bodies", State::Ok, format!("{read} read")),
         Some(first) => {
             let text = format!("{} of {read} cannot be read: {first}", damaged.len());
-            Finding::new(STANDBY, "sample of bodies", State::Problem, text)
+            standby_finding("sample of bodies", State::Problem, text)
         }
     }
 }

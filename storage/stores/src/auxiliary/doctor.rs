@@ -23,7 +23,7 @@ const ACCEPTED_FINDINGS: usize = 5_000;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] = &[
     sterna_storage_kv::fuzzing::record::<LastRun>,
-    sterna_storage_kv::fuzzing::record::<SubjectFindings>,
+    sterna_storage_kv::fuzzing::record::<FindingsRecord>,
     sterna_storage_kv::fuzzing::record::<Acceptance>,
 ];
 
@@ -41,7 +41,7 @@ pub struct LastRun {
 }
 
 /// The findings about one subject: a domain, a mail host or the server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubjectFindings {
     /// The domain, mail host or server that was checked.
     pub subject: String,
@@ -66,6 +66,26 @@ pub struct StoredFinding {
     pub runs: u32,
     /// Whether the finding has persisted long enough for an alert.
     pub is_confirmed: bool,
+    /// The texts in a form that can be translated, as JSON; empty if an earlier release has stored them.
+    #[serde(skip)]
+    pub phrases: String,
+}
+
+/// The stored form of [`SubjectFindings`].
+#[derive(Serialize, Deserialize)]
+struct FindingsRecord {
+    subject: String,
+    findings: Vec<StoredFinding>,
+    /// The `phrases` of each finding. They are a list of their own, because nested structs cannot change.
+    #[serde(default)]
+    phrases: Vec<String>,
+}
+
+impl From<FindingsRecord> for SubjectFindings {
+    fn from(FindingsRecord { subject, mut findings, phrases }: FindingsRecord) -> Self {
+        findings.iter_mut().zip(phrases).for_each(|(finding, phrases)| finding.phrases = phrases);
+        Self { subject, findings }
+    }
 }
 
 /// An administrator's acceptance of a finding. An accepted finding no longer counts as a problem.
@@ -85,7 +105,7 @@ impl Record for LastRun {
     const VERSION: u8 = 1;
 }
 
-impl Record for SubjectFindings {
+impl Record for FindingsRecord {
     const VERSION: u8 = 1;
 }
 
@@ -145,20 +165,23 @@ impl DoctorStore {
 
     /// Returns the findings about a subject.
     pub async fn findings(&self, subject: &str) -> Result<Vec<StoredFinding>> {
-        let stored: Option<SubjectFindings> = self.load(&key(FINDINGS, subject)).await?;
-        Ok(stored.map(|stored| stored.findings).unwrap_or_default())
+        let stored: Option<FindingsRecord> = self.load(&key(FINDINGS, subject)).await?;
+        Ok(stored.map(|stored| SubjectFindings::from(stored).findings).unwrap_or_default())
     }
 
     /// Returns the findings of up to `limit` subjects, ordered by subject name.
     pub async fn subjects(&self, after: Option<&str>, limit: usize) -> Result<Vec<SubjectFindings>> {
-        self.page(FINDINGS, after, limit).await
+        Ok(self.page::<FindingsRecord>(FINDINGS, after, limit).await?.into_iter().map(Into::into).collect())
     }
 
     /// Replaces the findings about a subject, and deletes the acceptances listed in `outdated`. If the
-    /// record would exceed `VALUE_OCTETS`, findings are dropped from the end of the list.
-    pub async fn replace(&self, mut found: SubjectFindings, outdated: &[String]) -> Result<()> {
+    /// record would exceed `VALUE_OCTETS`, phrases and then findings are dropped from the end.
+    pub async fn replace(&self, found: SubjectFindings, outdated: &[String]) -> Result<()> {
+        let phrases = found.findings.iter().map(|finding| finding.phrases.clone()).collect();
+        let mut found = FindingsRecord { subject: found.subject, findings: found.findings, phrases };
         let mut value = found.encode();
-        while value.len() > VALUE_OCTETS && found.findings.pop().is_some() {
+        while value.len() > VALUE_OCTETS && (found.phrases.pop().is_some() || found.findings.pop().is_some())
+        {
             value = found.encode();
         }
         let replace = async |tx: &mut Transaction| {
@@ -288,6 +311,7 @@ mod tests {
             cure: String::new(),
             runs: 1,
             is_confirmed: false,
+            phrases: String::new(),
         };
         let found = SubjectFindings { subject: "a.example".into(), findings: (0..4).map(finding).collect() };
         store.replace(found, &[]).await.expect("stored");

@@ -59,11 +59,13 @@ pub(in crate::http) async fn findings(
     let next = stored.get(limit - 1).map(|last| last.subject.clone());
     let accepted = state.doctor.accepted_ids().await?;
     let view = |SubjectFindings { subject, findings }: SubjectFindings| {
-        let view = |StoredFinding { id, check, state, text, cure, runs, is_confirmed }: StoredFinding| {
+        let view = |stored: StoredFinding| {
+            let StoredFinding { id, check, state, text, cure, runs, is_confirmed, phrases } = stored;
+            let phrases = serde_json::from_str(&phrases).unwrap_or_default();
             let accepted = accepted.contains(&id);
             let state = State::named(&state);
             let subject = subject.clone();
-            let finding = Finding { id, subject, check, state, text, cure, accepted };
+            let finding = Finding { id, subject, check, state, text, cure, accepted, phrases };
             StoredFindingView { finding, runs, alert: is_confirmed && !accepted }
         };
         let mut findings: Vec<_> = findings.into_iter().map(view).collect();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use axum::Json;
 use axum::extract::State as Shared;
-use sterna_node_api::{ChecksQuery, RelayTarget};
+use sterna_node_api::{ChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_storage_types::{DomainName, Error};
 
@@ -13,7 +13,7 @@ use super::account::ADMIN_PAGE_ITEMS;
 use super::domain::load_or_404;
 use super::{cluster, dns_records, queue};
 use crate::doctor::{
-    Checker, Finding, Installation, RECORDS, State, check_backups, check_bodies, check_server, check_versions,
+    Checker, Finding, Installation, State, check_backups, check_bodies, check_server, check_versions,
 };
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -120,7 +120,7 @@ impl Installation for Arc<ApiState> {
                 "invalid" => State::Problem,
                 _ => State::Unknown,
             };
-            vec![Finding::new(name.as_str(), RECORDS, state, error.message)]
+            vec![Finding::new(name.as_str(), &text!("records"), state, Text::verbatim(error.message))]
         })
     }
 }
