@@ -27,13 +27,18 @@ impl Knot {
     }
 
     /// Starts Knot at this address of the host, as the primary server of `zone`. `records` contains one
-    /// record per line.
+    /// record per line. Without an SOA record, the zone gets one, and an NS record.
     pub fn start_at(address: SocketAddr, zone: &str, records: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path();
         let key = run(Command::new("keymgr").args(["-t", "sterna", "hmac-sha256"])).succeeded().stdout;
         fs::write(path.join("key"), &key).expect("a writable folder");
-        let records = format!("@ 60 SOA ns admin 1 3600 600 86400 60\n@ 60 NS ns\n{records}");
+        let apex = if records.contains(" SOA ") {
+            ""
+        } else {
+            "@ 60 SOA ns admin 1 3600 600 86400 60\n@ 60 NS ns\n"
+        };
+        let records = format!("{apex}{records}");
         fs::write(path.join("zone"), records).expect("a writable folder");
         let folders = format!("rundir: {path:?}\n");
         let configuration = format!(

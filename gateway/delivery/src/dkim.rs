@@ -98,7 +98,7 @@ const LIST_FIELDS: [&str; 7] = [
     "Auto-Submitted",
 ];
 
-/// Signs with every key of one domain.
+/// Signs with every active key of one domain.
 pub struct Signer {
     keys: Vec<Key>,
     /// The same keys, set up to sign [`LIST_FIELDS`] too. They are used for messages that have one of those

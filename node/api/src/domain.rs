@@ -5,11 +5,12 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_stores::directory::{
-    AgeLimit, DEFAULT_QUARANTINE_DAYS, DkimAlgorithm, DkimKey, Domain, FailureAction, ListedAction, MailRule,
-    StsMode,
+    AgeLimit, DEFAULT_QUARANTINE_DAYS, DkimAlgorithm, DkimKey, Domain, FailureAction, InactiveState,
+    ListedAction, MailRule, StsMode,
 };
 use sterna_storage_types::{Address, DomainName, Timestamp};
 
+use super::dkim::DkimState;
 use super::nullable;
 use super::relay::RelayTarget;
 use super::text_schemas::{
@@ -133,12 +134,15 @@ pub struct DkimView {
     /// When it was created.
     #[schemars(with = "i64")]
     pub created: Timestamp,
+    /// Its state. Only active keys sign.
+    #[serde(default)]
+    pub state: DkimState,
 }
 
-impl From<&DkimKey> for DkimView {
-    fn from(key: &DkimKey) -> Self {
+impl From<(&DkimKey, Option<&InactiveState>)> for DkimView {
+    fn from((key, state): (&DkimKey, Option<&InactiveState>)) -> Self {
         let algorithm = key.algorithm.as_str().to_owned();
-        Self { selector: key.selector.clone(), algorithm, created: key.created }
+        Self { selector: key.selector.clone(), algorithm, created: key.created, state: DkimState::of(state) }
     }
 }
 
@@ -150,7 +154,7 @@ impl From<&Arc<Domain>> for DomainView {
             catch_all: domain.catch_all.clone(),
             contact: domain.contact.clone(),
             quota_octets: domain.quota_octets,
-            dkim: domain.dkim.iter().map(Into::into).collect(),
+            dkim: domain.dkim_keys().map(Into::into).collect(),
             created: domain.created,
             dmarc_fail: domain.policy.dmarc_fail,
             own_domain_unauthenticated: domain.policy.own_domain_unauthenticated,
@@ -202,6 +206,9 @@ pub struct NewDomainView {
     /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(default)]
     pub any_recipient: bool,
+    /// Whether its DKIM keys sign at once, before DNS shows them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub activate_keys: bool,
 }
 
 /// Changes to a domain. An absent field keeps its value, and `null` removes the value.
@@ -314,6 +321,9 @@ pub struct NewDkimView {
     /// An existing key to use instead of a new one, in PEM or base64: RSA of 2048 to 4096 bits, or Ed25519.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub private_key: Option<String>,
+    /// Whether the key signs at once, before DNS shows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub activate: bool,
 }
 
 /// Signature algorithm of a DKIM key.
@@ -366,6 +376,9 @@ pub struct DnsRecord {
     /// that the query parameter `all` adds have a note.
     #[serde(default)]
     pub note: Option<String>,
+    /// State of the DKIM key that the record publishes; `null` for other records.
+    #[serde(default)]
+    pub key_state: Option<DkimState>,
 }
 
 impl DnsRecord {
@@ -376,7 +389,19 @@ impl DnsRecord {
         let target = parts.pop().map(|host| host.trim_end_matches('.').to_owned());
         let [priority, weight, port] = [0, 1, 2].map(|index: usize| parts.get(index)?.parse::<u16>().ok());
         let kind = kind.to_owned();
-        Self { name, kind, ttl_seconds: 3600, value, required, priority, weight, port, target, note: None }
+        Self {
+            name,
+            kind,
+            ttl_seconds: 3600,
+            value,
+            required,
+            priority,
+            weight,
+            port,
+            target,
+            note: None,
+            key_state: None,
+        }
     }
 }
 

@@ -13,6 +13,7 @@ pub mod client;
 mod cluster;
 mod deleted;
 mod device;
+mod dkim;
 mod domain;
 mod file_import;
 pub mod finding;
@@ -45,6 +46,7 @@ pub mod text_schemas;
 mod trace;
 mod typed_address;
 mod withheld;
+mod zone;
 
 pub use account::{
     AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, DeletedAccountView,
@@ -70,6 +72,7 @@ pub use deleted::{
     DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,
 };
 pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
+pub use dkim::{DkimKeyView, DkimKeysView, DkimState};
 pub use domain::{
     AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord, DomainChange, DomainView,
     NewDkimView, NewDomainView,
@@ -117,7 +120,7 @@ pub use statistics::{
 };
 pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};
 pub use text::{Phrase, Text};
-pub use trace::{TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};
 pub use withheld::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
+pub use zone::{PublishRequest, RecordAction, RecordChangeView, ZoneChangesView};

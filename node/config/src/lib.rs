@@ -3,7 +3,7 @@
 //!
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
 //! `outbound_route`, `bucket`, `bodies`, `standby`, `failover`, `backup`, `search`, `sharing`, `push`, `reports`,
-//! `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
+//! `dkim`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
 //! `trace` define the sections of the file), `load` (reads a file), `environment` (variables that replace
 //! settings), `validate` (ranges, combinations, warnings), `error`.
 
@@ -12,6 +12,7 @@ mod audit;
 mod backup;
 mod bodies;
 mod bucket;
+mod dkim;
 mod doctor;
 mod environment;
 mod error;
@@ -48,6 +49,7 @@ pub use audit::AuditSection;
 pub use backup::{BackupLocation, BackupSection, BackupStore};
 pub use bodies::{BodiesSection, StoreKind};
 pub use bucket::CredentialsSource;
+pub use dkim::{DkimSection, ZoneSection};
 pub use doctor::DoctorSection;
 pub use error::{ConfigError, ConfigErrors};
 pub use failover::FailoverSection;

@@ -16,6 +16,7 @@ use sterna_storage_raft::cluster::{NodeAddress, RegionName};
 use sterna_storage_stores::directory::DirectoryConfig;
 use sterna_storage_types::DomainName;
 
+use super::dkim::ZoneSection;
 use super::ldap::LdapSection;
 use super::oidc::OidcSection;
 use super::opentelemetry::OpenTelemetrySection;
@@ -355,6 +356,8 @@ impl LoginSection {
 pub struct DnsSection {
     /// DNS servers. If the list is empty, the system's DNS servers are used.
     pub servers: Vec<SocketAddr>,
+    /// Zones in which the server may publish records.
+    pub zone: Vec<ZoneSection>,
 }
 
 impl DnsSection {

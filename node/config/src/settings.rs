@@ -12,6 +12,7 @@ use super::acme::AcmeSection;
 use super::audit::AuditSection;
 use super::backup::BackupSection;
 use super::bodies::BodiesSection;
+use super::dkim::DkimSection;
 use super::doctor::DoctorSection;
 use super::failover::FailoverSection;
 use super::ldap::LdapSection;
@@ -71,6 +72,8 @@ pub struct Config {
     pub login: LoginSection,
     /// DNS servers.
     pub dns: DnsSection,
+    /// `[dkim]`
+    pub dkim: DkimSection,
     /// Checks of mail from other servers.
     pub policy: PolicyConfig,
     /// Programs that scan incoming mail.
@@ -181,6 +184,8 @@ impl Config {
             ("acme.dns.key_file", &self.acme.dns.key_file),
         ];
         let fixed = fixed.into_iter().filter_map(|(setting, path)| Some((setting, path.clone()?)));
+        let fixed =
+            fixed.chain(self.dns.zone.iter().map(|zone| ("dns.zone.key_file", zone.key_file.clone())));
         let standby =
             self.standby.credentials_file().map(|path| ("standby.bodies.credentials_file", path.into()));
         let routes = self.outbound.route.iter().filter_map(|route| route.route_config().relay?.login);

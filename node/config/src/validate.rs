@@ -70,6 +70,9 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
     let connections = 1..=1_000_000;
     vec![
         ("server.shutdown_grace_seconds", config.server.shutdown_grace_seconds, 0..=3600),
+        ("dkim.rotation_seconds", config.dkim.rotation_seconds, 0..=3650 * DAY_SECONDS),
+        ("dkim.retired_seconds", config.dkim.retired_seconds, 1..=365 * DAY_SECONDS),
+        ("dkim.name_server_port", config.dkim.name_server_port.into(), 1..=65_535),
         ("doctor.hour", config.doctor.hour.into(), 0..=23),
         ("server.closing_delay_seconds", config.server.closing_delay_seconds, 0..=3600),
         ("smtp.message_octets", smtp.message_octets, 64 * KIB..=GIB),

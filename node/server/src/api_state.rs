@@ -6,6 +6,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_node_admin::client_setup::ClientSetup;
+use sterna_node_admin::dkim::KeyManager;
 use sterna_node_admin::doctor::{CheckSettings, Doctor, run_daily};
 use sterna_node_admin::host_records::HostRecords;
 use sterna_node_admin::http::{ApiServices, ApiState, RegionState, auth};
@@ -74,6 +75,7 @@ pub(super) fn api_state(
             tls: Some(context.tls.clone()),
         },
         calendar_host: config.public.calendar_host.clone(),
+        dkim: KeyManager::new(config, context.stores.directory.clone()),
         doctor: doctor(config, context),
         trusted_networks: config.login.trusted_networks.clone(),
         password_characters: config.login.password_characters,

@@ -1,10 +1,13 @@
 //! The background work that a node takes part in.
 
 use sterna_gateway_checks::spam::Teacher;
+use sterna_node_admin::dkim::KeyManager;
+use sterna_node_admin::http::run_dkim_tasks;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::{Lease, in_background};
+use sterna_storage_stores::auxiliary::trace::TraceStore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -57,6 +60,17 @@ pub(crate) fn spawn_statistics(
     tasks.spawn(context.trace.tally().clone().run(stop.clone()));
     let samples = in_background(sampling::run(context.stores.clone(), sharing.shards(Duty::Expiry)));
     tasks.spawn(stop.clone().run_until_cancelled_owned(samples));
+}
+
+/// Returns the task that activates, rotates and deletes DKIM keys.
+pub(crate) fn dkim_keys(
+    config: &Config,
+    stores: &Stores,
+    sharing: &WorkSharing,
+) -> impl Future<Output = ()> + use<> {
+    let manager = KeyManager::new(config, stores.directory.clone());
+    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
+    in_background(Box::pin(run_dkim_tasks(manager, audit, sharing.shards(Duty::DkimKeys))))
 }
 
 /// Returns the leases under which releases up to eec89f5c do this work.

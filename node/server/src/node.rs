@@ -411,6 +411,7 @@ impl Workers {
         }
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
         background::spawn_learning(context, &sharing, &tasks, &stop);
+        tasks.spawn(stop.clone().run_until_cancelled_owned(background::dkim_keys(config, stores, &sharing)));
         let moving = background::take_part_in_move(context.clone(), is_backup);
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
         let kept = cleanup::Retentions {

@@ -26,7 +26,6 @@ mod progress_bar;
 mod references;
 mod rejected_lines;
 mod table_layout;
-mod zone_plan;
 
 pub use args::{Cli, Command, GlobalOptions};
 pub use data_owner::assume_owner;

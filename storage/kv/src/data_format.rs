@@ -67,6 +67,8 @@ impl DataFormat {
     pub const LOGIN_NETWORKS: Self = Self(10);
     /// The message trace can contain subjects, which not every administrator may see.
     pub const TRACED_SUBJECTS: Self = Self(10);
+    /// DKIM keys can be pending or retired, and domains have tasks for them.
+    pub const DKIM_STATES: Self = Self(10);
     /// Every node passes new entries of the trace and the audit log on to webhooks.
     pub const WEBHOOKS: Self = Self(10);
     /// The console's mail filters have all kinds of rules, and domains can forbid forwarding by filters.

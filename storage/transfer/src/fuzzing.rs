@@ -40,6 +40,7 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_stores::spam::fuzzing::CHECKS,
         mailstore::fuzzing::SHARE_CHECKS,
         sterna_storage_stores::auxiliary::statistics::CHECKS,
+        directory::fuzzing::DKIM_CHECKS,
     ]
     .concat()
 }

@@ -128,7 +128,7 @@ impl ReportSender {
     }
 
     /// Returns the domain that sends the reports, which is the default domain. Returns `None` if that domain
-    /// has no DKIM key, because reports must be signed (RFC 9990 §3.5.2, RFC 8460 §3).
+    /// has no active DKIM key, because reports must be signed (RFC 9990 §3.5.2, RFC 8460 §3).
     async fn author(&self) -> Result<Option<Arc<Domain>>> {
         let domain = match self.directory.settings().await?.default_domain {
             Some(id) => self.directory.domain_by_id(id).await?,

@@ -1,6 +1,7 @@
 //! DNS lookups, which find the mail hosts of a domain and support the checks of incoming mail. The module
 //! also sends dynamic DNS updates, which publish ACME challenges and the records of mail domains.
 
+mod authoritative;
 mod mx;
 mod name_servers;
 mod records;
@@ -19,6 +20,7 @@ pub mod test_zone;
 #[cfg(test)]
 mod tests;
 
+pub use authoritative::{AuthorityError, ServedTexts};
 pub use mx::{HostOrder, MxRecord, RouteError, order_hosts};
 pub use records::{CaaRecord, LookupError, Records};
 pub use resolver::interleave;

@@ -137,19 +137,21 @@ impl DnsUpdater {
             .map_err(|error: DecodeError| UpdateError::Answer(self.server, error.to_string()))
     }
 
-    /// Sends a message over TCP and returns the answer. On the wire each message is prefixed with its length
-    /// (RFC 1035 §4.2.2).
+    /// Sends a message and returns the answer.
     async fn exchange(&self, message: &Message) -> Result<Vec<u8>, UpdateError> {
         let octets = message.to_bytes().map_err(|error| UpdateError::Record(error.to_string()))?;
-        let length = u16::try_from(octets.len()).map_err(|error| UpdateError::Record(error.to_string()))?;
-        let exchange = async {
-            let mut socket = TcpStream::connect(self.server).await?;
-            socket.write_all(&[&length.to_be_bytes()[..], &octets].concat()).await?;
-            let mut answer = vec![0; socket.read_u16().await?.into()];
-            socket.read_exact(&mut answer).await?;
-            Ok(answer)
-        };
-        let answer = with_timeout(DNS_UPDATE_TIMEOUT, exchange).await;
+        let answer = with_timeout(DNS_UPDATE_TIMEOUT, exchange_by_tcp(self.server, &octets)).await;
         answer.map_err(|error| UpdateError::Connection(self.server, error))
     }
+}
+
+/// Sends a message over TCP and returns the answer. On the wire each message is prefixed with its length
+/// (RFC 1035 §4.2.2).
+pub(super) async fn exchange_by_tcp(server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
+    let length = u16::try_from(message.len()).map_err(io::Error::other)?;
+    let mut socket = TcpStream::connect(server).await?;
+    socket.write_all(&[&length.to_be_bytes()[..], message].concat()).await?;
+    let mut answer = vec![0; socket.read_u16().await?.into()];
+    socket.read_exact(&mut answer).await?;
+    Ok(answer)
 }

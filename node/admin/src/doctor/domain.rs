@@ -6,10 +6,12 @@ use futures::future::join_all;
 use sterna_gateway_checks::spf::{self, SpfRequest, SpfResult};
 use sterna_gateway_net::dns::Resolver;
 use sterna_node_api::finding::{Finding, State};
-use sterna_node_api::{DnsRecord, RelayTarget, Text, text};
+use sterna_node_api::{DkimState, DnsRecord, RelayTarget, Text, text};
 
+use super::dkim_keys::judge_key;
 use super::lookup::{addresses, mail_hosts, unknown};
 use super::relay::check_relay;
+use crate::dkim::p_tag;
 
 /// Checks the zone of `domain`. `wanted` are the records that it needs. `relay_to` is the server that has the
 /// domain's mailboxes, or `None` if this installation has them.
@@ -29,6 +31,7 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
     let hosts: Vec<String> = mail_hosts(wanted).collect();
     let own = wanted.iter().filter(|record| record.kind == "TXT" && !is_spf(record));
     let optional = wanted.iter().filter(|record| ["SRV", "CNAME"].contains(&&*record.kind));
+    let is_signed = wanted.iter().any(|record| record.key_state == Some(DkimState::Active));
     let (mail, senders, texts, others) = tokio::join!(
         check_exchanges(resolver, domain, &hosts),
         join_all(wanted.iter().filter(|record| is_spf(record)).map(|record| {
@@ -37,7 +40,7 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
             let senders = if record.name == domain { &hosts[..] } else { std::slice::from_ref(&record.name) };
             check_senders(resolver, record, senders)
         })),
-        join_all(own.map(|record| check_text(resolver, domain, record))),
+        join_all(own.map(|record| check_text(resolver, domain, record, is_signed))),
         join_all(optional.map(|record| check_optional(resolver, domain, record))),
     );
     std::iter::once(mail).chain(senders).chain(texts).chain(others).collect()
@@ -168,8 +171,8 @@ fn is_version(text: &[u8], version: &[u8]) -> bool {
     first.eq_ignore_ascii_case(version)
 }
 
-/// Checks a DKIM, DMARC, MTA-STS or TLS report record.
-async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Finding {
+/// Checks a DKIM, DMARC, MTA-STS or TLS report record. `is_signed` is whether the domain has an active key.
+async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord, is_signed: bool) -> Finding {
     let check = match wanted.name.strip_suffix(domain) {
         Some("_dmarc.") => Text::verbatim("DMARC"),
         Some("_mta-sts.") => Text::verbatim("MTA-STS"),
@@ -187,7 +190,7 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord) -> Fi
             (State::Ok, text!("other servers can send you reports"))
         }
         "TLS reports" => (State::Optional, text!("you get no reports when TLS to your server fails")),
-        _ => judge_key(wanted, &found),
+        _ => judge_key(wanted, &found, is_signed),
     };
     let values = found.iter().map(Vec::as_slice).chain([wanted.value.as_bytes()]);
     let finding = Finding::new(domain, &check, state, text).with_values(values);
@@ -208,30 +211,8 @@ fn judge_dmarc(found: &[Vec<u8>]) -> (State, Text) {
     match &records.filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
         [] => (State::Problem, text!("there is no record: large receivers refuse or junk your mail")),
         [policy] => (State::Ok, text!("policy {policy}", policy)),
-        _ => (State::Problem, several_records()),
+        _ => (State::Problem, text!("there are several records, so none of them is valid")),
     }
-}
-
-fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>]) -> (State, Text) {
-    match &found.iter().filter_map(|text| p_tag(text)).collect::<Vec<_>>()[..] {
-        [] => (State::Problem, text!("the key is not published: your signatures cannot be verified")),
-        [key] if Some(key) == p_tag(wanted.value.as_bytes()).as_ref() => {
-            (State::Ok, text!("the key is published"))
-        }
-        [_] => (State::Problem, text!("another key is published: your signatures fail")),
-        _ => (State::Problem, several_records()),
-    }
-}
-
-fn several_records() -> Text {
-    text!("there are several records, so none of them is valid")
-}
-
-/// Returns the value of the tag `p`, a key or a policy, without white space.
-fn p_tag(text: &[u8]) -> Option<String> {
-    let text = String::from_utf8_lossy(text);
-    let value = text.split(';').find_map(|tag| tag.trim().strip_prefix("p="))?;
-    Some(value.split_ascii_whitespace().collect())
 }
 
 /// Checks an SRV or CNAME record. Such records lead mail programs to their settings, and other servers to the
@@ -304,7 +285,7 @@ mod tests {
         let texts = |found: &[&str]| found.iter().map(|text| text.as_bytes().to_vec()).collect::<Vec<_>>();
         let judge = |check: &str, found: &[&str]| match check {
             "DMARC" => judge_dmarc(&texts(found)).0,
-            _ => judge_key(&wanted, &texts(found)).0,
+            _ => judge_key(&wanted, &texts(found), true).0,
         };
         assert_eq!(judge("DKIM s", &["k=rsa; t=s; p=AAAA BBBB"]), State::Ok);
         assert_eq!(judge("DKIM s", &["v=DKIM1; p=CCCC"]), State::Problem);

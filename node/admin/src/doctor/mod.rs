@@ -1,7 +1,8 @@
 //! `sterna doctor`: compares the DNS records of domains with the required records, and checks the mail hosts
 //! from the point of view of other mail servers.
 //!
-//! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `relay` checks a domain
+//! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `dkim_keys` its
+//! keys, `relay` checks a domain
 //! that relays its mail, and `web` checks the pages that a domain serves by HTTPS. `host` checks a mail host,
 //! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
 //! checks the state that the server reports, `bodies` reads a few bodies, `machine` checks certificates, disk
@@ -14,6 +15,7 @@ mod blocklists;
 mod bodies;
 mod caa;
 mod checker;
+mod dkim_keys;
 mod domain;
 
 mod history;
@@ -34,6 +36,7 @@ pub use backups::check_backups;
 pub use bodies::check_bodies;
 pub use caa::DOCTOR_PARALLEL;
 pub use checker::{CheckSettings, Checker};
+pub use dkim_keys::check_key_task;
 pub use history::Tally;
 pub use lookup::mail_hosts;
 pub(crate) use schedule::describe_metrics;

@@ -20,6 +20,7 @@ mod boxed_handler;
 mod caller;
 mod confirmation;
 mod describe;
+mod dkim_tasks;
 mod documented_json;
 mod entity_tag;
 mod error;
@@ -48,6 +49,7 @@ mod views;
 mod write_timeout;
 
 pub use api::mail_import::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
+pub use dkim_tasks::run_dkim_tasks;
 pub use metering::ADMIN_REQUEST_OCTETS;
 pub use router::{jmap_routes, password_routes, public_routes};
 pub use server::serve_routes;

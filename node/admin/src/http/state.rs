@@ -30,6 +30,7 @@ use sterna_storage_types::{DomainName, Result, Secret};
 
 use crate::backups::BackupService;
 use crate::client_setup::ClientSetup;
+use crate::dkim::KeyManager;
 use crate::doctor::Doctor;
 use crate::host_records::HostRecords;
 
@@ -102,6 +103,8 @@ pub struct ApiServices {
     pub client_setup: ClientSetup,
     /// Host name of the server for calendars and contacts, for SRV records.
     pub calendar_host: Option<DomainName>,
+    /// Changes the states of DKIM keys, and knows the zones that the server may change.
+    pub dkim: KeyManager,
     /// Runs the checks of `sterna doctor`.
     pub doctor: Arc<Doctor>,
     /// Networks from which accounts may log in without TLS. Logins from this machine never need TLS.

@@ -27,7 +27,7 @@ use crate::{
     StoredBackupView, SubjectView, SwitchRequest, TlsResultView, TokenView, TraceQuery, TraceView,
     TypedAddress, UndeleteRequest, UndeletedView, VerifyView, WithPropagation, WithReferences,
 };
-use crate::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
+use crate::{DkimKeysView, QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
 
 type Changed<T> = WithPropagation<T>;
 
@@ -92,6 +92,13 @@ requests! {
     change_recipients(name: &DomainName) body(RecipientsBatch<'_>) -> Changed<RecipientsChanged>
         = PATCH "/domains/{name}/recipients";
     create_dkim_key(name: &DomainName) body(NewDkimView) -> Changed<DomainView> = POST "/domains/{name}/dkim";
+    dkim_keys(name: &DomainName) -> DkimKeysView = GET "/domains/{name}/dkim";
+    check_dkim_keys(name: &DomainName) -> DkimKeysView = POST "/domains/{name}/dkim-check";
+    rotate_dkim_keys(name: &DomainName) -> Changed<DomainView> = POST "/domains/{name}/dkim-rotation";
+    activate_dkim_key(name: &DomainName, selector: &str) -> Changed<DomainView>
+        = POST "/domains/{name}/dkim/{selector}/activate";
+    retire_dkim_key(name: &DomainName, selector: &str) -> Changed<DomainView>
+        = POST "/domains/{name}/dkim/{selector}/retire";
     delete_dkim_key(name: &DomainName, selector: &str) -> Changed<DomainView>
         = DELETE "/domains/{name}/dkim/{selector}";
     domain_aliases() -> Page<AliasDomainView> = GET "/alias-domains";

@@ -36,6 +36,9 @@ pub enum DomainCommand {
         /// Accept mail for every address, even if it does not exist on the server that hosts the mailboxes
         #[arg(long, requires = "relay_to", conflicts_with = "recipients")]
         any_recipient: bool,
+        /// Sign with the DKIM keys at once, before DNS shows them
+        #[arg(long)]
+        activate_keys: bool,
     },
     /// List all domains
     List,
@@ -96,7 +99,7 @@ pub enum DomainCommand {
     },
     /// List domain aliases
     Names,
-    /// Add a DKIM signing key
+    /// Add a DKIM key, which signs once DNS shows it
     AddKey {
         /// Domain name
         name: DomainName,
@@ -108,6 +111,36 @@ pub enum DomainCommand {
         /// Use the private key of a former server, whose DNS record is published already
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
+        /// Sign with the key at once, before DNS shows it
+        #[arg(long)]
+        activate: bool,
+    },
+    /// List the DKIM keys with their states
+    Keys {
+        /// Domain name
+        name: DomainName,
+        /// First look for pending keys in DNS, and activate those that are ready
+        #[arg(long)]
+        check: bool,
+    },
+    /// Replace the active DKIM keys by new ones, once DNS shows those
+    RotateKeys {
+        /// Domain name
+        name: DomainName,
+    },
+    /// Sign with a pending or retired DKIM key at once, whatever DNS shows
+    ActivateKey {
+        /// Domain name
+        name: DomainName,
+        /// DKIM selector: the label below _domainkey
+        selector: String,
+    },
+    /// Stop signing with a DKIM key, and delete it when no mail with its signature is on its way
+    RetireKey {
+        /// Domain name
+        name: DomainName,
+        /// DKIM selector: the label below _domainkey
+        selector: String,
     },
     /// Delete a DKIM signing key
     DeleteKey {
@@ -123,11 +156,12 @@ pub enum DomainCommand {
 pub struct PublishArgs {
     /// Domain name
     pub name: DomainName,
-    /// IP address of the zone's primary name server, with the port if that is not 53. Default:
-    /// acme.dns.server
+    /// IP address of the zone's primary name server, with the port if that is not 53. Default: from dns.zone,
+    /// or else acme.dns.server
     #[arg(long, value_name = "ADDRESS", requires = "key_file", value_parser = name_server)]
     pub name_server: Option<SocketAddr>,
-    /// File with the TSIG key, as tsig-keygen or keymgr -t prints it. Default: acme.dns.key_file
+    /// File with the TSIG key, as tsig-keygen or keymgr -t prints it. Default: from dns.zone, or else
+    /// acme.dns.key_file
     #[arg(long, value_name = "FILE", requires = "name_server")]
     pub key_file: Option<PathBuf>,
     /// Change the zone without asking

@@ -4,52 +4,20 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _};
 
 use anyhow::{Context as _, bail};
-use serde::Serialize;
 use serde_json::json;
-use sterna_gateway_net::dns::{DnsUpdater, RecordKind, SetChange, TsigKey, ZoneContent, ZoneEditor};
-use sterna_node_api::DnsRecord;
+use sterna_gateway_net::dns::{DnsUpdater, TsigKey, ZoneEditor};
+use sterna_node_admin::zone::{Diff, Zones};
 use sterna_node_api::client::requests;
+use sterna_node_api::{RecordAction, RecordChangeView};
 use sterna_node_config::Config;
 use sterna_node_import::directory_files::utf8::read_text;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::PublishArgs;
 use crate::cli::password::confirm;
-use crate::cli::zone_plan::{SetPlan, plan};
 
 /// Maximum size of a TSIG key file, in octets.
 const TSIG_KEY_FILE_OCTETS: u64 = 64 * 1024;
-
-/// What happens to a record.
-#[derive(Debug, Clone, Copy, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Action {
-    Add,
-    Delete,
-    /// The record stays, because Sterna did not write it.
-    Keep,
-    /// The domain needs the record, but it will not be published.
-    Omit,
-}
-
-/// A line of the diff.
-#[derive(Debug, Serialize)]
-struct DiffLine {
-    action: Action,
-    name: String,
-    #[serde(rename = "type")]
-    kind: String,
-    value: String,
-    /// Why a record is kept or omitted.
-    reason: String,
-}
-
-/// The difference between a zone and what a domain needs.
-#[derive(Default)]
-struct Diff {
-    lines: Vec<DiffLine>,
-    changes: Vec<SetChange>,
-}
 
 impl ApiCommands {
     /// Shows how the zone differs from the records that the domain needs, and updates the zone after a
@@ -59,12 +27,12 @@ impl ApiCommands {
         let wanted = self.client.send(&requests::dns_records(&given.name, None)).await?;
         let editor = ZoneEditor::open(updater, given.name.as_str()).await?;
         let diff = Diff::read(&editor, &wanted.parse()?).await?;
-        for DiffLine { action, name, kind, value, reason } in &diff.lines {
+        for RecordChangeView { action, name, kind, value, reason, .. } in &diff.lines {
             let sign = match action {
-                Action::Add => '+',
-                Action::Delete => '-',
-                Action::Keep => '=',
-                Action::Omit => '!',
+                RecordAction::Add => '+',
+                RecordAction::Delete => '-',
+                RecordAction::Keep => '=',
+                RecordAction::Omit => '!',
             };
             let value = if kind == "TXT" { format!("{value:?}") } else { value.escape_debug().to_string() };
             let comment = if reason.is_empty() { "" } else { " ; " };
@@ -74,6 +42,8 @@ impl ApiCommands {
             !diff.changes.is_empty() && !given.dry_run && (given.yes || self.is_change_confirmed()?);
         if is_published {
             editor.apply(&diff.changes).await?;
+            // If this fails, as it does on an earlier release, the server finds the keys later by itself.
+            let _ = self.client.send(&requests::check_dkim_keys(&given.name)).await;
         }
         if self.output.json {
             return Ok(self.output.value(&json!({ "published": is_published, "records": diff.lines }))?);
@@ -93,9 +63,11 @@ impl ApiCommands {
     }
 }
 
-/// Returns a client for the name server given on the command line, or else for the one in `[acme.dns]`.
+/// Returns a client for the name server given on the command line, or else in `dns.zone` or `[acme.dns]`.
 fn updater(config: &Config, given: &PublishArgs) -> anyhow::Result<DnsUpdater> {
-    let configured = config.acme.dns.server.zip(config.acme.dns.key_file.as_ref());
+    let zones = Zones(config.dns.zone.clone());
+    let configured = zones.of(&given.name).map(|zone| (zone.server, &zone.key_file));
+    let configured = configured.or(config.acme.dns.server.zip(config.acme.dns.key_file.as_ref()));
     let Some((server, path)) = given.name_server.zip(given.key_file.as_ref()).or(configured) else {
         bail!("name the primary name server and its key: --name-server ADDRESS --key-file FILE");
     };
@@ -107,64 +79,4 @@ fn updater(config: &Config, given: &PublishArgs) -> anyhow::Result<DnsUpdater> {
         Ok(read_text(file.take(TSIG_KEY_FILE_OCTETS))?.parse()?)
     };
     Ok(DnsUpdater::new(server, read().with_context(|| format!("reading the key from {}", path.display()))?))
-}
-
-impl Diff {
-    async fn read(editor: &ZoneEditor, wanted: &[DnsRecord]) -> anyhow::Result<Self> {
-        let mut diff = Self::default();
-        let is_same_set =
-            |one: &DnsRecord, other: &DnsRecord| one.name == other.name && one.kind == other.kind;
-        for (position, first) in wanted.iter().enumerate() {
-            if wanted[..position].iter().any(|earlier| is_same_set(earlier, first)) {
-                continue;
-            }
-            let set = wanted.iter().filter(|record| is_same_set(record, first));
-            let values: Vec<String> = set.map(|record| record.value.clone()).collect();
-            let Some(kind) = RecordKind::named(&first.kind) else {
-                diff.note(Action::Omit, first, &values, "this command does not change such records");
-                continue;
-            };
-            let obstacle = match editor.read(&first.name, kind).await? {
-                ZoneContent::Records(published) => {
-                    let SetPlan { add, delete, foreign, omitted } = plan(kind, &values, &published.values());
-                    diff.note(Action::Delete, first, &delete, "");
-                    diff.note(Action::Add, first, &add, "");
-                    diff.note(Action::Keep, first, &foreign, why_kept(kind));
-                    diff.note(Action::Omit, first, &omitted, "not added: conflicts with the record above");
-                    if !add.is_empty() || !delete.is_empty() {
-                        diff.changes.push(SetChange {
-                            published,
-                            delete,
-                            add,
-                            ttl_seconds: first.ttl_seconds,
-                        });
-                    }
-                    continue;
-                }
-                ZoneContent::OtherZone => "the name is in another zone".to_owned(),
-                ZoneContent::AliasOf(target) => format!("the name is a CNAME for {target}"),
-                ZoneContent::OtherRecords => "the name has other records".to_owned(),
-            };
-            diff.note(Action::Omit, first, &values, &obstacle);
-        }
-        Ok(diff)
-    }
-
-    /// Adds a line for each value, with the name and type of `set`.
-    fn note(&mut self, action: Action, set: &DnsRecord, values: &[String], reason: &str) {
-        self.lines.extend(values.iter().map(|value| DiffLine {
-            action,
-            name: set.name.clone(),
-            kind: set.kind.clone(),
-            value: value.clone(),
-            reason: reason.to_owned(),
-        }));
-    }
-}
-
-fn why_kept(kind: RecordKind) -> &'static str {
-    match kind {
-        RecordKind::Exchange => "that host also receives the domain's mail until you delete the record",
-        _ => "not a record of Sterna",
-    }
 }

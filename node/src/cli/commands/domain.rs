@@ -9,9 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_delivery::dkim_import::DKIM_KEY_FILE_OCTETS;
 use sterna_node_api::client::requests;
-use sterna_node_api::{
-    AlgorithmView, AliasDomainView, DnsRecord, DomainChange, DomainView, NewDkimView, NewDomainView,
-};
+use sterna_node_api::{AliasDomainView, DnsRecord, DomainChange, DomainView, NewDkimView, NewDomainView};
 use sterna_node_config::Config;
 use sterna_storage_types::DomainName;
 
@@ -32,9 +30,26 @@ const NAME_COLUMNS: &[ApiColumn<AliasDomainView>] =
 impl ApiCommands {
     pub(in crate::cli) async fn domain(&self, config: &Config, command: DomainCommand) -> anyhow::Result<()> {
         match command {
-            DomainCommand::Add { name, catch_all, contact, quota, relay_to, recipients, any_recipient } => {
+            DomainCommand::Add {
+                name,
+                catch_all,
+                contact,
+                quota,
+                relay_to,
+                recipients,
+                any_recipient,
+                activate_keys,
+            } => {
                 let quota_octets = quota.map(|quota| quota.0);
-                let new = NewDomainView { name, catch_all, contact, quota_octets, relay_to, any_recipient };
+                let new = NewDomainView {
+                    name,
+                    catch_all,
+                    contact,
+                    quota_octets,
+                    relay_to,
+                    any_recipient,
+                    activate_keys,
+                };
                 self.add_domain(&new, recipients.as_deref()).await
             }
             DomainCommand::List => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
@@ -63,10 +78,14 @@ impl ApiCommands {
                 self.changed(&format!("Domain alias {name} is deleted."), &result)
             }
             DomainCommand::Names => self.show_all(&requests::domain_aliases(), NAME_COLUMNS).await,
-            DomainCommand::AddKey { name, selector, algorithm, key_file } => {
+            DomainCommand::AddKey { name, selector, algorithm, key_file, activate } => {
                 let private_key = key_file.as_deref().map(read_key).transpose()?;
-                self.add_key(&name, NewDkimView { selector, algorithm, private_key }).await
+                self.add_key(&name, NewDkimView { selector, algorithm, private_key, activate }).await
             }
+            DomainCommand::Keys { name, check } => self.show_keys(&name, check).await,
+            DomainCommand::RotateKeys { name } => self.rotate_keys(&name).await,
+            DomainCommand::ActivateKey { name, selector } => self.activate_key(&name, &selector).await,
+            DomainCommand::RetireKey { name, selector } => self.retire_key(&name, &selector).await,
             DomainCommand::DeleteKey { name, selector } => {
                 let result = self.client.send(&requests::delete_dkim_key(&name, &selector)).await?;
                 self.changed(&format!("The key {selector} of {name} is deleted."), &result)
@@ -90,17 +109,6 @@ impl ApiCommands {
         let hint =
             format!("Domain {name} is created. `sterna domain dns {name}` prints the records to publish.");
         self.changed(&hint, &made)
-    }
-
-    async fn add_key(&self, name: &DomainName, mut new: NewDkimView) -> anyhow::Result<()> {
-        let hint = if new.private_key.is_some() {
-            format!("The key is imported. `sterna doctor {name}` compares it with the published record.")
-        } else {
-            // A server of an earlier release has no default.
-            new.algorithm.get_or_insert(AlgorithmView::Rsa);
-            format!("The key is created. `sterna domain dns {name}` prints its DNS record: publish it now.")
-        };
-        self.changed(&hint, &self.client.send(&requests::create_dkim_key(name, &new)).await?)
     }
 
     async fn change_domain(&self, changes: DomainChanges) -> anyhow::Result<()> {

@@ -11,6 +11,7 @@ pub(in crate::cli) mod cluster;
 mod deleted;
 mod deleted_accounts;
 mod devices;
+mod dkim_keys;
 mod dns_publish;
 pub(in crate::cli) mod doctor;
 pub(in crate::cli) mod domain;

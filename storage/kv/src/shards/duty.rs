@@ -37,11 +37,13 @@ pub enum Duty {
     Backup = 8,
     /// Trains the spam filter.
     SpamLearning = 9,
+    /// Activates, rotates and deletes DKIM keys.
+    DkimKeys = 10,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -52,6 +54,7 @@ impl Duty {
         Self::Expiry,
         Self::Backup,
         Self::SpamLearning,
+        Self::DkimKeys,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -69,6 +72,7 @@ impl Duty {
             Self::Push => "push",
             Self::Expiry => "expiry",
             Self::Backup => "backup",
+            Self::DkimKeys => "dkim_keys",
             Self::SpamLearning => "spam_learning",
         }
     }

@@ -46,7 +46,7 @@ impl CachedValue {
         let addresses = |addresses: usize| 96 * addresses;
         let octets = match self {
             Self::Nothing | Self::Name(_) | Self::OldestAccount(_) => 0,
-            Self::Domain(domain) => 512 + domain.dkim.len() * 2048,
+            Self::Domain(domain) => 512 + domain.dkim_keys().count() * 2048,
             Self::Account(account) => 512 + account.name.len() + addresses(account.forward.len()),
             Self::Address(record) => match record.as_ref() {
                 AddressRecord::Account(_) | AddressRecord::Relayed | AddressRecord::Group(_) => 16,

@@ -93,6 +93,11 @@ impl Shared {
         if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
             return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
         }
+        if !domain.inactive_dkim.is_empty() && !tx.may_write(DataFormat::DKIM_STATES) {
+            return Err(Error::Invalid(
+                "pending and retired DKIM keys need all nodes to run this release".into(),
+            ));
+        }
         let mut record = DomainRecord::from(domain);
         if let Some(replaced) = replaced {
             record.keep_unknown_rules(DomainRecord::decode(replaced)?);
@@ -116,7 +121,8 @@ impl Shared {
     /// Like [`Self::decode_domain`], for a record that is already decoded: only decrypts its DKIM keys.
     pub(super) fn open_domain(&self, record: DomainRecord) -> Result<Domain> {
         let mut domain = Domain::from(record);
-        for key in &mut domain.dkim {
+        let inactive = domain.inactive_dkim.iter_mut().map(|one| &mut one.key);
+        for key in domain.dkim.iter_mut().chain(inactive) {
             let stored = key.private_key.expose();
             if !is_encrypted(stored) {
                 continue;

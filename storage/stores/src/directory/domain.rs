@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_storage_kv::record::Record;
@@ -10,12 +11,12 @@ use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timesta
 
 use super::age_limit::{AGE_LIMITS, TRASH_DAYS};
 use super::change_log::{self, CacheKey};
-use super::keys;
 use super::model::{
     AliasDomain, DEFAULT_QUARANTINE_DAYS, DkimKey, Domain, DomainPolicy, DomainRelay, Page, ScriptStage,
 };
 use super::records::{DomainRecord, NameRecord, SettingsRecord};
 use super::store::{Directory, settings_in};
+use super::{dkim_tasks, keys};
 
 /// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
 pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
@@ -28,7 +29,9 @@ const FOOTER_OCTETS: usize = 4_000;
 pub(super) const PERSONAL_ALIASES: u32 = 200;
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
 /// rotation.
-pub(super) const DKIM_KEYS: usize = 8;
+pub const DKIM_KEYS: usize = 8;
+/// Time after the creation of a domain at which DNS is first asked for its DKIM keys.
+const DKIM_FIRST_LOOK: Duration = Duration::from_secs(60);
 /// Maximum rules of a domain for incoming mail. The rules and the domain's DKIM keys together fit into
 /// `DIRECTORY_RECORD_OCTETS`.
 pub(super) const MAIL_RULES: usize = 100;
@@ -48,6 +51,8 @@ pub struct NewDomain {
     pub quota_octets: Option<u64>,
     /// See [`Domain::dkim`].
     pub dkim: Vec<DkimKey>,
+    /// DKIM keys that sign once DNS shows them.
+    pub pending_dkim: Vec<DkimKey>,
     /// See [`Domain::relay`].
     pub relay: Option<DomainRelay>,
 }
@@ -55,7 +60,15 @@ pub struct NewDomain {
 impl NewDomain {
     /// Returns a new domain with this name and defaults for all other properties.
     pub fn named(name: DomainName) -> Self {
-        Self { name, catch_all: None, contact: None, quota_octets: None, dkim: Vec::new(), relay: None }
+        Self {
+            name,
+            catch_all: None,
+            contact: None,
+            quota_octets: None,
+            dkim: Vec::new(),
+            pending_dkim: Vec::new(),
+            relay: None,
+        }
     }
 }
 
@@ -63,7 +76,7 @@ impl Directory {
     /// Creates a domain. The first domain becomes the default domain for login names without `@`. Fails with
     /// `Exists` if the name is a domain or alias domain already.
     pub async fn create_domain(&self, new: NewDomain) -> Result<Arc<Domain>> {
-        let domain = Domain {
+        let mut domain = Domain {
             id: DomainId(self.new_id().await?),
             name: new.name,
             enabled: true,
@@ -71,6 +84,7 @@ impl Directory {
             contact: new.contact,
             quota_octets: new.quota_octets,
             dkim: new.dkim,
+            inactive_dkim: Vec::new(),
             created: Timestamp::now(),
             policy: DomainPolicy::default(),
             mta_sts: None,
@@ -91,11 +105,16 @@ impl Directory {
             external_forwarding: true,
             footer: None,
         };
+        new.pending_dkim.into_iter().for_each(|key| domain.add_pending_key(key, Vec::new()));
         check(&domain)?;
         let id = domain.id;
+        let has_keys = domain.dkim_keys().count() > 0;
         self.change(async |tx| {
             claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
             tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, None)?);
+            if has_keys {
+                dkim_tasks::schedule(tx, id, DKIM_FIRST_LOOK).await?;
+            }
             let mut touched = vec![CacheKey::Name(domain.name.clone()), CacheKey::Domain(id)];
             let mut settings = settings_in(tx).await?;
             if settings.default_domain.is_none() {
@@ -122,6 +141,9 @@ impl Directory {
             self.precondition.check("the domain", &before)?;
             let mut domain = before.clone();
             update(&mut domain)?;
+            if dkim_tasks::is_affected(&before, &domain) {
+                dkim_tasks::schedule(tx, id, Duration::ZERO).await?;
+            }
             domain.session_epoch =
                 before.session_epoch.wrapping_add((domain.enabled != before.enabled).into());
             (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
@@ -163,6 +185,7 @@ impl Directory {
             }
             tx.clear(keys::name(name));
             tx.clear(keys::domain(id));
+            dkim_tasks::cancel(tx, id).await?;
             tx.set(keys::deleted_domain(id), tx.now().await?.as_millis().to_be_bytes().to_vec());
             let mut settings = settings_in(tx).await?;
             if settings.default_domain == Some(id) {
@@ -383,12 +406,12 @@ fn check(domain: &Domain) -> Result<()> {
     if domain.rules.len() > MAIL_RULES {
         return Err(Error::TooLarge(format!("{} rules, at most {}", domain.rules.len(), MAIL_RULES).into()));
     }
-    if domain.dkim.len() > DKIM_KEYS {
-        let is = domain.dkim.len();
+    let mut selectors: Vec<&str> = domain.dkim_keys().map(|(key, _)| key.selector.as_str()).collect();
+    if selectors.len() > DKIM_KEYS {
+        let is = selectors.len();
         let most = DKIM_KEYS;
         return Err(Error::TooLarge(format!("{is} DKIM keys, at most {most}").into()));
     }
-    let mut selectors: Vec<&str> = domain.dkim.iter().map(|key| key.selector.as_str()).collect();
     selectors.sort_unstable();
     if selectors.windows(2).any(|pair| pair[0] == pair[1]) {
         return Err(Error::Exists("DKIM key with that selector".into()));

@@ -9,6 +9,7 @@ use super::admin_role::AdminRoleRecord;
 use super::api_token::ApiToken;
 use super::app_password::AppPasswordRecord;
 use super::change_log::Change;
+use super::dkim_tasks::DkimTask;
 use super::former_places::FormerPlace;
 use super::group::GroupRecord;
 use super::group_members::GroupMemberRecord;
@@ -50,6 +51,9 @@ pub const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
 
 /// Fuzz checks for the stored forms of password links, and of what deleted accounts have lost.
 pub const ACCOUNT_CHECKS: &[Check] = &[record::<PasswordLinkRecord>, record::<FormerPlace>];
+
+/// Fuzz check for the stored form of the tasks of DKIM keys.
+pub const DKIM_CHECKS: &[Check] = &[record::<DkimTask>];
 
 fn name(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))

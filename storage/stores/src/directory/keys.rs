@@ -49,6 +49,7 @@ const KEY_USER: u8 = b'Y';
 const PASSWORD_LINK: u8 = b'P';
 const ALIAS_BY_TARGET: u8 = b'L';
 const ALIASES_INDEXED: u8 = b'M';
+const DKIM_TASK: u8 = b'I';
 
 fn writer(kind: u8) -> KeyWriter {
     KeyWriter::new(SUBSPACE).u8(kind)
@@ -89,6 +90,33 @@ pub(super) fn read_domain(key: &[u8]) -> Result<DomainId> {
 /// The records of all domains.
 pub(super) fn all_domains() -> KeyRange {
     rest_of(writer(DOMAIN).finish(), None)
+}
+
+/// The settings for the rotation of DKIM keys that the tasks follow.
+pub(super) fn dkim_settings() -> Bytes {
+    writer(DKIM_TASK).u8(0).finish()
+}
+
+/// The task for a domain's DKIM keys.
+pub(super) fn dkim_task(id: DomainId) -> Bytes {
+    writer(DKIM_TASK).u8(1).u64(id.0).finish()
+}
+
+/// Entry in the index of those tasks by due time.
+pub(super) fn dkim_due(due: Timestamp, id: DomainId) -> Bytes {
+    writer(DKIM_TASK).u8(2).u64(due.as_millis().max(0) as u64).u64(id.0).finish()
+}
+
+/// All keys of [`dkim_due`].
+pub(super) fn all_dkim_due() -> KeyRange {
+    rest_of(writer(DKIM_TASK).u8(2).finish(), None)
+}
+
+/// Reads a key of [`dkim_due`].
+pub(super) fn read_dkim_due(key: &[u8]) -> Result<(Timestamp, DomainId)> {
+    let mut reader = reader(key, DKIM_TASK)?;
+    reader.u8()?;
+    Ok((Timestamp::from_millis(reader.u64()?.cast_signed()), DomainId(reader.u64()?)))
 }
 
 /// Maps a domain name to its domain. Domains and alias domains share one namespace.

@@ -7,7 +7,8 @@
 //! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
 //!   in relay domains
 //! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
-//! - encrypted DKIM keys, mail filter scripts, and the secret for tokens in mail
+//! - DKIM keys with their encryption, states and tasks
+//! - mail filter scripts, and the secret for tokens in mail
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
 //! - the new encryption of all secrets after a rotation of the cluster key
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
@@ -26,6 +27,8 @@ mod change_log;
 mod create_accounts;
 mod deletion;
 mod dkim_keys;
+mod dkim_states;
+mod dkim_tasks;
 mod domain;
 mod domain_moves;
 mod former_places;
@@ -71,7 +74,8 @@ pub use app_password::{AppPassword, Restrictions};
 pub use create_accounts::ACCOUNTS_BATCH;
 pub use create_accounts::AccountCreation;
 pub use deletion::{ACCOUNT_RETENTION, RestorableAccount};
-pub use domain::{NEW_DOMAIN_TRASH_DAYS, check_footer, check_quarantine_days};
+pub use dkim_tasks::{DkimTask, DkimWork};
+pub use domain::{DKIM_KEYS, NEW_DOMAIN_TRASH_DAYS, check_footer, check_quarantine_days};
 pub use domain::{NewDomain, check_personal_aliases, check_trash_days};
 pub use group::{AddressGroup, GroupSenders, NewGroup, SendAs};
 pub use group_members::GROUP_MEMBERS_BATCH;
@@ -85,6 +89,7 @@ pub use model::{
     FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
     ScriptStage, Settings, StsMode, TemporaryPassword,
 };
+pub use model::{InactiveKey, InactiveState};
 pub use personal_alias::PersonalAlias;
 pub use references::{Reference, ReferenceKind};
 pub use relay_recipients::RELAY_RECIPIENTS_BATCH;

@@ -30,6 +30,8 @@ pub struct Domain {
     pub quota_octets: Option<u64>,
     /// Keys that sign its outgoing mail (RFC 6376), newest last.
     pub dkim: Vec<DkimKey>,
+    /// Its DKIM keys that do not sign.
+    pub inactive_dkim: Vec<InactiveKey>,
     /// When it was created.
     pub created: Timestamp,
     /// Filtering policy for the domain's incoming mail.
@@ -147,6 +149,32 @@ pub struct DkimKey {
     pub public_key: Vec<u8>,
     /// When it was created.
     pub created: Timestamp,
+}
+
+/// A DKIM key that does not sign.
+#[derive(Debug, Clone)]
+pub struct InactiveKey {
+    /// The key.
+    pub key: DkimKey,
+    /// Why it does not sign.
+    pub state: InactiveState,
+}
+
+/// Why a DKIM key does not sign. This enum is stored. Its times are of the store clock.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum InactiveState {
+    /// The key waits for DNS.
+    Pending {
+        /// Selectors of the keys that its activation retires.
+        replaces: Vec<String>,
+        /// When no resolver remembers the absence of its record any more; `None` while DNS does not show it.
+        usable_at: Option<Timestamp>,
+    },
+    /// The key is kept for the mail that it has signed.
+    Retired {
+        /// When it is deleted.
+        until: Timestamp,
+    },
 }
 
 /// Signature algorithm of a DKIM key.

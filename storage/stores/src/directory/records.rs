@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::mail_rule::MailRule;
 use super::model::{
     Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy,
-    DomainRelay, ExternalIdentity, FailureAction, ListedAction, MailGroup, ScramKeys, Settings, StsMode,
-    TemporaryPassword,
+    DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction, MailGroup,
+    ScramKeys, Settings, StsMode, TemporaryPassword,
 };
 #[cfg(doc)]
 use sterna_storage_kv::DataFormat;
@@ -90,6 +90,10 @@ pub(super) struct DomainRecord {
     /// Requires [`DataFormat::FILTER_RULES`].
     #[serde(default)]
     forbids_external_forwarding: bool,
+    /// Apart from `dkim`, because earlier releases sign with all keys there. Requires
+    /// [`DataFormat::DKIM_STATES`].
+    #[serde(default)]
+    inactive_dkim: Vec<(DkimKeyRecord, InactiveState)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -117,7 +121,8 @@ impl DomainRecord {
 
     /// Returns the private keys as they are stored.
     pub(super) fn private_keys(&mut self) -> impl Iterator<Item = &mut Vec<u8>> {
-        self.dkim.iter_mut().map(|key| &mut key.private_key)
+        let inactive = self.inactive_dkim.iter_mut().map(|(key, _)| key);
+        self.dkim.iter_mut().chain(inactive).map(|key| &mut key.private_key)
     }
 }
 
@@ -143,6 +148,11 @@ impl From<&Domain> for DomainRecord {
             contact: domain.contact.clone(),
             quota_octets: domain.quota_octets,
             dkim: domain.dkim.iter().map(key).collect(),
+            inactive_dkim: domain
+                .inactive_dkim
+                .iter()
+                .map(|one| (key(&one.key), one.state.clone()))
+                .collect(),
             created: domain.created,
             dmarc_fail: domain.policy.dmarc_fail,
             own_domain_unauthenticated: domain.policy.own_domain_unauthenticated,
@@ -178,6 +188,7 @@ impl From<DomainRecord> for Domain {
             public_key: key.public_key,
             created: key.created,
         };
+        let inactive = |(stored, state)| InactiveKey { key: key(stored), state };
         Self {
             id: DomainId(record.id),
             name: record.name,
@@ -186,6 +197,7 @@ impl From<DomainRecord> for Domain {
             contact: record.contact,
             quota_octets: record.quota_octets,
             dkim: record.dkim.into_iter().map(key).collect(),
+            inactive_dkim: record.inactive_dkim.into_iter().map(inactive).collect(),
             created: record.created,
             policy: DomainPolicy {
                 dmarc_fail: record.dmarc_fail,

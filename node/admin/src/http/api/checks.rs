@@ -13,7 +13,8 @@ use super::account::ADMIN_PAGE_ITEMS;
 use super::domain::load_or_404;
 use super::{cluster, dns_records, queue};
 use crate::doctor::{
-    Checker, Finding, Installation, State, check_backups, check_bodies, check_server, check_versions,
+    Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_server,
+    check_versions,
 };
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -81,9 +82,15 @@ async fn domain_findings(
     checker: &Checker,
     name: &DomainName,
 ) -> ApiResult<Vec<Finding>> {
-    let relay_to = load_or_404(state, name).await?.relay.as_ref().map(RelayTarget::from);
+    let domain = load_or_404(state, name).await?;
+    let relay_to = domain.relay.as_ref().map(RelayTarget::from);
     let Json(records) = dns_records::needed(Shared(state.clone()), ApiPath(name.clone())).await?;
-    Ok(checker.domain(name.as_str(), &records, relay_to.as_ref()).await)
+    let mut findings = checker.domain(name.as_str(), &records, relay_to.as_ref()).await;
+    if domain.name == *name && !domain.inactive_dkim.is_empty() {
+        let task = state.directory.dkim_work(domain.id).await?.and_then(|work| work.task);
+        findings.extend(task.and_then(|task| check_key_task(&domain, task)));
+    }
+    Ok(findings)
 }
 
 #[async_trait]

@@ -4,7 +4,7 @@ use axum::Json;
 use sterna_gateway_delivery::{dkim, reports};
 use sterna_gateway_net::ServerTls;
 use sterna_gateway_net::ip_network::Network;
-use sterna_node_api::{DnsQuery, DnsRecord};
+use sterna_node_api::{DkimState, DnsQuery, DnsRecord};
 use sterna_node_cluster::mail_hosts::MailHosts;
 use sterna_storage_stores::directory::Domain;
 use sterna_storage_types::DomainName;
@@ -86,9 +86,10 @@ fn records(domain: &Domain, name: &DomainName, hosts: &MailHosts, addresses: &[N
     let reports = format!("rua=mailto:{}@{name}", reports::ADDRESS);
     records.push(record(format!("_dmarc.{name}"), "TXT", format!("v=DMARC1; p=quarantine; {reports}")));
     records.push(record(format!("_smtp._tls.{name}"), "TXT", format!("v=TLSRPTv1; {reports}")));
-    records.extend(domain.dkim.iter().map(|key| {
+    records.extend(domain.dkim_keys().map(|(key, stored)| {
         let (name, text) = dkim::dns_record(name, key);
-        record(name, "TXT", text)
+        let state = DkimState::of(stored);
+        DnsRecord { key_state: Some(state), ..DnsRecord::new(name, "TXT", text, state != DkimState::Retired) }
     }));
     records
 }
@@ -160,6 +161,7 @@ mod tests {
             contact: None,
             quota_octets: None,
             dkim: Vec::new(),
+            inactive_dkim: Vec::new(),
             created: Timestamp::from_millis(0),
             policy: DomainPolicy::default(),
             mta_sts: None,

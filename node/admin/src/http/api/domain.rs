@@ -1,25 +1,23 @@
-//! Handlers for domains and their DKIM keys.
+//! Handlers for domains.
 
 use std::sync::Arc;
 
 use axum::Json;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sterna_gateway_delivery::{dkim, dkim_import};
-use sterna_gateway_net::budget;
 use sterna_node_api::{
-    DeletedView, DomainChange, DomainView, NewDkimView, NewDomainView, Page, SearchQuery, TypedAddress,
-    WithPropagation,
+    DeletedView, DomainChange, DomainView, NewDomainView, Page, SearchQuery, TypedAddress, WithPropagation,
 };
 use sterna_storage_stores::directory::{
-    AdminRole, Directory, DkimAlgorithm, DkimKey, Domain, NewDomain, check_footer, check_personal_aliases,
+    AdminRole, Directory, DkimAlgorithm, Domain, NewDomain, check_footer, check_personal_aliases,
     check_quarantine_days, check_trash_days,
 };
-use sterna_storage_types::{Address, DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{Address, DomainName, Error, Result};
 
 use super::account::{ADMIN_PAGE_ITEMS, check_not_held};
 use super::list_search::{SearchText, select};
 use super::relay;
+use crate::dkim::generate;
 use crate::http::audit::changed_fields;
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
@@ -93,7 +91,8 @@ pub(in crate::http) async fn create(
     state: Context,
     given: ApiJson<NewDomainView>,
 ) -> ApiResult<Naming<Created<WithPropagation<DomainView>>>> {
-    let NewDomainView { name, catch_all, contact, quota_octets, relay_to, any_recipient } = given.0;
+    let NewDomainView { name, catch_all, contact, quota_octets, relay_to, any_recipient, activate_keys } =
+        given.0;
     if any_recipient && relay_to.is_none() {
         return Err(ApiError::invalid(NOT_RELAYED).in_field("any_recipient"));
     }
@@ -105,16 +104,18 @@ pub(in crate::http) async fn create(
     let contact = contact.map(TypedAddress::into_inner);
     let rsa = generate("rsa1".into(), DkimAlgorithm::RsaSha256).await?;
     let ed25519 = generate("ed1".into(), DkimAlgorithm::Ed25519Sha256).await?;
-    let new = NewDomain { name, catch_all, contact, quota_octets, dkim: vec![rsa, ed25519], relay };
+    let mut new = NewDomain { catch_all, contact, quota_octets, relay, ..NewDomain::named(name) };
+    match activate_keys || !state.directory.has_dkim_states() {
+        true => new.dkim = vec![rsa, ed25519],
+        false => new.pending_dkim = vec![rsa, ed25519],
+    }
     let domain = state.directory.create_domain(new).await.in_field("name")?;
     tracing::info!(domain = %domain.name, "domain created");
+    if state.dkim.is_automatic(&domain) {
+        // After a failure the keys are published a minute later.
+        let _ = state.directory.wake_dkim_tasks(&[domain.id]).await;
+    }
     Ok(Naming::one(&domain.name, Created(state.changed(DomainView::from(&domain)).await)))
-}
-
-/// Generates a DKIM key beside the async workers, because this takes up to a second.
-async fn generate(selector: String, algorithm: DkimAlgorithm) -> ApiResult<DkimKey> {
-    let task = budget::spawn_compute(move || dkim::generate(&selector, algorithm, Timestamp::now()));
-    task.await.map_err(ApiError::internal)?.map_err(ApiError::internal)
 }
 
 pub(in crate::http) async fn show(
@@ -327,54 +328,4 @@ async fn delete_accounts(state: &ApiState, name: &DomainName, progress: &Progres
         }
         progress.done(deleted).await;
     }
-}
-
-/// Parses the DKIM key of a request, or generates one.
-async fn requested_key(given: NewDkimView) -> ApiResult<DkimKey> {
-    let NewDkimView { selector, algorithm, private_key } = given;
-    let algorithm = algorithm.map(DkimAlgorithm::from);
-    let Some(text) = private_key else {
-        return generate(selector, algorithm.unwrap_or(DkimAlgorithm::RsaSha256)).await;
-    };
-    let task = budget::spawn_compute(move || dkim_import::parse(&selector, &text, Timestamp::now()));
-    match task.await.map_err(ApiError::internal)? {
-        Ok(key) if algorithm.is_none_or(|wanted| wanted == key.algorithm) => Ok(key),
-        Ok(_) => Err(ApiError::invalid("the key is for another algorithm").in_field("algorithm")),
-        Err(error) => Err(ApiError::invalid(error.to_string()).in_field("private_key")),
-    }
-}
-
-pub(in crate::http) async fn create_dkim(
-    state: Context,
-    name: ApiPath<DomainName>,
-    if_match: IfMatch,
-    given: ApiJson<NewDkimView>,
-) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
-    let key = requested_key(given.0).await?;
-    let add = |domain: &mut Domain| {
-        domain.dkim.push(key.clone());
-        Ok(())
-    };
-    let domain = state.directory.only_if(if_match.0).update_domain(&name.0, add).await?;
-    tracing::info!(domain = %domain.name, selector = key.selector, "DKIM key created");
-    Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
-}
-
-pub(in crate::http) async fn delete_dkim(
-    state: Context,
-    path: ApiPath<(DomainName, String)>,
-    if_match: IfMatch,
-) -> ApiResult<Tagged<Json<WithPropagation<DomainView>>>> {
-    let (name, selector) = path.0;
-    let remove = |domain: &mut Domain| {
-        let before = domain.dkim.len();
-        domain.dkim.retain(|key| key.selector != selector);
-        match domain.dkim.len() == before {
-            true => Err(Error::NotFound(format!("DKIM key {selector}").into())),
-            false => Ok(()),
-        }
-    };
-    let domain = state.directory.only_if(if_match.0).update_domain(&name, remove).await?;
-    tracing::info!(domain = %name, selector, "DKIM key deleted");
-    Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }

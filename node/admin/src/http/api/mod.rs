@@ -16,6 +16,8 @@ pub(super) mod credentials;
 pub(super) mod deleted;
 pub(in crate::http) mod deleted_account;
 pub(super) mod devices;
+pub(in crate::http) mod dkim;
+pub(in crate::http) mod dns_publish;
 pub(in crate::http) mod dns_records;
 pub(in crate::http) mod domain;
 pub(in crate::http) mod domain_alias;

@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, patch, post};
 use crate::http::access::Access::{Admins, Domain, Server};
-use crate::http::api::{checks, dns_records, domain, domain_alias, relay_recipients};
+use crate::http::api::{checks, dkim, dns_publish, dns_records, domain, domain_alias, relay_recipients};
 use crate::http::mail_access::MailAccess::{Always, Except, Free};
 
 /// Fields of a domain that do not decide who gets its mail.
@@ -30,9 +30,15 @@ const DOMAIN_POLICY: &[&str] = &[
 pub(super) fn domains() -> Section {
     let routes = vec![
         get("/domains", Admins, Free, "Lists domains", domain::list),
-        post("/domains", Server, Except(&["name", "quota_octets"]), "Creates a domain", domain::create)
-            .details("The domain gets two DKIM keys.")
-            .errors("409 if the name is in use."),
+        post(
+            "/domains",
+            Server,
+            Except(&["name", "quota_octets", "activate_keys"]),
+            "Creates a domain",
+            domain::create,
+        )
+        .details("The domain gets two DKIM keys, which sign once DNS shows them.")
+        .errors("409 if the name is in use."),
         get("/domains/{name}", Domain, Free, "Shows a domain", domain::show).shows_object(),
         patch("/domains/{name}", Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update).errors(
             "400 for a domain alias, for `mta_sts` without the setting `public.https`, and if \
@@ -43,6 +49,12 @@ pub(super) fn domains() -> Section {
         get("/domains/{name}/dns", Domain, Free, "Lists the DNS records of a domain", dns_records::list)
             .details("`name` may be a domain alias.")
             .errors("400 if `server.host_name` is not a full name."),
+        get("/domains/{name}/dns/changes", Domain, Free, "Previews a change of a zone", dns_publish::preview)
+            .details("Compares the zone with the records that the domain or domain alias needs.")
+            .errors("400 if `dns.zone` does not include the domain; 503 if the name server fails."),
+        post("/domains/{name}/dns/changes", Domain, Free, "Publishes DNS records", dns_publish::publish)
+            .details("Administrators of a domain publish only records of that domain's own names.")
+            .errors("400 if `dns.zone` does not include the domain; 412 if the changes differ from `id`."),
         get("/domains/{name}/checks", Domain, Free, "Checks the DNS records of a domain", checks::domain)
             .details(
                 "Compares the records of `GET /domains/{name}/dns` with what name servers return, as \
@@ -65,9 +77,27 @@ pub(super) fn domains() -> Section {
             relay_recipients::change,
         )
         .errors("400 if the domain does not relay its mail; 413 above 500 addresses in a list."),
-        post("/domains/{name}/dkim", Domain, Free, "Creates a DKIM key", domain::create_dkim)
+        get("/domains/{name}/dkim", Domain, Free, "Lists DKIM keys with their states", dkim::list),
+        post("/domains/{name}/dkim", Domain, Free, "Creates a DKIM key", dkim::create)
+            .details("The key is pending until DNS shows it.")
             .errors("409 if the selector is in use; 413 above 8 keys."),
-        delete("/domains/{name}/dkim/{selector}", Domain, Free, "Deletes a DKIM key", domain::delete_dkim),
+        post("/domains/{name}/dkim-check", Domain, Free, "Looks for DKIM keys in DNS", dkim::check).details(
+            "Does at once what the server does from time to time, and activates the keys that are ready.",
+        ),
+        post("/domains/{name}/dkim-rotation", Domain, Free, "Rotates the DKIM keys", dkim::rotate)
+            .details("Creates a pending key for each algorithm. Its activation retires the active keys.")
+            .errors("400 without an active key, and while a rotation waits; 413 above 8 keys."),
+        post(
+            "/domains/{name}/dkim/{selector}/activate",
+            Domain,
+            Free,
+            "Activates a DKIM key",
+            dkim::activate,
+        )
+        .details("The key signs at once, whatever DNS shows."),
+        post("/domains/{name}/dkim/{selector}/retire", Domain, Free, "Retires a DKIM key", dkim::retire)
+            .errors("400 for the last active key."),
+        delete("/domains/{name}/dkim/{selector}", Domain, Free, "Deletes a DKIM key", dkim::delete),
     ];
     Section { title: "Domains", introduction: "", routes }
 }

@@ -78,6 +78,15 @@ fn doctor(database: &Database, (port, _): &(TcpListener, UdpSocket)) -> Arc<Doct
     Doctor::new(DoctorStore::new(database.clone()), settings, None, true)
 }
 
+/// Returns a `KeyManager` that uses `port` as its only name server.
+fn key_manager(directory: &Directory, (port, _): &(TcpListener, UdpSocket)) -> crate::dkim::KeyManager {
+    let mut config = Config::default();
+    config.dns.servers = vec![port.local_addr().expect("bound")];
+    let mut manager = crate::dkim::KeyManager::new(&config, directory.clone());
+    manager.dns = DnsConfig { timeout_ms: 50, retries: 0, ..manager.dns };
+    manager
+}
+
 impl Server {
     async fn start() -> Self {
         Self::start_in(None).await
@@ -104,6 +113,7 @@ impl Server {
             reports: sterna_storage_stores::auxiliary::reports::ReportStore::new(database.clone()),
             audit: Some(TraceStore::audit(database.clone())),
             doctor: doctor(&database, &name_server),
+            dkim: key_manager(&directory, &name_server),
             recorder: Trace::default(),
             spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
             policy: Config::default().policy,

@@ -1,5 +1,8 @@
-//! Encryption of DKIM keys in stored records.
+//! Encryption of DKIM keys in stored records, and the tasks for their states.
 
+use std::time::Duration;
+
+use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{CommonFormat, Database, MemoryEngine};
 use sterna_storage_types::{Error, Secret, Timestamp};
 
@@ -58,4 +61,48 @@ async fn plaintext_dkim_keys_are_encrypted_once_all_nodes_read_them() {
     assert!(!is_stored_in_plaintext(&database, &directory).await);
     let domain = open(&database, 1).await.domain(&name("a.example")).await.expect("reads").expect("exists");
     assert_eq!(domain.dkim[0].private_key.expose(), PRIVATE);
+}
+
+fn with_pending_key() -> NewDomain {
+    NewDomain { pending_dkim: with_key("a.example").dkim, ..NewDomain::named(name("a.example")) }
+}
+
+#[tokio::test]
+async fn pending_keys_are_encrypted_and_need_new_nodes() {
+    let mixed = Database::shared(MemoryEngine::new(), CommonFormat::of_cluster());
+    let refused = open(&mixed, 1).await.create_domain(with_pending_key()).await;
+    assert!(matches!(refused, Err(Error::Invalid(_))), "{refused:?}");
+    let database = Database::new(MemoryEngine::new());
+    let directory = open(&database, 1).await;
+    directory.create_domain(with_pending_key()).await.expect("created");
+    assert!(!is_stored_in_plaintext(&database, &directory).await);
+    let domain = open(&database, 1).await.domain(&name("a.example")).await.expect("reads").expect("exists");
+    assert!(domain.dkim.is_empty());
+    assert_eq!(domain.inactive_dkim[0].key.private_key.expose(), PRIVATE);
+}
+
+#[tokio::test]
+async fn task_follows_keys_settings_and_domain() {
+    let (directory, database) = empty().await;
+    let domain = directory.create_domain(with_pending_key()).await.expect("created");
+    let id = domain.id;
+    let due = async || directory.due_dkim_tasks(ShardSet::ALL).await.expect("reads").0;
+    let seen = async || directory.dkim_work(id).await.expect("reads").and_then(|work| Some(work.task?.due));
+    assert!(due().await.is_empty());
+    database.advance_clock(Duration::from_secs(61)).await.expect("set");
+    assert_eq!(due().await, [id]);
+    assert!(directory.due_dkim_tasks(ShardSet::default()).await.expect("reads").0.is_empty());
+
+    let before = seen().await;
+    directory.update_domain(&domain.name, |domain| domain.delete_key("s1")).await.expect("changed");
+    directory.finish_dkim_task(id, before, None).await.expect("stored");
+    assert_eq!(due().await, [id], "a change during the work keeps the task");
+    for expected in [vec![id], vec![]] {
+        directory.finish_dkim_task(id, seen().await, None).await.expect("stored");
+        directory.apply_dkim_settings(b"new").await.expect("applied");
+        assert_eq!(due().await, expected);
+    }
+    directory.wake_dkim_tasks(&[id]).await.expect("stored");
+    directory.delete_domain(&domain.name).await.expect("deleted");
+    assert_eq!(directory.due_dkim_tasks(ShardSet::ALL).await.expect("reads"), (Vec::new(), None));
 }

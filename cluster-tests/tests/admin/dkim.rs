@@ -1,0 +1,171 @@
+//! DKIM keys change their states as Knot DNS shows them.
+
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::cluster::refused;
+use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
+use sterna_cluster_tests::knot::Knot;
+use sterna_cluster_tests::programs::{python, run};
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
+
+use crate::support::incoming::json;
+use crate::support::mail;
+
+const ALIAS: &str = "alias.example.test";
+
+/// Returns a zone with these name servers, whose absent names may be cached for `negative_seconds`.
+fn zone(servers: &[Ipv4Addr], negative_seconds: u32) -> String {
+    let server = |(number, address)| format!("@ 60 NS ns{number}\nns{number} 60 A {address}\n");
+    let servers: String = servers.iter().enumerate().map(server).collect();
+    format!("@ 3600 SOA ns0 admin 1 3600 600 86400 {negative_seconds}\n{servers}")
+}
+
+/// Starts Knot, and a server that may change its zone. `dkim` are further lines of `[dkim]`.
+fn start_with_zone(dkim: &str) -> (Knot, TestServer) {
+    let at: SocketAddr = (Ipv4Addr::LOCALHOST, free_port()).into();
+    let knot = Knot::start_at(at, DOMAIN, &zone(&[Ipv4Addr::LOCALHOST], 2));
+    let settings = format!(
+        "[[dns.zone]]\nnames = [\"{DOMAIN}\"]\nserver = \"{at}\"\nkey_file = {:?}\n\
+         [dkim]\nname_server_port = {}\n{dkim}",
+        knot.key(),
+        at.port()
+    );
+    let options = Options { name_server: Some(at), settings, ..Options::default() };
+    let server = TestServer::start_with(&["ann", "bob"], &options);
+    (knot, server)
+}
+
+/// Lets the server look at DNS, and returns the keys.
+fn check(server: &TestServer) -> Value {
+    json(server, &["domain", "keys", DOMAIN, "--check"])
+}
+
+fn in_state(keys: &Value, state: &str) -> Vec<Value> {
+    keys["keys"].as_array().expect("keys").iter().filter(|key| key["state"] == state).cloned().collect()
+}
+
+/// Returns the sorted selectors with which a new message is signed.
+fn signing(server: &TestServer) -> Vec<String> {
+    let before = mail::count(server, "bob");
+    mail::submit(server, "ann", &[&address("bob")], "Subject: signed\r\n\r\nHello.\r\n");
+    let message = mail::wait_for_messages(server, "bob", before + 1).remove(before);
+    let selectors = message.split(';').filter_map(|tag| tag.trim().strip_prefix("s="));
+    let mut selectors: Vec<String> = selectors.map(str::to_owned).collect();
+    selectors.sort();
+    selectors
+}
+
+#[test]
+fn keys_rotate_in_knot_while_dkimpy_verifies() {
+    require!(needs::knot(), needs::python_module("dkim"));
+    let (knot, server) = start_with_zone("rotation_seconds = 8\nretired_seconds = 8\n");
+    wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
+    server.cli(&["domain", "add-name", ALIAS, DOMAIN]);
+    let api = ApiCaller::token(&server);
+    // The server may publish a new key at the same moment, which refuses this change.
+    let publish = || api.call("POST", &format!("/domains/{ALIAS}/dns/changes"), &json!({})).0;
+    wait_for("the records of the alias", || (publish() == 200).then_some(()));
+    let ports = [server.port(Service::Submissions), server.port(Service::Imaps), knot.address().port()];
+    let mut script = python("dkim_rotation.py");
+    script.args(ports.map(|port| port.to_string())).arg(server.authority());
+    let output = run(script.args([&address("ann"), PASSWORD, ALIAS])).succeeded().stdout;
+    let old = output.lines().find_map(|line| line.strip_prefix("removed ")).expect("a selector");
+    wait_for("the deletion of the key", || (!check(&server).to_string().contains(old)).then_some(()));
+    wait_for("the audit log", || {
+        let log = json(&server, &["audit"]).to_string();
+        [old, "pending", "retired", "deleted"].iter().all(|part| log.contains(part)).then_some(())
+    });
+}
+
+#[test]
+fn new_key_waits_for_servers_aliases_and_caches() {
+    require!(needs::knot());
+    let port = free_port();
+    let hosts = [loopback_address(), loopback_address()];
+    let knots = hosts.map(|host| Knot::start_at((host, port).into(), DOMAIN, &zone(&hosts, 3600)));
+    let settings = format!("[dkim]\nname_server_port = {port}\n");
+    let options = Options { name_server: Some(knots[0].address()), settings, ..Options::default() };
+    let server = TestServer::start_with(&["ann", "bob"], &options);
+    let publish = |name: &str, knot: &Knot| {
+        let mut command = server.command(&["domain", "publish", name, "--yes", "--name-server"]);
+        run(command.arg(knot.address().to_string()).arg("--key-file").arg(knot.key())).succeeded();
+    };
+    publish(DOMAIN, &knots[0]);
+    assert!(signing(&server).is_empty(), "one name server lacks the keys");
+    publish(DOMAIN, &knots[1]);
+    assert_eq!(signing(&server), ["ed1", "rsa1"]);
+    for alias in [ALIAS, "unpublished.example.test"] {
+        server.cli(&["domain", "add-name", alias, DOMAIN]);
+    }
+    knots.iter().for_each(|knot| publish(ALIAS, knot));
+
+    server.cli(&["domain", "rotate-keys", DOMAIN]);
+    assert!(refused(&server, &["domain", "rotate-keys", DOMAIN]).contains("has begun already"));
+    let new = in_state(&check(&server), "pending").remove(0);
+    let [selector, name, value] =
+        ["selector", "record_name", "record_value"].map(|field| new[field].as_str().expect("text"));
+    let findings = ApiCaller::token(&server).get(&format!("/domains/{DOMAIN}/checks"));
+    let cure = format!("publish {name}. TXT \"{value}\"");
+    assert!(findings.as_array().expect("a list").iter().any(|one| one["cure"] == cure), "{findings:#}");
+    knots.iter().for_each(|knot| publish(DOMAIN, knot));
+    // The server's own look, which began earlier, may store its result later.
+    let keys = wait_for("only the alias to be missing", || {
+        Some(check(&server)).filter(|keys| keys["missing"].as_array().is_some_and(|names| names.len() == 2))
+    });
+    assert_eq!(keys["missing"][0], format!("{selector}._domainkey.{ALIAS}"));
+    assert!(in_state(&keys, "pending")[0]["until"].is_null(), "{keys:#}");
+
+    knots.iter().for_each(|knot| publish(ALIAS, knot));
+    let until = wait_for("the wait for caches", || in_state(&check(&server), "pending")[0]["until"].as_u64());
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    assert!((3000..=3601).contains(&(until / 1000 - now)), "{until} at {now}");
+    assert_eq!(signing(&server), ["ed1", "rsa1"]);
+    server.cli(&["domain", "activate-key", DOMAIN, selector]);
+    assert_eq!(signing(&server), ["ed1", selector]);
+    assert_eq!(in_state(&check(&server), "retired")[0]["selector"], "rsa1");
+    server.cli(&["domain", "retire-key", DOMAIN, "ed1"]);
+    assert!(refused(&server, &["domain", "retire-key", DOMAIN, selector]).contains("last active"));
+}
+
+#[test]
+fn customer_publishes_only_own_reviewed_records() {
+    require!(needs::knot());
+    let (knot, server) = start_with_zone("");
+    wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
+    let token = ApiCaller::token(&server);
+    token.ok("PUT", &format!("/accounts/{}/role", address("ann")), &json!({ "domains": [DOMAIN] }));
+    server.cli(&["domain", "add", "other.example.test"]);
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let path = format!("/domains/{DOMAIN}/dns/changes");
+    let added = |caller: &ApiCaller| -> Vec<Value> {
+        let records = caller.get(&path)["records"].as_array().expect("a list").clone();
+        records.iter().filter(|one| one["action"] == "add").map(|one| one["name"].clone()).collect()
+    };
+    assert!(added(&ann).contains(&json!("_dmarc.example.test")));
+    assert_eq!(ann.call("POST", &path, &json!({ "id": "other changes" })).0, 412);
+    ann.ok("POST", &path, &json!({ "id": ann.get(&path)["id"] }));
+    assert!(added(&ann).is_empty());
+    assert_eq!(added(&token), ["mx.example.test"], "the server's own record is left out");
+    assert_eq!(ann.call("POST", "/domains/other.example.test/dns/changes", &json!({})).0, 403);
+    let keys = format!("/domains/{DOMAIN}/dkim");
+    for selector in ["a._domainkey.other.example.test.", "*", "a b"] {
+        let key = json!({ "selector": selector, "algorithm": "ed25519" });
+        assert_eq!(ann.call("POST", &keys, &key).0, 400, "{selector}");
+    }
+
+    ann.ok("DELETE", &format!("{keys}/ed1"), &Value::Null);
+    fs::write(knot.key(), "hmac-sha256:sterna:d3Jvbmc=").expect("written");
+    ann.ok("POST", &keys, &json!({ "selector": "ed1", "algorithm": "ed25519" }));
+    assert!(check(&server)["update_error"].to_string().contains("refused an update"));
+    let findings = ann.get(&format!("/domains/{DOMAIN}/checks")).to_string();
+    assert!(findings.contains("the zone cannot be changed"), "{findings}");
+    assert_eq!(signing(&server), ["rsa1"]);
+    server.cli(&["domain", "activate-key", DOMAIN, "ed1"]);
+    let findings = ann.get(&format!("/domains/{DOMAIN}/checks")).to_string();
+    assert!(findings.contains("the key is not published"), "the deleted key has left no record: {findings}");
+}

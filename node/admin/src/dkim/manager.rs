@@ -1,0 +1,292 @@
+//! Does the due work on the DKIM keys of one domain. Two nodes may do it at the same time.
+
+use std::time::Duration;
+
+use sterna_gateway_delivery::dkim;
+use sterna_gateway_net::budget;
+use sterna_gateway_net::dns::{DnsConfig, Resolver};
+use sterna_node_api::DkimState;
+use sterna_node_config::{Config, DkimSection};
+use sterna_storage_stores::directory::{
+    Directory, DkimAlgorithm, DkimKey, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
+};
+use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
+
+use super::records::{self, Edit, KeyLookup};
+use super::rules::{self, DKIM_SHORTEST_RETRY, Visibility};
+use crate::zone::Zones;
+
+/// Timeout for all DNS queries and updates of one look at a domain's DKIM keys.
+const DKIM_DNS_TIMEOUT: Duration = Duration::from_secs(120);
+/// Maximum number of missing DKIM records that are named for one domain.
+const DKIM_MISSING_NAMES: usize = 20;
+
+/// Changes the states of keys.
+#[derive(Clone)]
+pub struct KeyManager {
+    directory: Directory,
+    settings: DkimSection,
+    pub(crate) dns: DnsConfig,
+    /// The zones that the server may change.
+    pub(crate) zones: Zones,
+}
+
+/// A key whose state has changed. `None` means that it does not exist.
+#[derive(Debug)]
+pub struct KeyChange {
+    /// The key's domain.
+    pub domain: DomainName,
+    /// The key's selector.
+    pub selector: String,
+    /// The state before.
+    pub old: Option<DkimState>,
+    /// The state now.
+    pub new: Option<DkimState>,
+}
+
+/// What follows for a pending or retired key from a look at DNS.
+enum Step {
+    Activate,
+    SetUsableAt(Option<Timestamp>),
+    Delete,
+}
+
+/// Generates a key beside the async workers, because this takes up to a second.
+pub(crate) async fn generate(selector: String, algorithm: DkimAlgorithm) -> Result<DkimKey> {
+    let task = budget::spawn_compute(move || dkim::generate(&selector, algorithm, Timestamp::now()));
+    task.await.map_err(unavailable)?.map_err(unavailable)
+}
+
+fn unavailable(error: impl std::fmt::Display) -> Error {
+    Error::Unavailable(error.to_string().into())
+}
+
+impl KeyManager {
+    /// Takes the settings from the configuration.
+    pub fn new(config: &Config, directory: Directory) -> Self {
+        let dns = config.dns.dns_config(&config.outbound);
+        Self { directory, settings: config.dkim.clone(), dns, zones: Zones(config.dns.zone.clone()) }
+    }
+
+    pub(crate) fn directory(&self) -> &Directory {
+        &self.directory
+    }
+
+    /// Returns a hash of the settings that decide when keys are rotated. It is empty if none are rotated.
+    pub(crate) fn schedule_id(&self) -> Vec<u8> {
+        let DkimSection { rotation_seconds, rotate_without_zone, .. } = self.settings;
+        let names: Vec<&str> =
+            self.zones.0.iter().flat_map(|zone| &zone.names).map(DomainName::as_str).collect();
+        if rotation_seconds == 0 || (names.is_empty() && !rotate_without_zone) {
+            return Vec::new();
+        }
+        let text = format!("{rotation_seconds} {rotate_without_zone} {}", names.join(" "));
+        blake3::hash(text.as_bytes()).as_bytes().to_vec()
+    }
+
+    /// Returns whether the server publishes the domain's keys. The zone of a relay domain is left alone.
+    pub(crate) fn is_automatic(&self, domain: &Domain) -> bool {
+        domain.relay.is_none() && self.zones.of(&domain.name).is_some()
+    }
+
+    /// Returns the time until the schedule rotates the domain's keys.
+    pub(crate) fn until_rotation(&self, domain: &Domain) -> Option<Duration> {
+        let period = Duration::from_secs(self.settings.rotation_seconds);
+        let applies =
+            self.is_automatic(domain) || (self.settings.rotate_without_zone && domain.relay.is_none());
+        rules::until_rotation(domain, period, Timestamp::now()).filter(|_| applies && !period.is_zero())
+    }
+
+    /// Returns until when a key is kept that is retired at `now`.
+    pub(crate) fn retired_until(&self, now: Timestamp) -> Timestamp {
+        now.plus(Duration::from_secs(self.settings.retired_seconds))
+    }
+
+    /// Adds a pending key for each algorithm of the active keys, through `directory`, which may have a
+    /// precondition. Fails with `Invalid` while an earlier rotation waits.
+    pub(crate) async fn rotate(&self, directory: &Directory, domain: &Domain) -> Result<()> {
+        let replaced = rules::active_by_algorithm(domain);
+        let check = |domain: &Domain| match domain.dkim.is_empty() {
+            true => Err(Error::Invalid("the domain has no active DKIM key to replace".into())),
+            false if rules::is_rotating(domain) || rules::active_by_algorithm(domain) != replaced => {
+                Err(Error::Invalid("a rotation has begun already: its keys wait for DNS".into()))
+            }
+            false => Ok(()),
+        };
+        check(domain)?;
+        let mut keys = Vec::new();
+        for (algorithm, replaces) in &replaced {
+            keys.push((generate(new_selector(*algorithm), *algorithm).await?, replaces.clone()));
+        }
+        let add = |domain: &mut Domain| {
+            check(domain)?;
+            keys.iter().for_each(|(key, replaces)| domain.add_pending_key(key.clone(), replaces.clone()));
+            Ok(())
+        };
+        directory.update_domain(&domain.name, add).await.map(drop)
+    }
+
+    /// Deletes the records of a deleted key from the configured zones. A failure is only logged.
+    pub(crate) async fn delete_records(&self, domain: &Domain, key: &DkimKey) {
+        let delete = async {
+            let names = self.names(domain).await?;
+            let edit = records::edit(&self.zones, &names, key, Edit::Delete);
+            tokio::time::timeout(DKIM_DNS_TIMEOUT, edit).await.map_err(unavailable)?.map_err(unavailable)
+        };
+        if let Err(error) = Box::pin(delete).await {
+            tracing::warn!(%error, domain = %domain.name, "cannot change the DNS record of a DKIM key");
+        }
+    }
+
+    /// Does what is due for the domain's keys, and sets the time of the next look.
+    pub(crate) async fn advance(&self, id: DomainId) -> Result<Vec<KeyChange>> {
+        let Some(DkimWork { domain, task, now }) = self.directory.dkim_work(id).await? else {
+            return self.directory.finish_dkim_task(id, None, None).await.map(|()| Vec::new());
+        };
+        let mut next = DkimTask::due_at(now);
+        let outcome = Box::pin(self.change_keys(&domain, now, &mut next)).await;
+        let waits = [rules::until_next_step(&domain, now, Timestamp::now()), self.until_rotation(&domain)];
+        // A change has made the task due again, so these waits apply only if nothing has changed.
+        let wait = match &outcome {
+            Ok(_) => waits.into_iter().flatten().min(),
+            Err(_) => Some(DKIM_SHORTEST_RETRY),
+        };
+        if let Some(error) = &next.update_error {
+            tracing::warn!(error, domain = %domain.name, "cannot change the DNS record of a DKIM key");
+        }
+        next.missing.truncate(DKIM_MISSING_NAMES);
+        let next = wait.map(|wait| DkimTask { due: now.plus(wait), ..next });
+        // If this fails, the task stays due. The changes must reach the audit log anyway.
+        if let Err(error) = self.directory.finish_dkim_task(id, task.map(|task| task.due), next).await {
+            return outcome.and_then(|changes| if changes.is_empty() { Err(error) } else { Ok(changes) });
+        }
+        outcome
+    }
+
+    /// Makes at most one change of the domain. Notes in `task` what the keys wait for.
+    async fn change_keys(
+        &self,
+        domain: &Domain,
+        now: Timestamp,
+        task: &mut DkimTask,
+    ) -> Result<Vec<KeyChange>> {
+        let names = self.names(domain).await?;
+        let resolver = Resolver::new(&self.dns).map_err(unavailable)?;
+        let lookup = KeyLookup { resolver: &resolver, port: self.settings.name_server_port, domain };
+        let mut steps = Vec::new();
+        let look = async {
+            for one in &domain.inactive_dkim {
+                let step = self.look_at(&lookup, &names, one, task).await;
+                steps.extend(step.map(|step| (one, step)));
+            }
+        };
+        if tokio::time::timeout(DKIM_DNS_TIMEOUT, look).await.is_err() {
+            task.lookup_error = Some("the name servers did not answer in time".to_owned());
+        }
+        if !steps.is_empty() {
+            let changes = parking_lot::Mutex::new(Vec::new());
+            let apply = |stored: &mut Domain| {
+                let before = stored.clone();
+                steps.iter().try_for_each(|(seen, step)| self.apply(stored, seen, step, now))?;
+                *changes.lock() = differences(&before, stored);
+                Ok(())
+            };
+            self.directory.update_domain(&domain.name, apply).await?;
+            return Ok(changes.into_inner());
+        }
+        if self.until_rotation(domain) != Some(Duration::ZERO) {
+            return Ok(Vec::new());
+        }
+        self.rotate(&self.directory, domain).await?;
+        let after = self.directory.domain_by_id(domain.id).await?;
+        Ok(after.map(|after| differences(domain, &after)).unwrap_or_default())
+    }
+
+    /// Updates and reads DNS for one key. `task.due` is the current time.
+    async fn look_at(
+        &self,
+        lookup: &KeyLookup<'_>,
+        names: &[DomainName],
+        one: &InactiveKey,
+        task: &mut DkimTask,
+    ) -> Option<Step> {
+        let now = task.due;
+        let editable = if lookup.domain.relay.is_none() { names } else { &[] };
+        let known = match one.state {
+            InactiveState::Pending { usable_at, .. } => usable_at,
+            InactiveState::Retired { until } if until > now => return None,
+            InactiveState::Retired { .. } => {
+                let deleted = records::edit(&self.zones, editable, &one.key, Edit::Delete).await;
+                return deleted
+                    .map_err(|error| task.update_error = Some(error.to_string()))
+                    .ok()
+                    .map(|()| Step::Delete);
+            }
+        };
+        if let Err(error) = records::edit(&self.zones, editable, &one.key, Edit::Publish).await {
+            task.update_error = Some(error.to_string());
+        }
+        let found = lookup.find(names, &one.key).await;
+        let visibility = found.map_err(|error| task.lookup_error = Some(error.to_string())).ok()?;
+        // The wait for caches begins when the record was seen, which may be long after the look began.
+        let seen = self.directory.dkim_work(lookup.domain.id).await.ok()??.now;
+        let usable_at = rules::usable_at(lookup.domain, known, &visibility, seen);
+        if let Visibility::Missing(missing) = visibility {
+            task.missing.extend(missing);
+        }
+        match usable_at {
+            Some(time) if time <= seen => Some(Step::Activate),
+            _ => (usable_at != known).then_some(Step::SetUsableAt(usable_at)),
+        }
+    }
+
+    /// Applies a step, unless the key has changed since it was `seen`.
+    fn apply(&self, domain: &mut Domain, seen: &InactiveKey, step: &Step, now: Timestamp) -> Result<()> {
+        let selector = &seen.key.selector;
+        let is_same = |one: &&mut InactiveKey| {
+            one.key.selector == *selector
+                && one.key.public_key == seen.key.public_key
+                && one.state == seen.state
+        };
+        let Some(stored) = domain.inactive_dkim.iter_mut().find(is_same) else { return Ok(()) };
+        match step {
+            Step::Activate => domain.activate_key(selector, now, self.retired_until(now)),
+            Step::Delete => domain.delete_key(selector),
+            Step::SetUsableAt(time) => {
+                if let InactiveState::Pending { usable_at, .. } = &mut stored.state {
+                    *usable_at = *time;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns the domain's name and its aliases.
+    async fn names(&self, domain: &Domain) -> Result<Vec<DomainName>> {
+        let aliases = self.directory.alias_domains_of(domain.id).await?;
+        Ok([domain.name.clone()].into_iter().chain(aliases).collect())
+    }
+}
+
+/// Returns a selector such as `rsa202612-3fa9`. Its random part keeps a record of a deleted key, in DNS or in a
+/// cache, from being taken for the new key.
+fn new_selector(algorithm: DkimAlgorithm) -> String {
+    let kind = if algorithm == DkimAlgorithm::RsaSha256 { "rsa" } else { "ed" };
+    let today = time::OffsetDateTime::from_unix_timestamp(Timestamp::now().as_secs());
+    let today = today.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
+    format!("{kind}{}{:02}-{:04x}", today.year(), u8::from(today.month()), rand::random::<u16>())
+}
+
+fn differences(before: &Domain, after: &Domain) -> Vec<KeyChange> {
+    let state = |domain: &Domain, selector: &str| {
+        domain.dkim_keys().find(|(key, _)| key.selector == selector).map(|(_, state)| DkimState::of(state))
+    };
+    let added = after.dkim_keys().filter(|(key, _)| state(before, &key.selector).is_none());
+    let changes = before.dkim_keys().chain(added).map(|(key, _)| KeyChange {
+        domain: before.name.clone(),
+        selector: key.selector.clone(),
+        old: state(before, &key.selector),
+        new: state(after, &key.selector),
+    });
+    changes.filter(|change| change.old != change.new).collect()
+}

@@ -1,0 +1,49 @@
+//! Judges the record of a DKIM key by the key's state, and reports what stops a rotation.
+
+use sterna_node_api::finding::{Finding, State};
+use sterna_node_api::{DkimState, DnsRecord, Text, text};
+use sterna_storage_stores::directory::{DkimTask, Domain};
+
+use crate::dkim::p_tag;
+
+/// Judges the TXT records `found` at the name of a key. `is_signed` is whether the domain has an active key.
+pub(super) fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>], is_signed: bool) -> (State, Text) {
+    let keys: Vec<String> = found.iter().filter_map(|text| p_tag(text)).collect();
+    let is_published = keys.iter().cloned().eq(p_tag(wanted.value.as_bytes()));
+    match (wanted.key_state.unwrap_or_default(), is_published) {
+        (DkimState::Active, true) => (State::Ok, text!("the key is published")),
+        (DkimState::Active, false) => (
+            State::Problem,
+            match keys.len() {
+                0 => text!("the key is not published: your signatures cannot be verified"),
+                1 => text!("another key is published: your signatures fail"),
+                _ => text!("there are several records, so none of them is valid"),
+            },
+        ),
+        (DkimState::Pending, true) => (State::Ok, text!("the new key is published, and does not sign yet")),
+        (DkimState::Pending, false) if is_signed => {
+            (State::Optional, text!("the new key waits for its record: other keys sign meanwhile"))
+        }
+        (DkimState::Pending, false) => {
+            (State::Problem, text!("the key is not published: your mail is not signed"))
+        }
+        (DkimState::Retired, true) => (State::Ok, text!("the retired key is still published")),
+        (DkimState::Retired, false) => {
+            (State::Optional, text!("the retired key is not published: mail on its way cannot be verified"))
+        }
+    }
+}
+
+/// Reports why the server cannot publish, delete or see the records of a domain's keys.
+pub fn check_key_task(domain: &Domain, task: DkimTask) -> Option<Finding> {
+    let finding = |state, text| Finding::new(domain.name.as_str(), &text!("DKIM rotation"), state, text);
+    if let Some(error) = task.update_error {
+        let found = finding(State::Problem, text!("the zone cannot be changed: {error}", error));
+        return Some(
+            found.with_error(&error).with_cure(text!("check dns.zone, and the log of the name server")),
+        );
+    }
+    let error = task.lookup_error?;
+    let cure = text!("check the NS records and outgoing TCP to port 53, or activate the key by hand");
+    Some(finding(State::Unknown, text!("new keys wait: {error}", error)).with_cure(cure))
+}

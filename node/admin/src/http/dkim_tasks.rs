@@ -1,0 +1,97 @@
+//! Runs the due tasks of DKIM keys in this node's shards, and records their changes in the audit log.
+
+use std::time::Duration;
+
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use sterna_node_api::DkimState;
+use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
+use sterna_storage_stores::auxiliary::trace::TraceStore;
+use sterna_storage_types::{DomainId, Result};
+use tokio::time::{Instant, sleep};
+
+use super::audit_log::{RecordedChange, store};
+use crate::dkim::{KeyChange, KeyManager};
+
+/// Longest interval at which a node looks for due work on DKIM keys.
+const DKIM_TASK_INTERVAL: Duration = Duration::from_secs(60);
+/// Shortest interval at which a node looks for due work on DKIM keys, however often the directory changes.
+const DKIM_TASK_PAUSE: Duration = Duration::from_secs(1);
+/// Number of domains on whose DKIM keys a node works at the same time.
+const DKIM_PARALLEL_DOMAINS: usize = 16;
+
+const ACTOR: &str = "server";
+
+/// Runs the tasks. Never returns.
+pub async fn run_dkim_tasks(manager: KeyManager, audit: Option<TraceStore>, shards: Shards) {
+    let mut changes = manager.directory().subscribe();
+    let mut are_settings_applied = false;
+    loop {
+        let begun = Instant::now();
+        let owned = shards.owned();
+        changes.mark_unchanged();
+        let round = async {
+            if owned.is_empty() || !manager.directory().has_dkim_states() {
+                return Ok(DKIM_TASK_INTERVAL);
+            }
+            if !are_settings_applied && owned.contains(Shard::of_job("DKIM settings")) {
+                manager.directory().apply_dkim_settings(&manager.schedule_id()).await?;
+                are_settings_applied = true;
+            }
+            run_due(&manager, audit.as_ref(), owned).await
+        };
+        let outcome: Result<Duration> = Box::pin(round).await;
+        let wait = outcome.unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot read the tasks of DKIM keys, will retry");
+            DKIM_TASK_PAUSE
+        });
+        if wait > DKIM_TASK_PAUSE {
+            shards.caught_up(begun);
+        }
+        tokio::select! {
+            () = sleep(wait.saturating_sub(DKIM_TASK_PAUSE)) => {}
+            () = shards.changed_from(owned) => {}
+            _ = changes.changed() => {}
+        }
+        sleep(DKIM_TASK_PAUSE).await;
+    }
+}
+
+/// Runs one batch of due tasks. Returns the time until the next look.
+async fn run_due(manager: &KeyManager, audit: Option<&TraceStore>, owned: ShardSet) -> Result<Duration> {
+    let (due, wait) = manager.directory().due_dkim_tasks(owned).await?;
+    if due.is_empty() {
+        return Ok(wait.map_or(DKIM_TASK_INTERVAL, |wait| wait.min(DKIM_TASK_INTERVAL)));
+    }
+    let mut running = FuturesUnordered::new();
+    for id in due {
+        if running.len() == DKIM_PARALLEL_DOMAINS {
+            running.next().await;
+        }
+        running.push(run_one(manager, audit, id));
+    }
+    while running.next().await.is_some() {}
+    Ok(Duration::ZERO)
+}
+
+async fn run_one(manager: &KeyManager, audit: Option<&TraceStore>, id: DomainId) {
+    let changes = match manager.advance(id).await {
+        Ok(changes) => changes,
+        Err(error) => return tracing::warn!(%error, domain = %id, "cannot work on DKIM keys, will retry"),
+    };
+    Duty::DkimKeys.count_done(1);
+    let mut entry = RecordedChange {
+        actor: ACTOR.to_owned(),
+        action: "DKIM".to_owned(),
+        summary: "Changes the states of DKIM keys".to_owned(),
+        ..RecordedChange::default()
+    };
+    for KeyChange { domain, selector, old, new } in changes {
+        let state = new.map_or("deleted", DkimState::name);
+        tracing::info!(%domain, selector, state, "state of DKIM key changed");
+        entry.objects = vec![domain.to_string()];
+        entry.values.insert(selector, (old.map(|old| old.name().to_owned()), Some(state.to_owned())));
+    }
+    if let Some(audit) = audit.filter(|_| !entry.values.is_empty()) {
+        store(audit, entry).await;
+    }
+}
