@@ -118,8 +118,8 @@ pub use statistics::{
     LastBackupState, LastBackupView, MailCountsView, StatisticsPeriod, StatisticsQuery, StatisticsRowView,
     StatisticsView,
 };
-pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};
 pub use text::{Phrase, Text};
+pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};
 pub use withheld::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};

@@ -1,56 +1,82 @@
+// @ts-check
 // The stored result of the daily checks. An administrator can accept findings here.
 
-import { get, path, post, remove, work } from '../api.js';
-import { fill, h } from '../dom.js';
+import { all, call, follow } from '../client.js';
+import { h } from '../dom.js';
+import { findingList, needsAttention, translate } from '../findings.js';
 import { number, time } from '../format.js';
+import { dialog, withProgress } from '../forms.js';
 import { t } from '../i18n.js';
-import { dialog } from '../forms.js';
-import { head } from '../layout.js';
-import { attempt, button, card, field, findings, pages } from '../ui.js';
+import { head, tile } from '../layout.js';
+import { list } from '../list.js';
+import { reloadPage } from '../location.js';
+import { readable } from '../names.js';
+import { attempt, button, card, field, pages } from '../ui.js';
 
 export async function show() {
-  const [below, content] = [h('p', { class: 'small muted' }), h('div', { class: 'stack' })];
-  const load = async () => {
-    const last = await get('checks/last');
-    fill(below, last.started ? t('Last run: {time}', { time: time(last.started) }) : t('The checks have not run yet.'));
-    fill(content, last.started && [tiles(last), list(load)]);
-  };
-  const run = button(t('Check now'), async () => {
-    run.disabled = true;
-    fill(below, t('Checking'));
-    await attempt(() => work('POST', 'checks/runs'));
-    await attempt(load);
-    run.disabled = false;
-  }, 'primary');
-  await load();
-  return [head(t('Doctor'), { below, actions: [run] }), content];
+  const last = await call('GET /checks/last');
+  const run = () => attempt(async () => {
+    await withProgress(t('Checking'), (report, signal) => follow('POST /checks/runs', { signal }, report));
+    reloadPage();
+  });
+  const below = last.started ? t('Last run: {time}', { time: time(last.started) }) : t('The checks have not run yet.');
+  return [
+    head(t('Doctor'), { below, actions: button(t('Check now'), run, 'primary') }),
+    !!last.started && [
+      h('div', { class: 'tiles' },
+        tile({ label: t('Problems'), value: number(last.problems), kind: last.problems ? 'bad' : 'good' }),
+        tile({ label: t('Unknown'), value: number(last.unknown), kind: last.unknown ? 'warn' : undefined }),
+        tile({ label: t('Alerts'), value: number(last.alerts), kind: last.alerts ? 'bad' : undefined }),
+        tile({ label: t('Accepted findings'), value: number(last.accepted) })),
+      subjects(),
+    ],
+    last.accepted > 0 && acceptances(),
+  ];
 }
 
-function tiles(last) {
-  const counts = [[t('Problems'), last.problems], [t('Unknown'), last.unknown], [t('Alerts'), last.alerts], [t('Accepted findings'), last.accepted]];
-  return h('div', { class: 'tiles' }, counts.map(([label, count]) => h('div', { class: 'card tile' },
-    h('span', { class: 'label' }, label), h('span', { class: 'value' }, number(count)))));
+/** A card for each domain or host that needs attention. */
+function subjects() {
+  const action = (/** @type {Schema<'Finding'>} */ one) => needsAttention(one) && button(t('Accept finding'), () => accept(one), 'plain');
+  const subjectCard = (/** @type {Schema<'SubjectView'>} */ { subject, findings }) => card(
+    h('h2', { class: 'break' }, subject === 'server' ? t('Server') : readable(subject)), findingList(findings, { subject, action }));
+  return pages({
+    load: (/** @type {string} */ after) => call('GET /checks/last/findings', { query: { after, attention: true } }),
+    show: (/** @type {Schema<'SubjectView'>[]} */ items) => h('div', { class: 'stack' }, items.map(subjectCard)),
+    empty: t('The last run has found no problem.'),
+  });
 }
 
-/** The findings that need attention, by subject. `reload` shows the page again. */
-function list(reload) {
-  const accept = ({ id, subject, check, text }) => dialog({
-    title: `${subject}: ${check}`,
-    content: [h('p', { class: 'break' }, text), field(t('Reason'), h('input', { name: 'note' }), t('The finding returns when its value changes.'))],
+/** @param {Schema<'Finding'>} finding */
+function accept({ id, subject, check, text, phrases }) {
+  dialog({
+    title: `${readable(subject)}: ${translate(check, phrases?.check)}`,
+    content: [
+      h('p', { class: 'break' }, translate(text, phrases?.text)),
+      field(t('Reason'), h('input', { name: 'note' }), t('The finding returns when its value changes.')),
+    ],
     submit: async ({ note }) => {
-      await post('checks/accepted', { id, subject, check, note });
-      await reload();
+      await call('POST /checks/accepted', { body: { id, subject, check, note } });
+      reloadPage();
     },
     label: t('Save'),
   });
-  const reopen = ({ id }) => attempt(async () => {
-    await remove(path(['checks', 'accepted', id]));
-    await reload();
+}
+
+function acceptances() {
+  const reopen = (/** @type {string} */ id) => attempt(async () => {
+    await call('DELETE /checks/accepted/{id}', { path: { id } });
+    reloadPage();
   });
-  const action = (one) => (one.accepted ? button(t('Reopen'), () => reopen(one), 'plain') : button(t('Accept finding'), () => accept(one), 'plain'));
-  return pages({
-    load: (after) => get(path(['checks', 'last', 'findings'], { after, attention: true })),
-    show: (items) => h('div', { class: 'stack' }, items.map((one) => card(h('h2', { class: 'break' }, one.subject), findings(one.findings, action)))),
-    empty: t('The last run has found no problem.'),
+  return list({
+    title: t('Accepted findings'),
+    items: () => all('GET /checks/accepted'),
+    columns: [
+      { title: t('Domain or host'), value: (one) => readable(one.subject), sort: 'subject' },
+      { title: t('Checked item'), value: (one) => one.check },
+      { title: t('Reason'), value: (one) => one.note },
+      { title: '', cell: (one) => button(t('Reopen'), () => reopen(one.id), 'plain'), kind: 'actions' },
+    ],
+    sort: 'subject',
+    empty: t('No finding is accepted.'),
   });
 }

@@ -1,0 +1,70 @@
+// @ts-check
+// Shows the findings of the doctor in the user's language.
+
+import { h } from './dom.js';
+import { number } from './format.js';
+import { language, t } from './i18n.js';
+import { readable } from './names.js';
+import { badge } from './ui.js';
+import { chinesePhrases } from './zh_findings.js';
+
+/** @typedef {Schema<'Finding'> & {alert?: boolean}} Finding */
+
+const ORDER = ['problem', 'unknown', 'accepted', 'optional', 'ok'];
+
+/**
+ * Returns a text of the server in the user's language. A finding that an earlier release has stored has no phrases.
+ * @param {string} english
+ * @param {Schema<'Phrase'>[]} [phrases]
+ */
+export function translate(english, phrases) {
+  if (language() === 'en' || !phrases?.length) return english;
+  return phrases.map(({ key, values }) => (chinesePhrases[key] ?? key).replace(/\{(\w+)\}/g, (whole, name) => values[name] ?? whole)).join('：');
+}
+
+/** @param {Finding} finding */
+function stateOf(finding) {
+  return finding.accepted ? 'accepted' : finding.state;
+}
+
+/** @param {Finding} finding */
+export function needsAttention(finding) {
+  return ['problem', 'unknown'].includes(stateOf(finding));
+}
+
+/** @param {Finding} finding */
+export function stateBadge(finding) {
+  const [text, kind] = {
+    problem: [t('Problem'), 'bad'],
+    unknown: [t('Unknown'), 'warn'],
+    accepted: [t('Accepted finding'), ''],
+    optional: [t('Optional'), ''],
+    ok: [t('OK'), 'good'],
+  }[stateOf(finding)];
+  return badge(text, kind);
+}
+
+/**
+ * Lists findings: problems and unknown results first, the rest folded. Each names its subject, unless that is `subject`.
+ * `action` may return a button for a finding.
+ * @param {Finding[]} findings
+ * @param {{subject?: string, action?: (finding: Finding) => Child}} [options]
+ * @returns {HTMLElement}
+ */
+export function findingList(findings, { subject, action } = {}) {
+  const item = (/** @type {Finding} */ one) => h('li', {},
+    h('span', {}, stateBadge(one)),
+    h('span', { class: 'break' },
+      h('strong', {}, translate(one.check, one.phrases?.check)), ' ',
+      one.subject !== subject && h('span', { class: 'muted' }, `(${one.subject === 'server' ? t('Server') : readable(one.subject)}) `),
+      translate(one.text, one.phrases?.text), ' ', one.alert && badge(t('Alert'), 'bad'),
+      one.cure && h('span', { class: 'cure small' }, translate(one.cure, one.phrases?.cure))),
+    action && h('span', { class: 'action' }, action(one)));
+  const sorted = findings.toSorted((one, other) => ORDER.indexOf(stateOf(one)) - ORDER.indexOf(stateOf(other)));
+  const urgent = sorted.filter(needsAttention);
+  const rest = sorted.slice(urgent.length);
+  return h('div', {},
+    urgent.length ? h('ul', { class: 'findings' }, urgent.map(item)) : h('p', { class: 'body' }, badge(t('No problems'), 'good')),
+    rest.length > 0 && h('details', { class: 'further-findings' },
+      h('summary', {}, t('Further results: {count}', { count: number(rest.length) })), h('ul', { class: 'findings' }, rest.map(item))));
+}
