@@ -11,7 +11,9 @@ type Operations = {
 type Operation = { [One in Operations as One['route']]: One['operation'] };
 
 type Body<Content> = Content extends { 'application/json': infer Json } ? Json : Blob;
-type Content<R extends Route> = Operation[R] extends { responses: { 200: { content: infer Found } } } ? Found : never;
+type Content<R extends Route> = Operation[R] extends { responses: { 200: { content: infer Found } } | { 201: { content: infer Found } } }
+  ? Found
+  : never;
 
 declare global {
   /** A type of the API by its name, such as `Schema<'AccountView'>`. */
