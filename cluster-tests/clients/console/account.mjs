@@ -167,7 +167,7 @@ async function renameAndDelete(page) {
 async function withoutMailAccess(page) {
   await logIn(page, bob);
   await visit(page, `#/accounts/lena@${DOMAIN}`);
-  assert.deepEqual(await page.locator('.tabs a').allInnerTexts(), ['Settings', 'Security', 'Senders', 'Aliases and groups']);
+  assert.deepEqual(await page.locator('.tabs a').allInnerTexts(), ['Settings', 'Security', 'Senders', 'Addresses']);
   assert.deepEqual(await page.locator('.head button').allInnerTexts(), ['Enable']);
   await page.getByLabel('Name', { exact: true }).fill('Lena Lind');
   await button(page, 'Save').click();

@@ -49,5 +49,6 @@ export function conditionsInWords({ conditions, any }) {
 
 /** @param {Schema<'FilterRule'>} rule */
 export function actionsInWords({ actions }) {
-  return actions.map(({ kind, value }) => (value ? `${actionNames()[kind]}: ${value}` : actionNames()[kind])).join(' · ');
+  const sorted = actions.toSorted((one, other) => Number(one.kind === 'stop') - Number(other.kind === 'stop'));
+  return sorted.map(({ kind, value }) => (value ? `${actionNames()[kind]}: ${value}` : actionNames()[kind])).join(' · ');
 }

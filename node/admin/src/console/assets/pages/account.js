@@ -85,7 +85,7 @@ function sections(subject) {
     !shared && shares,
     mayChange && { name: 'filters', title: t('Filters'), show: () => filters(subject) },
     { name: 'senders', title: t('Senders'), show: spam },
-    { name: 'addresses', title: t('Aliases and groups'), show: () => addresses(address, mayChange) },
+    { name: 'addresses', title: t('Addresses'), show: () => addresses(address, mayChange) },
     (mayChange || session.role.server) && { name: 'storage', title: t('Stored mail'), show: () => storedMail(subject) },
     mayOpenMail && { name: 'deleted', title: t('Deleted mail'), show: () => deletedMail(address) },
   ]);

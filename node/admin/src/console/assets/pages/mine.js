@@ -48,7 +48,7 @@ export async function show({ session }) {
       { name: 'forwarding', title: t('Forwarding'), show: async () => forwarding(account, await filterOf(address)) },
       { name: 'senders', title: t('Senders'), show: async () => [senders(address), await spamFilter(address, true)] },
       { name: 'sharing', title: t('Sharing'), show: () => sharing(account, true) },
-      { name: 'addresses', title: t('Aliases and groups'), show: () => addresses(address, true) },
+      { name: 'addresses', title: t('Addresses'), show: () => addresses(address, true) },
       { name: 'deleted', title: t('Deleted mail'), show: () => deletedMail(address) },
     ]),
   ];
