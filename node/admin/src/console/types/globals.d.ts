@@ -25,7 +25,9 @@ declare global {
   /** What a request to a route consists of. */
   type RouteRequest<R extends Route> =
     (Operation[R] extends { parameters: infer Given } ? Omit<Given, 'header' | 'cookie'> : never) &
-    (Operation[R] extends { requestBody: { content: infer Found } } ? { body: Body<Found> } : { body?: never }) & {
+    (Operation[R] extends { requestBody: { content: infer Found } } ? { body: Body<Found> }
+      : Operation[R] extends { requestBody?: never } ? { body?: never }
+      : Operation[R] extends { requestBody?: { content: infer Found } } ? { body?: Body<Found> } : never) & {
       /** An earlier reply. The request fails if its object has changed since. */
       unchanged?: object;
       signal?: AbortSignal;
