@@ -29,14 +29,14 @@ function newPassword() {
 }
 
 /** A card with the app passwords of an account. Only the account itself can create them. */
-export function appPasswords(address, isOwn) {
+export function appPasswords(address, isOwn, mayDelete = true) {
   const list = () => pages({
     load: () => call('GET /accounts/{address}/app-passwords', { path: { address } }),
     show: (items) => table([
       [t('Name'), (one) => [one.name, h('span', { class: 'sub' }, t('created {date}', { date: date(one.created) }))]],
       [t('Works for'), scope],
       [t('Last use'), (one) => (one.last_used ? ago(one.last_used) : t('never'))],
-      ['', (one) => button(t('Delete'), () => drop(one), 'plain danger'), 'actions'],
+      ['', (one) => mayDelete && button(t('Delete'), () => drop(one), 'plain danger'), 'actions'],
     ], items, t('App passwords')),
     empty: t('Give each phone or program its own password, so that you can revoke it separately.'),
   });

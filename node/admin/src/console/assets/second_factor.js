@@ -17,13 +17,13 @@ export async function confirmationFields(address) {
 }
 
 /** A card that turns the second factor on and off. `done` is called after each change. */
-export function secondFactor(address, isOwn, done = () => {}) {
+export function secondFactor(address, isOwn, done = () => {}, mayRemove = true) {
   const path = { address };
   const content = h('div', { class: 'body stack', 'aria-busy': 'true' });
   const refresh = async () => {
     const { active, recovery_codes: left } = await call('GET /accounts/{address}/second-factor', { path });
     const text = active ? t('Logins in the browser need a code. Mail programs need app passwords. Recovery codes left: {count}', { count: left }) : t('A password alone is enough to log in to this account.');
-    const action = active ? button(t('Remove'), drop, 'danger') : isOwn && button(t('Set up'), create, 'primary');
+    const action = active ? mayRemove && button(t('Remove'), drop, 'danger') : isOwn && button(t('Set up'), create, 'primary');
     fill(content, h('p', {}, text), action && h('div', {}, action));
   };
   const create = () => dialog({ title: t('Second factor'), content: passwordField(), submit: showNewSecret, label: t('Continue') });

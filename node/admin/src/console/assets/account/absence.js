@@ -10,12 +10,14 @@ import { card, changed, checkbox, field } from '../ui.js';
 /**
  * Saves a part of the filter. An error about `note.text` is shown at the input `text`.
  * @param {string} address
+ * @param {Schema<'FilterView'>} filter which is kept current for the other cards of the page
  * @param {Schema<'FilterChange'>} body
  */
-async function save(address, body) {
+async function save(address, filter, body) {
   const reply = await call('PATCH /accounts/{address}/filter', { path: { address }, body }).catch((error) => {
     throw fieldError(error.field?.split('.')[1] ?? '', messageOf(error));
   });
+  Object.assign(filter, reply);
   changed(t('Saved.'), reply);
 }
 
@@ -42,7 +44,8 @@ function midnight(day, days) {
  * @param {string} address
  * @param {Schema<'FilterView'>} filter
  */
-export function absence(address, { note }) {
+export function absence(address, filter) {
+  const { note } = filter;
   const first = note.from ? dayOf(note.from) : '';
   const last = note.until ? dayOf(note.until - 1) : '';
   const content = [
@@ -57,7 +60,8 @@ export function absence(address, { note }) {
     // A time of day that a mail program has set stays until its day is changed.
     const from = days.from === first ? note.from : midnight(days.from, 0);
     const until = days.until === last ? note.until : midnight(days.until, 1);
-    return save(address, { note: { active, subject, text: text === note.text.replaceAll('\r', '').trim() ? note.text : text, from, until } });
+    const isSameText = text === note.text.replaceAll('\r', '').trim();
+    return save(address, filter, { note: { active, subject, text: isSameText ? note.text : text, from, until } });
   };
   return card(t('Absence note'), form({ content, submit, label: t('Save'), class: 'body readable' }));
 }
@@ -67,7 +71,8 @@ export function absence(address, { note }) {
  * @param {Schema<'AccountView'>} account
  * @param {Schema<'FilterView'>} filter
  */
-export function forwarding({ address, forward }, { forwarding: { to, keep_copy: keepsCopy }, external_forwarding: isOpen }) {
+export function forwarding({ address, forward }, filter) {
+  const { forwarding: { to, keep_copy: keepsCopy }, external_forwarding: isOpen } = filter;
   const input = h('textarea', { name: 'to', rows: 3, value: to.join('\n'), autocapitalize: 'none', spellcheck: 'false' });
   const content = [
     forward.length > 0 && h('p', { class: 'message' }, t('An administrator forwards this mail to {names}.', { names: forward.join(', ') })),
@@ -75,6 +80,7 @@ export function forwarding({ address, forward }, { forwarding: { to, keep_copy: 
     field(t('Forward all mail to'), input, t('One address on each line. Junk is not forwarded.')),
     checkbox(t('Keep a copy of forwarded mail'), 'keep_copy', keepsCopy || !to.length),
   ];
-  const submit = (/** @type {FormValues} */ given) => save(address, { forwarding: { to: words(given.to), keep_copy: given.keep_copy } });
+  const submit = (/** @type {FormValues} */ given) =>
+    save(address, filter, { forwarding: { to: words(given.to), keep_copy: given.keep_copy } });
   return card(t('Forwarding'), form({ content, submit, label: t('Save'), class: 'body readable' }));
 }

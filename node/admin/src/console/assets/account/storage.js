@@ -28,22 +28,19 @@ export function storageTiles({ used_octets: used, quota_octets: quota, messages 
 }
 
 /**
- * A list of the user's own folders.
+ * A list of the user's own folders that have mail.
  * @param {string} address
  */
 export function folders(address) {
-  /** @param {Item<'GET /accounts/{address}/search'>} folder */
-  const indexed = (folder) => Math.min(folder.indexed, folder.messages);
   return list({
     title: t('Folders'),
-    items: () => all('GET /accounts/{address}/search', { path: { address } }),
+    items: async () => (await all('GET /accounts/{address}/search', { path: { address } })).filter((one) => one.messages),
     columns: [
       { title: t('Folder'), value: (one) => one.mailbox, sort: 'folder' },
       { title: t('Messages'), value: (one) => one.messages, cell: (one) => number(one.messages), sort: 'messages', isDescending: true, kind: 'number right' },
-      { title: t('In the search index'), cell: (one) => number(indexed(one)), kind: 'number right' },
     ],
     sort: '-messages',
-    empty: t('none'),
+    empty: t('All folders are empty.'),
   });
 }
 

@@ -108,9 +108,10 @@ async function security({ account, role, session, isOwn, mayChange }) {
   const { address } = account;
   return [
     h('div', { class: 'columns' },
-      h('div', { class: 'stack' }, isOwn ? ownPassword(account) : passwords(account, mayChange), secondFactor(address, isOwn)),
+      h('div', { class: 'stack' }, isOwn ? ownPassword(account) : passwords(account, mayChange),
+        secondFactor(address, isOwn, undefined, mayChange)),
       h('div', { class: 'stack' }, await identity(address, mayChange), mayChange && loginNetworks(account))),
-    appPasswords(address, isOwn),
+    appPasswords(address, isOwn, mayChange),
     (role.server || !!role.domains?.length) && tokens(address, session),
     devices(address),
   ];
