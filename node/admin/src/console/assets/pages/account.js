@@ -99,7 +99,7 @@ function general({ account, session, isOwn, isCovered, mayChange }) {
     storageTiles(account, tile({ label: t('Created'), value: date(account.created) })),
     !!source && h('p', { class: 'message' }, t('The directory {name} manages this account. Change its name, address and state there.', { name: source })),
     isCovered ? settings(account, session) : h('p', { class: 'message' }, t('You cannot change this account, because it has rights that you lack.')),
-    mayChange && !isOwn && h('div', {}, button(conversion, () => convert(account), 'plain')),
+    mayChange && !isOwn && !source && h('div', {}, button(conversion, () => convert(account), 'plain')),
   ];
 }
 
