@@ -1,6 +1,7 @@
 //! Verifies credentials: checks the throttle, then the cache of successful logins, then hashes the password.
 
 mod admission;
+mod console_login;
 mod priority;
 mod scram_login;
 mod token_login;
@@ -20,6 +21,7 @@ use sterna_storage_stores::directory::{Account, Directory};
 use sterna_storage_types::{Credential, Secret, Timestamp};
 use tokio::time::timeout;
 
+pub use self::console_login::SignedOn;
 use super::app_password;
 use super::error::LoginError;
 use super::external::ExternalDirectories;
@@ -29,6 +31,7 @@ use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, norm
 use super::protocol::Protocol;
 use super::recent_logins::RecentLogins;
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
+use super::single_sign_on::ConsoleProvider;
 use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
 use crate::external::LOGIN_CACHE_ENTRIES;
@@ -81,9 +84,9 @@ impl LoginConfig {
     /// Returns the SASL mechanisms that work with these settings, regardless of the accounts in the
     /// directory.
     pub fn mechanisms(&self) -> Mechanisms {
-        match self.identity_providers.is_empty() {
-            true => Mechanisms::PASSWORDS,
-            false => Mechanisms::PASSWORDS_AND_TOKENS,
+        match self.identity_providers.iter().any(IdentityProviderConfig::serves_mail_programs) {
+            true => Mechanisms::PASSWORDS_AND_TOKENS,
+            false => Mechanisms::PASSWORDS,
         }
     }
 }
@@ -130,6 +133,7 @@ struct Shared {
     passwords: PasswordPool,
     external: ExternalDirectories,
     identity_providers: Vec<IdentityProvider>,
+    console_providers: Vec<ConsoleProvider>,
     mechanisms: Mechanisms,
     /// Whether SCRAM keys are stored.
     stores_scram_keys: bool,
@@ -192,16 +196,14 @@ impl Authenticator {
         let cost = HashCost { memory_kib: config.hash_memory_kib, passes: config.hash_passes };
         let recent_successes =
             Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_live(LOGIN_CACHE_TTL).build();
+        let identity_providers = config.identity_providers.iter().cloned().map(IdentityProvider::new);
+        let identity_providers = identity_providers.collect::<Result<Vec<_>, _>>()?;
         let shared = Shared {
             directory,
             passwords: PasswordPool::new(cost, config.hash_threads)?,
             external: ExternalDirectories::new(&config.ldap, &config.sql)?,
-            identity_providers: config
-                .identity_providers
-                .iter()
-                .cloned()
-                .map(IdentityProvider::new)
-                .collect::<Result<_, _>>()?,
+            console_providers: identity_providers.iter().filter_map(ConsoleProvider::new).collect(),
+            identity_providers,
             mechanisms: config.mechanisms(),
             stores_scram_keys: config.scram,
             stores_hints: config.stored_hints,

@@ -13,6 +13,7 @@ use sterna_storage_types::{DomainName, Secret};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use super::console_config::ConsoleConfig;
 use super::introspection::{Introspection, IntrospectionConfig};
 use super::provider_client::ProviderClient;
 use super::token_claims::{ClaimRules, Claims, TokenUser};
@@ -42,6 +43,8 @@ pub struct IdentityProviderConfig {
     /// Settings for asking the provider about each token. If `None`, tokens are checked locally against the
     /// provider's keys.
     pub introspection: Option<IntrospectionConfig>,
+    /// Settings for logins to the console through this provider.
+    pub console: Option<ConsoleConfig>,
 }
 
 /// Why a login with a token fails.
@@ -55,7 +58,7 @@ pub(super) enum TokenError {
     Unavailable(String),
 }
 
-fn invalid(reason: impl ToString) -> TokenError {
+pub(super) fn invalid(reason: impl ToString) -> TokenError {
     TokenError::Invalid(reason.to_string())
 }
 
@@ -116,6 +119,20 @@ impl IdentityProvider {
                 introspection.ask(client, &config.issuer, token).await.map_err(TokenError::Unavailable)?;
             return config.rules.user(None, info.claims(&config.issuer).map_err(invalid)?).map_err(invalid);
         }
+        let (media_type, claims) = self.decode(token).await?;
+        self.0.config.rules.user(media_type.as_deref(), &claims).map_err(invalid)
+    }
+
+    pub(super) fn client(&self) -> &ProviderClient {
+        &self.0.client
+    }
+
+    /// Checks the signature, the issuer and the lifetime of a token. Returns `typ` of its header, and its
+    /// claims.
+    pub(super) async fn decode(
+        &self,
+        token: &Secret<String>,
+    ) -> Result<(Option<String>, Claims), TokenError> {
         let header = jsonwebtoken::decode_header(token.expose()).map_err(invalid)?;
         if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
             return Err(invalid("tokens signed with a shared secret (HS256, HS384, HS512) are not accepted"));
@@ -129,7 +146,7 @@ impl IdentityProvider {
         validation.validate_aud = false;
         let key = DecodingKey::from_jwk(&key).map_err(invalid)?;
         let token = jsonwebtoken::decode::<Claims>(token.expose(), &key, &validation).map_err(invalid)?;
-        self.0.config.rules.user(header.typ.as_deref(), &token.claims).map_err(invalid)
+        Ok((header.typ, token.claims))
     }
 
     /// Returns the key with this id. Without an id, returns a key only if the provider has exactly one.
@@ -197,6 +214,11 @@ impl IdentityProvider {
 }
 
 impl IdentityProviderConfig {
+    /// Returns whether mail programs log in with this provider's tokens. Otherwise it serves only the console.
+    pub(super) fn serves_mail_programs(&self) -> bool {
+        !self.rules.audience.is_empty()
+    }
+
     /// Returns whether the accounts of the domain log in with this provider's tokens.
     pub(super) fn serves(&self, domain: &DomainName) -> bool {
         self.domains.is_empty() || self.domains.contains(domain)

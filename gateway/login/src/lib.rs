@@ -6,15 +6,18 @@
 //! `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
 //! [`app_password`], [`totp`] (codes of authenticator apps), `failover`, `ldap`, `sql` and `external`
 //! (passwords that are kept elsewhere), `provider_client`, `introspection`, `token_claims` and
-//! `identity_provider` (tokens), [`Authenticator`] (combines all of the above), [`session_validity`] (when
-//! sessions end), [`RecentLogins`] (the login history that account owners see).
+//! `identity_provider` (tokens), `console_config`, `id_token` and [`single_sign_on`] (logins to the console),
+//! [`login_networks`], [`Authenticator`] (combines all of the above), [`session_validity`] (when sessions
+//! end), [`RecentLogins`] (the login history that account owners see).
 
 pub mod app_password;
 mod authenticator;
+mod console_config;
 mod error;
 mod external;
 mod failover;
 mod foreign_hash;
+mod id_token;
 mod identity_provider;
 mod introspection;
 mod ldap;
@@ -31,13 +34,15 @@ mod recent_logins;
 pub mod sasl;
 pub mod scram;
 pub mod session_validity;
+pub mod single_sign_on;
 mod sql;
 mod throttle;
 mod token_claims;
 pub mod totp;
 mod yescrypt_hash;
 
-pub use authenticator::{Authenticator, LoginConfig};
+pub use authenticator::{Authenticator, LoginConfig, SignedOn};
+pub use console_config::{ConsoleConfig, GroupRole};
 pub use error::LoginError;
 pub use identity_provider::IdentityProviderConfig;
 pub use introspection::IntrospectionConfig;

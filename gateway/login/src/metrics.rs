@@ -27,5 +27,10 @@ pub fn login_ended(protocol: &'static str, outcome: &Result<Accepted, LoginError
         Err(LoginError::Locked { .. }) => "locked",
         Err(LoginError::Unavailable) => "unavailable",
     };
+    count_login(protocol, result);
+}
+
+/// Counts a login attempt with one of the results that [`describe`] lists.
+pub fn count_login(protocol: &'static str, result: &'static str) {
     counter!(LOGINS, "protocol" => protocol, "result" => result).increment(1);
 }

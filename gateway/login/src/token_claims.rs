@@ -48,6 +48,11 @@ impl ClaimRules {
             return Err("not an access token: ID tokens and refresh tokens are not accepted".into());
         }
         self.check_audience(claims)?;
+        self.named_user(claims)
+    }
+
+    /// Returns the user that these claims name, whatever the kind and the audience of their token.
+    pub(super) fn named_user(&self, claims: &Claims) -> Result<TokenUser, String> {
         let name = text(claims, &self.claim).ok_or_else(|| {
             let names: Vec<_> = claims.keys().collect();
             format!("the token has no claim {:?}; its claims are {names:?}", self.claim)
@@ -115,12 +120,12 @@ fn is_address_verified(claims: &Claims) -> bool {
     proofs.peek().is_some() && proofs.all(is_true)
 }
 
-fn text<'c>(claims: &'c Claims, name: &str) -> Option<&'c str> {
+pub(super) fn text<'c>(claims: &'c Claims, name: &str) -> Option<&'c str> {
     claims.get(name)?.as_str().filter(|text| !text.is_empty())
 }
 
 /// Returns the values of these claims, each of which may be a text or a list of texts.
-fn texts<'c>(claims: &'c Claims, names: &[&str]) -> Vec<&'c str> {
+pub(super) fn texts<'c>(claims: &'c Claims, names: &[&str]) -> Vec<&'c str> {
     let values = names.iter().filter_map(|name| claims.get(*name));
     let values = values.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
     values.filter_map(Value::as_str).collect()

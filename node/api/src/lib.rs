@@ -39,6 +39,7 @@ mod session;
 mod settings;
 mod share;
 pub mod shown_id;
+mod single_sign_on;
 mod spam;
 mod statistics;
 mod text;
@@ -111,6 +112,9 @@ pub use second_factor::{
 pub use session::{AdministratorView, IdentityView, LoginView, RoleView, SessionView};
 pub use settings::{SettingsChange, SettingsView};
 pub use share::{ShareChange, ShareView, SharesRepaired};
+pub use single_sign_on::{
+    LinkLogin, LoginLinkView, LoginOptionsView, LoginProviderView, SignOnResponse, SignOnStart, SignOnStarted,
+};
 pub use spam::{
     ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView, WeightView,
 };

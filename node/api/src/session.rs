@@ -37,6 +37,17 @@ pub struct SessionView {
     pub csrf_token: String,
     /// Whether the account must set up a second factor before anything else.
     pub second_factor_needed: bool,
+    /// Id of the identity provider at which the account has logged in; `null` after any other login.
+    #[serde(default)]
+    pub provider: Option<String>,
+    /// Until when the session creates credentials without `password` and `code`, in milliseconds since 1970;
+    /// `null` if it does not. A login at a provider or by a link allows that for five minutes.
+    #[serde(default)]
+    #[schemars(with = "Option<i64>")]
+    pub confirmed_until: Option<Timestamp>,
+    /// Whether the session lacks the role of the account's groups, because the provider has not named them.
+    #[serde(default)]
+    pub groups_missing: bool,
 }
 
 /// The user of an identity provider to which an account is bound. Only that user's tokens log in.
@@ -46,6 +57,8 @@ pub struct IdentityView {
     pub issuer: Option<String>,
     /// The provider's id of the user: the claim `sub`.
     pub subject: Option<String>,
+    /// The role that the user's groups granted at the last login to the console; `null` if there is none.
+    pub role: Option<RoleView>,
 }
 
 /// What an account may administer besides itself.
@@ -65,6 +78,11 @@ pub struct RoleView {
 }
 
 impl RoleView {
+    /// Like [`Self::new`], but returns `None` for a role that allows nothing.
+    pub async fn unless_empty(directory: &Directory, role: &AdminRole) -> Result<Option<Self>> {
+        Ok(Some(Self::new(directory, role).await?).filter(|view| view.server || !view.domains.is_empty()))
+    }
+
     /// Creates the view, with names for the domains that still exist.
     pub async fn new(directory: &Directory, role: &AdminRole) -> Result<Self> {
         let mut domains = Vec::with_capacity(role.domains.len());
@@ -82,6 +100,9 @@ pub struct AdministratorView {
     /// Address of the account.
     #[schemars(with = "String")]
     pub address: Address,
-    /// What the account may administer.
+    /// The role that an administrator has granted. It may be empty if there is a `provider_role`.
     pub role: RoleView,
+    /// The role that the account's groups at an identity provider grant; `null` if there is none.
+    #[serde(default)]
+    pub provider_role: Option<RoleView>,
 }

@@ -1,10 +1,12 @@
-//! `[[login.oidc]]`: identity providers for logins by token. Settings that cannot work are refused when the
-//! table is read.
+//! `[[login.oidc]]`: identity providers for logins by token, and to the console. Settings that cannot work
+//! are refused when the table is read.
 
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use sterna_gateway_login::{ClaimRules, IdentityProviderConfig, IntrospectionConfig};
+use sterna_gateway_login::{
+    ClaimRules, ConsoleConfig, GroupRole, IdentityProviderConfig, IntrospectionConfig,
+};
 use sterna_storage_types::DomainName;
 
 /// A validated `[[login.oidc]]` table.
@@ -17,6 +19,7 @@ pub struct OidcSection(IdentityProviderConfig);
 #[serde(deny_unknown_fields)]
 struct OidcTable {
     issuer: String,
+    #[serde(default)]
     audience: Vec<String>,
     #[serde(default)]
     clients: Vec<String>,
@@ -33,10 +36,64 @@ struct OidcTable {
     client_id: Option<String>,
     client_secret_file: Option<PathBuf>,
     introspection_url: Option<String>,
+    console_url: Option<String>,
+    console_client_id: Option<String>,
+    console_secret_file: Option<PathBuf>,
+    console_name: Option<String>,
+    console_scopes: Option<Vec<String>>,
+    groups_claim: Option<String>,
+    groups_claim_optional: Option<bool>,
+    #[serde(default)]
+    roles: Vec<GroupRole>,
 }
 
 fn email() -> String {
     "email".into()
+}
+
+impl OidcTable {
+    /// Returns the settings for the console, if the table has any.
+    fn console(&self) -> Result<Option<ConsoleConfig>, String> {
+        let (Some(url), Some(client_id)) = (self.console_url.clone(), self.console_client_id.clone()) else {
+            let texts = [&self.console_url, &self.console_client_id, &self.console_name, &self.groups_claim];
+            let is_meant = texts.iter().any(|text| text.is_some())
+                || self.console_secret_file.is_some()
+                || self.console_scopes.is_some()
+                || self.groups_claim_optional.is_some()
+                || !self.roles.is_empty();
+            return match is_meant {
+                true => Err("for logins to the console, set both console_url and console_client_id".into()),
+                false => Ok(None),
+            };
+        };
+        if !is_console_url(&url) {
+            return Err(format!(
+                "{url:?} is not a console_url: write https://HOST/, with the final slash and without a query"
+            ));
+        }
+        if let Some(role) = self.roles.iter().find(|role| !role.server && role.domains.is_empty()) {
+            return Err(format!("the role of the group {:?} needs server = true, or domains", role.group));
+        }
+        let host = self.issuer.split('/').nth(2).unwrap_or_default();
+        Ok(Some(ConsoleConfig {
+            url,
+            client_id,
+            secret_file: self.console_secret_file.clone(),
+            name: self.console_name.clone().unwrap_or_else(|| host.to_owned()),
+            scopes: self.console_scopes.clone().unwrap_or_else(|| vec![email(), "profile".into()]),
+            groups_claim: self.groups_claim.clone().unwrap_or_else(|| "groups".into()),
+            groups_claim_optional: self.groups_claim_optional.unwrap_or_default(),
+            roles: self.roles.clone(),
+        }))
+    }
+}
+
+/// Returns whether a provider may send codes to this URL. Only the browser's own machine needs no TLS.
+fn is_console_url(url: &str) -> bool {
+    let is_at = |start: &&str| url.strip_prefix(*start).is_some_and(|rest| rest.starts_with([':', '/']));
+    let is_local = ["http://localhost", "http://127.0.0.1", "http://[::1]"].iter().any(is_at);
+    let has_host = url.strip_prefix("https://").is_some_and(|rest| rest.len() > 1);
+    (is_local || has_host) && url.ends_with('/') && !url.contains(['?', '#', '@'])
 }
 
 impl OidcSection {
@@ -50,10 +107,16 @@ impl OidcSection {
         Some(self.0.introspection.as_ref()?.secret_file.clone())
     }
 
+    /// Returns the settings for the console, if it uses this provider.
+    pub(super) fn console(&self) -> Option<&ConsoleConfig> {
+        self.0.console.as_ref()
+    }
+
     /// Returns the paths in the table.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let secret = self.0.introspection.iter_mut().map(|client| &mut client.secret_file);
-        secret.chain(&mut self.0.authority)
+        let console = self.0.console.iter_mut().flat_map(|console| &mut console.secret_file);
+        secret.chain(console).chain(&mut self.0.authority)
     }
 }
 
@@ -61,6 +124,7 @@ impl TryFrom<OidcTable> for OidcSection {
     type Error = String;
 
     fn try_from(table: OidcTable) -> Result<Self, Self::Error> {
+        let console = table.console()?;
         let OidcTable {
             issuer,
             audience,
@@ -74,11 +138,12 @@ impl TryFrom<OidcTable> for OidcSection {
             client_id,
             client_secret_file,
             introspection_url: url,
+            ..
         } = table;
         if !issuer.starts_with("https://") || issuer.len() == "https://".len() {
             return Err(format!("{issuer:?} is not an issuer URL: write https://HOST/…, as in the tokens"));
         }
-        if audience.is_empty() {
+        if audience.is_empty() && console.is_none() {
             return Err(
                 "audience is empty: list the names that tokens for this server have in `aud`; otherwise a token \
                  for any service of this provider would be accepted"
@@ -101,6 +166,14 @@ impl TryFrom<OidcTable> for OidcSection {
         };
         let rules = ClaimRules { audience, clients, client_ids_as_audience, claim, trust_addresses };
         let binds_subject = bind_subject.unwrap_or(true);
-        Ok(Self(IdentityProviderConfig { issuer, rules, binds_subject, domains, authority, introspection }))
+        Ok(Self(IdentityProviderConfig {
+            issuer,
+            rules,
+            binds_subject,
+            domains,
+            authority,
+            introspection,
+            console,
+        }))
     }
 }

@@ -296,6 +296,8 @@ pub struct LoginSection {
     pub temporary_password_skips_second_factor: bool,
     /// Whether app passwords and API tokens work only while their user is found in LDAP or SQL.
     pub look_up_external_users: bool,
+    /// Whether the console and the admin API accept logins by password.
+    pub console_passwords: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,
     /// SQL databases with password hashes.
@@ -319,6 +321,7 @@ impl Default for LoginSection {
             stored_hints: false,
             temporary_password_skips_second_factor: false,
             look_up_external_users: true,
+            console_passwords: true,
             ldap: Vec::new(),
             sql: Vec::new(),
             oidc: Vec::new(),

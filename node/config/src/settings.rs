@@ -196,6 +196,8 @@ impl Config {
         let directories = directories.chain(databases.map(|file| ("login.sql.password_file", file)));
         let providers = self.login.oidc.iter().filter_map(OidcSection::secret_file);
         let directories = directories.chain(providers.map(|file| ("login.oidc.client_secret_file", file)));
+        let consoles = self.login.oidc.iter().filter_map(|provider| provider.console()?.secret_file.clone());
+        let directories = directories.chain(consoles.map(|file| ("login.oidc.console_secret_file", file)));
         fixed.chain(standby).chain(routes).chain(directories).collect()
     }
 

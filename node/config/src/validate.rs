@@ -272,6 +272,11 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     }
     let routes = outbound_route::conflicts(&config.outbound.route, config.outbound.ipv6);
     wrong.extend(routes.into_iter().map(|problem| ("outbound.route", problem)));
+    if !config.login.console_passwords
+        && config.login.oidc.iter().all(|provider| provider.console().is_none())
+    {
+        wrong.push(("login.console_passwords", "needs a [[login.oidc]] table with console_url".into()));
+    }
     wrong.extend(config.acme.check());
     wrong.extend(config.public.check());
     wrong.extend(config.http.cors_origins.iter().filter_map(|origin| cors_origin(origin)));

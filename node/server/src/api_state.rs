@@ -79,6 +79,7 @@ pub(super) fn api_state(
         doctor: doctor(config, context),
         trusted_networks: config.login.trusted_networks.clone(),
         password_characters: config.login.password_characters,
+        console_passwords: config.login.console_passwords,
         token: admin_token(config)?,
     }))
 }

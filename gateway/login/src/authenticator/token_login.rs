@@ -25,14 +25,25 @@ impl Authenticator {
     ) -> Result<Arc<Account>, LoginError> {
         let provider = self.provider_of(login, token).await?;
         let issuer = &provider.config().issuer;
-        let TokenUser { name, subject } =
-            Box::pin(provider.check(token)).await.map_err(|error| match error {
-                TokenError::Invalid(reason) => {
-                    tracing::info!(issuer, reason, "token refused");
-                    LoginError::Invalid
-                }
-                TokenError::Unavailable(_) => LoginError::Unavailable,
-            })?;
+        let user = Box::pin(provider.check(token)).await.map_err(|error| match error {
+            TokenError::Invalid(reason) => {
+                tracing::info!(issuer, reason, "token refused");
+                LoginError::Invalid
+            }
+            TokenError::Unavailable(_) => LoginError::Unavailable,
+        })?;
+        self.account_of(provider, user, source).await
+    }
+
+    /// Returns the account of a user that the provider has confirmed.
+    pub(super) async fn account_of(
+        &self,
+        provider: &IdentityProvider,
+        user: TokenUser,
+        source: IpAddr,
+    ) -> Result<Arc<Account>, LoginError> {
+        let TokenUser { name, subject } = user;
+        let issuer = &provider.config().issuer;
         let account = self.account_for_login(&name, source).await?;
         let is_served =
             |account: &Arc<Account>| !account.shared && provider.config().serves(account.address.domain());
@@ -94,9 +105,10 @@ impl Authenticator {
         login: &str,
         token: &Secret<String>,
     ) -> Result<&IdentityProvider, LoginError> {
-        let providers = &self.shared.identity_providers;
+        let mut providers =
+            self.shared.identity_providers.iter().filter(|one| one.config().serves_mail_programs());
         if let Some(issuer) = identity_provider::issuer(token) {
-            return providers.iter().find(|provider| provider.config().issuer == issuer).ok_or_else(|| {
+            return providers.find(|provider| provider.config().issuer == issuer).ok_or_else(|| {
                 tracing::info!(
                     issuer = logged_login(&issuer),
                     "token of an unknown identity provider refused"
@@ -104,7 +116,7 @@ impl Authenticator {
                 LoginError::Invalid
             });
         }
-        let mut candidates: Vec<_> = providers.iter().collect();
+        let mut candidates: Vec<_> = providers.collect();
         candidates.retain(|provider| provider.config().introspection.is_some());
         if !login.is_empty() && login.len() <= LOGIN_OCTETS {
             let address = self.shared.directory.canonical_login(login).await.map_err(unavailable)?;

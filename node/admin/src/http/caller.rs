@@ -37,7 +37,7 @@ pub(in crate::http) struct SignedIn {
 /// How an account has identified itself.
 #[derive(Debug)]
 pub(in crate::http) enum Proof {
-    /// The account has logged in with its password, and has a session.
+    /// The account has logged in, usually with its password, and has a session.
     Password {
         session: WebSession,
         /// Every request that changes something must carry this token.

@@ -10,8 +10,8 @@ use sterna_storage_types::{Credential, Secret};
 
 use super::caller::Caller;
 use super::error::{ApiError, ApiResult, InField as _};
-use super::second_factor;
 use super::state::ApiState;
+use super::{second_factor, session};
 
 /// What a user enters again to create a credential.
 pub(in crate::http) struct Confirmation {
@@ -25,15 +25,20 @@ pub(in crate::http) struct Confirmation {
 }
 
 impl Confirmation {
-    /// Fails unless the caller may create a credential of the account. The admin token needs no confirmation.
+    /// Fails unless the caller may create a credential of the account. The admin token needs no confirmation,
+    /// and a recent login at an identity provider is one.
     pub(in crate::http) async fn check(
         self,
         state: &ApiState,
         caller: &Caller,
         account: &Account,
     ) -> ApiResult<()> {
-        if caller.signed_in().is_none() {
+        if caller.signed_in().is_none() || caller.session().and_then(session::confirmed_until).is_some() {
             return Ok(());
+        }
+        let is_single_sign_on = caller.session().is_some_and(|session| session.single_sign_on.is_some());
+        if is_single_sign_on && self.password.as_deref().is_none_or(str::is_empty) {
+            return Err(ApiError::forbidden("your login is older than five minutes: log in again"));
         }
         let account = self.check_password(state, account).await.in_field("password")?;
         if !account.second_factor {

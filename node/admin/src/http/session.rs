@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_login::session_validity::SessionKind;
-use sterna_storage_stores::directory::{Account, AdminRole, Domain, WebSession};
+use sterna_storage_stores::directory::{Account, AdminRole, Domain, SingleSignOn, WebSession};
 use sterna_storage_types::{AccountId, Credential, Login, Timestamp};
 
 use super::caller::{Proof, SignedIn};
@@ -18,6 +18,9 @@ use super::state::ApiState;
 
 /// How long an account stays logged in to the admin API.
 const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// How long a login at a provider or by a link replaces the password that new credentials need.
+const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(5 * 60);
 
 /// Name of the session cookie.
 const COOKIE: &str = "sterna_session";
@@ -33,11 +36,7 @@ pub(in crate::http) struct SessionSecret {
 impl SessionSecret {
     /// Reads the cookie.
     fn of(headers: &HeaderMap) -> Option<Self> {
-        let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-        let mut cookies =
-            cookies.flat_map(|value| value.split(';')).filter_map(|one| one.trim().split_once('='));
-        let (_, value) = cookies.find(|(name, _)| *name == COOKIE)?;
-        let (account, secret) = value.split_once('.')?;
+        let (account, secret) = read_cookie(headers, COOKIE)?.split_once('.')?;
         let secret = URL_SAFE_NO_PAD.decode(secret).ok()?.try_into().ok()?;
         Some(Self { account: AccountId(account.parse().ok()?), secret })
     }
@@ -56,29 +55,49 @@ impl SessionSecret {
     /// browser sends the cookie only with requests that the console itself makes.
     pub(in crate::http) fn cookie(&self, is_secure: bool) -> HeaderValue {
         let value = format!("{}.{}", self.account.0, URL_SAFE_NO_PAD.encode(self.secret));
-        cookie(&value, WEB_SESSION_LIFETIME.as_secs(), is_secure)
+        cookie(COOKIE, &value, WEB_SESSION_LIFETIME.as_secs(), is_secure)
     }
 }
 
 /// Returns the header that removes the cookie.
 pub(in crate::http) fn removed_cookie(is_secure: bool) -> HeaderValue {
-    cookie("", 0, is_secure)
+    cookie(COOKIE, "", 0, is_secure)
 }
 
-fn cookie(value: &str, seconds: u64, is_secure: bool) -> HeaderValue {
+/// Returns the value of the request's cookie with this name.
+pub(in crate::http) fn read_cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let mut cookies = cookies.flat_map(|value| value.split(';')).filter_map(|one| one.trim().split_once('='));
+    cookies.find(|(found, _)| *found == name).map(|(_, value)| value)
+}
+
+/// Returns the header that sets a cookie which neither scripts nor other sites can use.
+pub(in crate::http) fn cookie(name: &str, value: &str, seconds: u64, is_secure: bool) -> HeaderValue {
     let secure = if is_secure { "; Secure" } else { "" };
-    let text = format!("{COOKIE}={value}; Path=/; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}");
+    let text = format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}");
     text.parse().expect("digits, letters and punctuation are a valid header")
 }
 
-/// Creates a session for an account that has proven its password.
+/// How an account has proven its identity.
+pub(in crate::http) enum Entry {
+    /// With its own or its temporary password.
+    Password(Credential),
+    /// At an identity provider, or by a link.
+    SingleSignOn(SingleSignOn),
+}
+
+/// Creates a session for an account that has proven its identity.
 pub(in crate::http) async fn start(
     state: &ApiState,
     account: Arc<Account>,
-    credential: Credential,
+    entry: Entry,
     source: IpAddr,
     client: String,
 ) -> ApiResult<(SessionSecret, SignedIn)> {
+    let (credential, single_sign_on) = match entry {
+        Entry::Password(credential) => (credential, None),
+        Entry::SingleSignOn(single_sign_on) => (Credential::Token, Some(single_sign_on)),
+    };
     let secret = SessionSecret { account: account.id, secret: rand::random() };
     let created = Timestamp::now();
     let session = WebSession {
@@ -89,6 +108,7 @@ pub(in crate::http) async fn start(
         source: Some(source.to_canonical()),
         client: client.replace(char::is_control, " "),
         login: Some(login(state, &account, credential).await?),
+        single_sign_on,
     };
     state.directory.put_web_session(account.id, &session).await?;
     let proof = Proof::Password { session, csrf_token: secret.csrf_token() };
@@ -106,6 +126,9 @@ pub(super) async fn find(
     let Some(session) = state.directory.web_session(secret.account, secret.id()).await? else {
         return Ok(None);
     };
+    if !state.console_passwords && session.single_sign_on.is_none() {
+        return Ok(None);
+    }
     let found = state.directory.account_with_domain(secret.account).await?.found;
     let Some((account, _)) = found.filter(|(account, domain)| is_valid(&session, account, domain)) else {
         return Ok(None);
@@ -135,6 +158,12 @@ pub(in crate::http) fn is_temporary(session: &WebSession) -> bool {
     session.login.is_some_and(|login| login.credential == Credential::TemporaryPassword)
 }
 
+/// Returns until when the session creates credentials without a password, or `None` if it does not now.
+pub(in crate::http) fn confirmed_until(session: &WebSession) -> Option<Timestamp> {
+    let until = session.single_sign_on.as_ref()?.authenticated?.plus(CONFIRMATION_LIFETIME);
+    (until > Timestamp::now()).then_some(until)
+}
+
 /// Keeps a session valid after its user has changed the account's password in it.
 pub(in crate::http) async fn renew(
     state: &ApiState,
@@ -158,14 +187,26 @@ pub(super) async fn enabled_account(state: &ApiState, id: AccountId) -> ApiResul
 
 /// Looks up the rights of an account that has identified itself. A temporary password opens the account, but
 /// not its role: an administrator can create credentials that outlast that password.
+///
+/// The role from a provider's groups does not apply to a login by password, which would keep it after the user
+/// has left the groups. The provider also answers for the second factor of its logins.
 pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
-    let role = match &proof {
-        Proof::Password { session, .. } if is_temporary(session) => AdminRole::default(),
+    let session = match &proof {
+        Proof::Password { session, .. } => Some(session),
+        _ => None,
+    };
+    let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
+    let role = match session {
+        Some(session) if is_temporary(session) => AdminRole::default(),
+        Some(_) if single_sign_on.is_none_or(|login| login.lacks_groups) => {
+            state.directory.admin_role_parts(account.id).await?.manual
+        }
         _ => state.directory.admin_role(account.id).await?,
     };
     let domain = state.directory.domain_by_id(account.domain).await?;
-    let needs_second_factor =
-        !account.second_factor && domain.is_some_and(|domain| domain.needs_second_factor);
+    let needs_second_factor = single_sign_on.is_none()
+        && !account.second_factor
+        && domain.is_some_and(|domain| domain.needs_second_factor);
     Ok(SignedIn { account, role, needs_second_factor, proof, source: None })
 }
 

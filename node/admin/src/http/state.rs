@@ -111,6 +111,8 @@ pub struct ApiServices {
     pub trusted_networks: Vec<Network>,
     /// Shortest password that may be set, in characters.
     pub password_characters: usize,
+    /// Whether accounts may log in with a password.
+    pub console_passwords: bool,
     /// The admin token. It grants access to everything.
     pub token: Secret<String>,
 }

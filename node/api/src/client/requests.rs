@@ -144,6 +144,7 @@ requests! {
     end_session(address: &Address, id: &str) -> Empty = DELETE "/accounts/{address}/sessions/{id}";
     logins(address: &Address) -> Page<RecentLoginView> = GET "/accounts/{address}/logins";
     revoke_credentials(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/credentials";
+    create_login_link(address: &Address) -> crate::LoginLinkView = POST "/accounts/{address}/login-link";
     identity(address: &Address) -> IdentityView = GET "/accounts/{address}/identity";
     reset_identity(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/identity";
 

@@ -75,6 +75,12 @@ pub enum AccountCommand {
         #[arg(long)]
         reset: bool,
     },
+    /// Print a link that logs an account in to the console without password and second factor, for example
+    /// while the identity provider is down. It works once, for 10 minutes
+    LoginLink {
+        /// Address of the account
+        address: Address,
+    },
     /// Create and print a second password, for a tool that copies the account's mail. The password is valid
     /// for one day, and each login with it is logged
     TemporaryPassword {

@@ -28,6 +28,11 @@ const ADMINISTRATOR_COLUMNS: &[ApiColumn<AdministratorView>] = &[
     ("SERVER", |item| shown!(field!(item, role), server)),
     ("DOMAINS", |item| shown!(field!(item, role), domains)),
     ("MAIL ACCESS", |item| shown!(field!(item, role), mail_access)),
+    ("FROM GROUPS", |item| match field!(item, provider_role).present() {
+        Some(role) if field!(role, server).or_default() => "server".into(),
+        Some(role) => shown!(role, domains),
+        None => "-".into(),
+    }),
 ];
 
 const TOKEN_COLUMNS: &[ApiColumn<ApiTokenView>] = &[
@@ -87,6 +92,7 @@ impl ApiCommands {
                 if revoke_all { self.revoke_all(&address).await } else { Ok(()) }
             }
             AccountCommand::Identity { address, reset } => self.identity(&address, reset).await,
+            AccountCommand::LoginLink { address } => self.login_link(&address).await,
             AccountCommand::TemporaryPassword { address, remove } => {
                 self.set_temporary_password(&address, remove).await
             }
@@ -165,6 +171,13 @@ impl ApiCommands {
         let url = link.url.unwrap_or_else(|| format!("{}{}", self.client.base(), link.path));
         value["password_link"] = json!(url);
         self.changed(&format!("{text} This link sets the password once, until {until}: {url}"), &value)
+    }
+
+    async fn login_link(&self, address: &Address) -> anyhow::Result<()> {
+        let reply = self.client.send(&requests::create_login_link(address)).await?;
+        let mut link = reply.parse()?;
+        let url = link.url.get_or_insert_with(|| format!("{}{}", self.client.base(), link.path)).clone();
+        self.changed(&format!("This link logs in once, until {}: {url}", shown!(reply, expires)), &link)
     }
 
     async fn role(&self, arguments: RoleArguments) -> anyhow::Result<()> {

@@ -65,7 +65,7 @@ pub(super) async fn current(
         }
     }
     for administrator in client.list(&requests::administrators()).await? {
-        let AdministratorView { address, role } = administrator.parse()?;
+        let AdministratorView { address, role, .. } = administrator.parse()?;
         if let Some(account) = state.accounts.get_mut(&TypedAddress::from(address)) {
             account.role = role.into();
         }

@@ -39,7 +39,45 @@ impl AdminRole {
     pub fn is_any(&self) -> bool {
         self.server || !self.domains.is_empty()
     }
+
+    /// Returns the role that administers everything that one of `roles` does. It has `mail_access` only if
+    /// those with that right cover all of it, so that no combination grants more than its parts.
+    pub fn union<'r>(roles: impl IntoIterator<Item = &'r Self>) -> Self {
+        let mut all = Self::default();
+        let mut with_access = Self::default();
+        for role in roles {
+            all.add_scope(role);
+            if role.mail_access {
+                with_access.add_scope(role);
+            }
+        }
+        Self { mail_access: all.is_any() && with_access.covers(&all), ..all }
+    }
+
+    fn add_scope(&mut self, other: &Self) {
+        self.server |= other.server;
+        self.domains.extend(&other.domains);
+    }
 }
+
+/// The role of an account, by origin.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RoleParts {
+    /// What an administrator has granted.
+    pub manual: AdminRole,
+    /// What the account's groups at an identity provider granted at its last login there.
+    pub provider: AdminRole,
+}
+
+impl RoleParts {
+    /// Returns the role that both parts give together.
+    pub fn combined(&self) -> AdminRole {
+        AdminRole::union([&self.manual, &self.provider])
+    }
+}
+
+/// Stored form of one part of a role: `server`, `domains` and `mail_access`.
+type StoredPart = (bool, Vec<u64>, bool);
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct AdminRoleRecord {
@@ -50,6 +88,9 @@ pub(super) struct AdminRoleRecord {
     /// `false`, so those roles keep their access to mail.
     #[serde(default)]
     lacks_mail_access: bool,
+    /// The manual part and the provider's part, if there is the latter. The fields above are their union.
+    #[serde(default)]
+    parts: Option<(StoredPart, StoredPart)>,
 }
 
 impl Record for AdminRoleRecord {
@@ -61,6 +102,31 @@ impl From<AdminRoleRecord> for AdminRole {
         let domains = record.domains.into_iter().map(DomainId).collect();
         Self { server: record.server, domains, mail_access: !record.lacks_mail_access }
     }
+}
+
+impl AdminRoleRecord {
+    fn new(account: AccountId, parts: &RoleParts) -> Self {
+        let stored = |role: &AdminRole| -> StoredPart {
+            (role.server, role.domains.iter().map(|id| id.0).collect(), role.mail_access)
+        };
+        let (server, domains, mail_access) = stored(&parts.combined());
+        let parts = parts.provider.is_any().then(|| (stored(&parts.manual), stored(&parts.provider)));
+        Self { account: account.0, server, domains, lacks_mail_access: !mail_access, parts }
+    }
+}
+
+fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
+    let Some(value) = value else { return Ok(RoleParts::default()) };
+    let role = |(server, domains, mail_access): StoredPart| AdminRole {
+        server,
+        domains: domains.into_iter().map(DomainId).collect(),
+        mail_access,
+    };
+    let mut record = AdminRoleRecord::decode(value)?;
+    Ok(match record.parts.take() {
+        Some((manual, provider)) => RoleParts { manual: role(manual), provider: role(provider) },
+        None => RoleParts { manual: record.into(), provider: AdminRole::default() },
+    })
 }
 
 impl Directory {
@@ -84,29 +150,44 @@ impl Directory {
         Ok(role)
     }
 
-    /// Replaces the role of an account. The new role applies from the next request on, on every node. Can
-    /// fail with `NotFound` or `TooLarge`.
+    /// Like [`Self::admin_role`], but keeps the parts of the role apart.
+    pub async fn admin_role_parts(&self, account: AccountId) -> Result<RoleParts> {
+        decode_parts(self.uncached_source().value(&keys::admin_role(account)).await?.as_deref())
+    }
+
+    /// Replaces the manual part of an account's role. The new role applies from the next request on, on every
+    /// node. Can fail with `NotFound` or `TooLarge`.
     pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
+        self.set_role_part(account, role, |parts| &mut parts.manual).await
+    }
+
+    /// Like [`Self::set_admin_role`], for the part that comes from an identity provider.
+    pub async fn set_provider_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
+        self.set_role_part(account, role, |parts| &mut parts.provider).await
+    }
+
+    async fn set_role_part(
+        &self,
+        account: AccountId,
+        role: &AdminRole,
+        part: fn(&mut RoleParts) -> &mut AdminRole,
+    ) -> Result<()> {
         if role.domains.len() > ROLE_DOMAINS {
             let text = format!("{} domains, at most {}", role.domains.len(), ROLE_DOMAINS);
             return Err(Error::TooLarge(text.into()));
         }
-        let domains = role.domains.iter().map(|id| id.0).collect();
-        let server = role.server;
-        let lacks_mail_access = !role.mail_access;
-        let value =
-            encode_bounded(&AdminRoleRecord { account: account.0, server, domains, lacks_mail_access })?;
-        let is_any = role.is_any();
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
-            let before = tx.get(&keys::admin_role(account)).await?;
-            let before = before.map(|value| AdminRoleRecord::decode(&value)).transpose()?;
+            let mut parts = decode_parts(tx.get(&keys::admin_role(account)).await?.as_deref())?;
+            let before = std::mem::replace(part(&mut parts), role.clone());
             // Whoever has created the link may lack the new rights.
-            if !before.map(AdminRole::from).unwrap_or_default().covers(role) {
+            if !before.covers(role) {
                 tx.clear(keys::password_link(account));
             }
-            match is_any {
-                true => tx.set(keys::admin_role(account), value.clone()),
+            match parts.combined().is_any() {
+                true => {
+                    tx.set(keys::admin_role(account), encode_bounded(&AdminRoleRecord::new(account, &parts))?)
+                }
                 false => tx.clear(keys::admin_role(account)),
             }
             Ok(())
@@ -141,5 +222,15 @@ mod tests {
         // The octets are: record version 1, account 7, `server` false, and a list with the one domain 3.
         let role = AdminRole::from(AdminRoleRecord::decode(&[1, 7, 0, 1, 3]).expect("valid"));
         assert_eq!(role, AdminRole { server: false, domains: [DomainId(3)].into(), mail_access: true });
+    }
+
+    #[test]
+    fn union_spreads_no_mail_access() {
+        let domain = AdminRole { server: false, domains: [DomainId(3)].into(), mail_access: true };
+        let server = AdminRole { server: true, ..AdminRole::default() };
+        assert_eq!(AdminRole::union([&domain, &AdminRole::default()]), domain);
+        let both = AdminRole::union([&domain, &server]);
+        assert!(both.server && !both.mail_access);
+        assert!(AdminRole::union([&AdminRole { mail_access: true, ..server.clone() }, &server]).mail_access);
     }
 }

@@ -110,6 +110,7 @@ impl Directory {
         tx.clear(keys::member(domain, id));
         tx.clear(keys::admin_role(id));
         tx.clear(keys::password_link(id));
+        tx.clear(keys::login_link(id));
         tx.clear_range(keys::web_sessions(id));
         tx.clear_range(keys::app_passwords(id));
         tx.clear_range(keys::api_tokens(id));
@@ -245,6 +246,7 @@ impl Directory {
                 // An older release leaves these keys behind when it deletes an account.
                 tx.clear(keys::held(id));
                 tx.clear(keys::password_link(id));
+                tx.clear(keys::login_link(id));
                 tx.clear_range(keys::former_addresses(id));
                 Ok(())
             })

@@ -47,6 +47,7 @@ const FORMER_PLACE: u8 = b'Q';
 const UNSETTLED: u8 = b'W';
 const KEY_USER: u8 = b'Y';
 const PASSWORD_LINK: u8 = b'P';
+const LOGIN_LINK: u8 = b'q';
 const ALIAS_BY_TARGET: u8 = b'L';
 const ALIASES_INDEXED: u8 = b'M';
 const DKIM_TASK: u8 = b'I';
@@ -564,6 +565,11 @@ pub(super) fn read_key_user(key: &[u8]) -> Result<DomainId> {
     let mut reader = reader(key, KEY_USER)?;
     reader.u64()?;
     reader.u64().map(DomainId)
+}
+
+/// The link that logs an account in.
+pub(super) fn login_link(account: AccountId) -> Bytes {
+    writer(LOGIN_LINK).u64(account.0).finish()
 }
 
 /// The link that sets an account's password.

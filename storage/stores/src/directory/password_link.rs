@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
@@ -41,6 +42,16 @@ impl Directory {
         account: &Account,
         lifetime: Duration,
     ) -> Result<Secret<[u8; 32]>> {
+        self.create_link(keys::password_link(account.id), account, lifetime).await
+    }
+
+    /// Stores a link of the account under `key`, and returns its secret.
+    pub(super) async fn create_link(
+        &self,
+        key: Bytes,
+        account: &Account,
+        lifetime: Duration,
+    ) -> Result<Secret<[u8; 32]>> {
         let secret = Secret::new(rand::random::<[u8; 32]>());
         let write = self.shared.database.run_idempotent(async |tx| {
             let current =
@@ -52,7 +63,7 @@ impl Directory {
             }
             let fingerprint = *fingerprint(&current, secret.expose()).as_bytes();
             let record = PasswordLinkRecord { fingerprint, due: tx.now().await?.plus(lifetime) };
-            tx.set(keys::password_link(account.id), record.encode());
+            tx.set(key.clone(), record.encode());
             Ok(())
         });
         write.await?;
@@ -92,8 +103,19 @@ async fn account_in(tx: &mut Transaction, id: AccountId) -> Result<Option<Accoun
 }
 
 async fn check_link(tx: &mut Transaction, id: AccountId, secret: &[u8; 32]) -> Result<Account> {
-    let missing = || Error::NotFound("password link".into());
-    let link = PasswordLinkRecord::decode(&tx.get(&keys::password_link(id)).await?.ok_or_else(missing)?)?;
+    check_link_at(tx, &keys::password_link(id), "password link", id, secret).await
+}
+
+/// Returns the account of the link under `key`. Fails with `NotFound`, which names `what`, unless it is valid.
+pub(super) async fn check_link_at(
+    tx: &mut Transaction,
+    key: &[u8],
+    what: &'static str,
+    id: AccountId,
+    secret: &[u8; 32],
+) -> Result<Account> {
+    let missing = || Error::NotFound(what.into());
+    let link = PasswordLinkRecord::decode(&tx.get(key).await?.ok_or_else(missing)?)?;
     let account = account_in(tx, id).await?.filter(Account::may_log_in).ok_or_else(missing)?;
     // `blake3::Hash` compares in constant time.
     let is_valid = fingerprint(&account, secret) == link.fingerprint && tx.now().await? < link.due;

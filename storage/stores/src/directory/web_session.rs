@@ -35,6 +35,20 @@ pub struct WebSession {
     pub client: String,
     /// How the account logged in; `None` if an earlier release created the session.
     pub login: Option<Login>,
+    /// Set if the account has logged in without a password.
+    pub single_sign_on: Option<SingleSignOn>,
+}
+
+/// A login at an identity provider, or by a login link. This struct is stored inside a record, so fields must
+/// not be added, removed or reordered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SingleSignOn {
+    /// Id of the provider; `None` for a login link.
+    pub provider: Option<String>,
+    /// When the user last proved their identity, by the wall clock, if that is known.
+    pub authenticated: Option<Timestamp>,
+    /// Whether the provider has not named the user's groups, so that the session lacks their role.
+    pub lacks_groups: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -49,6 +63,8 @@ pub(super) struct WebSessionRecord {
     client: String,
     #[serde(default)]
     login: Option<Login>,
+    #[serde(default)]
+    single_sign_on: Option<SingleSignOn>,
 }
 
 impl Record for WebSessionRecord {
@@ -57,8 +73,9 @@ impl Record for WebSessionRecord {
 
 impl From<WebSessionRecord> for WebSession {
     fn from(record: WebSessionRecord) -> Self {
-        let WebSessionRecord { id, created, expires, password_mark, source, client, login } = record;
-        Self { id, created, expires, password_mark, source, client, login }
+        let WebSessionRecord { id, created, expires, password_mark, source, client, login, single_sign_on } =
+            record;
+        Self { id, created, expires, password_mark, source, client, login, single_sign_on }
     }
 }
 
@@ -66,9 +83,18 @@ impl Directory {
     /// Stores a browser session. Removes the account's expired sessions, and its oldest session if there are
     /// too many.
     pub async fn put_web_session(&self, account: AccountId, session: &WebSession) -> Result<()> {
-        let WebSession { id, created, expires, password_mark, source, client, login } = session.clone();
-        let value =
-            encode_bounded(&WebSessionRecord { id, created, expires, password_mark, source, client, login })?;
+        let WebSession { id, created, expires, password_mark, source, client, login, single_sign_on } =
+            session.clone();
+        let value = encode_bounded(&WebSessionRecord {
+            id,
+            created,
+            expires,
+            password_mark,
+            source,
+            client,
+            login,
+            single_sign_on,
+        })?;
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
             let stored = tx.range(keys::web_sessions(account), RangeOptions::default()).collect().await?;

@@ -111,6 +111,7 @@ impl Provider {
                 trust_addresses: false,
             },
             binds_subject: true,
+            console: None,
             domains: vec![domain.parse().expect("a name")],
             authority: Some(self.folder.path().join("ca.pem")),
             introspection: Some(IntrospectionConfig { client_id: "sterna".into(), secret_file, url: None }),

@@ -1,8 +1,8 @@
 //! Handlers that revoke the credentials of an account, and its binding to a user of an identity provider.
 
 use axum::Json;
-use sterna_node_api::{Empty, IdentityView, WithPropagation};
-use sterna_storage_stores::directory::Account;
+use sterna_node_api::{Empty, IdentityView, RoleView, WithPropagation};
+use sterna_storage_stores::directory::{Account, AdminRole};
 use sterna_storage_types::Address;
 
 use super::account::load_or_404;
@@ -27,12 +27,16 @@ pub(in crate::http) async fn show_identity(
     state: Context,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<IdentityView>> {
-    let identity = load_or_404(&state, &address.0).await?.identity.clone();
-    let (issuer, subject) = identity.map(|identity| (identity.issuer, identity.subject)).unzip();
-    Ok(Json(IdentityView { issuer, subject }))
+    let account = load_or_404(&state, &address.0).await?;
+    let role = state.directory.admin_role_parts(account.id).await?.provider;
+    let role = RoleView::unless_empty(&state.directory, &role).await?;
+    let (issuer, subject) =
+        account.identity.clone().map(|identity| (identity.issuer, identity.subject)).unzip();
+    Ok(Json(IdentityView { issuer, subject, role }))
 }
 
-/// Removes the binding, and so ends all sessions. The next login with a token binds the account again.
+/// Removes the binding and the role of the user's groups, and so ends all sessions. The next login with a
+/// token binds the account again.
 pub(in crate::http) async fn reset_identity(
     state: Context,
     caller: Caller,
@@ -45,6 +49,7 @@ pub(in crate::http) async fn reset_identity(
         Ok(())
     };
     state.directory.update_account(account.id, reset).await?;
+    state.directory.set_provider_role(account.id, &AdminRole::default()).await?;
     tracing::info!(account = %account.address, "binding to a user of an identity provider removed");
     Ok(state.changed(Empty {}).await)
 }

@@ -23,12 +23,14 @@ pub(in crate::http) async fn list(
     let roles = state.directory.admin_roles(after, limit).await?;
     let next = roles.last().filter(|_| roles.len() == limit).map(|(account, _)| account.0.to_string());
     let mut items = Vec::with_capacity(roles.len());
-    for (account, role) in roles {
-        let role = RoleView::new(&state.directory, &role).await?;
-        if (role.server || !role.domains.is_empty())
+    for (account, _) in roles {
+        let parts = state.directory.admin_role_parts(account).await?;
+        let role = RoleView::new(&state.directory, &parts.manual).await?;
+        let provider_role = RoleView::unless_empty(&state.directory, &parts.provider).await?;
+        if (role.server || !role.domains.is_empty() || provider_role.is_some())
             && let Some(account) = state.directory.account(account).await?
         {
-            items.push(AdministratorView { address: account.address.clone(), role });
+            items.push(AdministratorView { address: account.address.clone(), role, provider_role });
         }
     }
     Ok(Json(Page { items, next }))
@@ -36,7 +38,7 @@ pub(in crate::http) async fn list(
 
 pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<RoleView>> {
     let account = load_or_404(&state, &address.0).await?;
-    let role = state.directory.admin_role(account.id).await?;
+    let role = state.directory.admin_role_parts(account.id).await?.manual;
     Ok(Json(RoleView::new(&state.directory, &role).await?))
 }
 
@@ -49,7 +51,7 @@ pub(in crate::http) async fn update(
     given: ApiJson<RoleView>,
 ) -> ApiResult<Json<RoleView>> {
     let account = load_or_404(&state, &address.0).await?;
-    let before = state.directory.admin_role(account.id).await?;
+    let before = state.directory.admin_role_parts(account.id).await?.manual;
     let usual = if before.is_any() { before.mail_access } else { caller.has_mail_access() };
     let mail_access = given.0.mail_access.unwrap_or(usual);
     let mut role = AdminRole { server: given.0.server, mail_access, ..AdminRole::default() };
@@ -61,6 +63,10 @@ pub(in crate::http) async fn update(
         return Err(ApiError::forbidden("you cannot grant more rights than you have"));
     }
     if !before.covers(&role) {
+        // The account would keep the role of its groups after it has left them.
+        if caller.signed_in().is_some_and(|own| own.account.id == account.id) {
+            return Err(ApiError::forbidden("you cannot grant a role to your own account"));
+        }
         check_may_grant(&state, &caller).await?;
     }
     state.directory.set_admin_role(account.id, &role).await?;

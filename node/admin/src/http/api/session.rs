@@ -1,6 +1,7 @@
 //! Handlers for logins of accounts.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Extension;
@@ -19,8 +20,40 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::Created;
 use crate::http::second_factor;
-use crate::http::session::{self, removed_cookie};
+use crate::http::session::{self, Entry, removed_cookie};
 use crate::http::state::{ApiState, Context, Entrance};
+
+/// A new session, with the header that sets its cookie.
+pub(in crate::http) type Opened = ([(HeaderName, HeaderValue); 1], Created<SessionView>);
+
+/// The request with which a browser logs in.
+pub(super) struct Browser<'r> {
+    pub(super) entrance: Entrance,
+    pub(super) peer: IpAddr,
+    pub(super) headers: &'r HeaderMap,
+}
+
+impl Browser<'_> {
+    /// Opens a session, and records the login. `change` has the action, the summary and the values.
+    pub(super) async fn open_session(
+        &self,
+        state: &ApiState,
+        account: Arc<Account>,
+        entry: Entry,
+        change: RecordedChange,
+    ) -> ApiResult<Opened> {
+        let Self { entrance, peer, headers } = *self;
+        let (secret, signed_in) = session::start(state, account, entry, peer, client_name(headers)).await?;
+        tracing::info!(%peer, account = %signed_in.account.address, "http login");
+        if let Some(audit) = &state.audit {
+            let actor = signed_in.account.address.to_string();
+            let client = (peer.to_canonical().to_string(), client_name(headers));
+            store(audit, RecordedChange { objects: vec![actor.clone()], actor, client, ..change }).await;
+        }
+        let cookie = secret.cookie(is_secure(entrance, headers));
+        Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(state, &signed_in).await?))))
+    }
+}
 
 /// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
 pub(in crate::http) async fn login(
@@ -29,10 +62,14 @@ pub(in crate::http) async fn login(
     Extension(client): Extension<Client>,
     headers: HeaderMap,
     given: ApiJson<LoginView>,
-) -> ApiResult<([(HeaderName, HeaderValue); 1], Created<SessionView>)> {
+) -> ApiResult<Opened> {
     let LoginView { login, password, code } = given.0;
     let peer = client.peer.ip();
-    let is_secure = is_secure(entrance, &headers);
+    if !state.console_passwords {
+        return Err(ApiError::forbidden(
+            "logins by password are turned off: log in at the identity provider",
+        ));
+    }
     check_encryption(&state, entrance, peer, &headers)?;
     let verified = state.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
     metrics::login_ended(
@@ -48,23 +85,13 @@ pub(in crate::http) async fn login(
             tracing::info!(%peer, account = %account.address, "http login refused, no valid code");
         })?;
     }
-    let (secret, signed_in) =
-        session::start(&state, account, credential, peer, client_name(&headers)).await?;
-    tracing::info!(%peer, account = %signed_in.account.address, "http login");
-    if let Some(audit) = &state.audit {
-        let actor = signed_in.account.address.to_string();
-        let change = RecordedChange {
-            objects: vec![actor.clone()],
-            actor,
-            client: (peer.to_canonical().to_string(), client_name(&headers)),
-            action: "POST /session".into(),
-            summary: "Logs in".into(),
-            ..RecordedChange::default()
-        };
-        store(audit, change).await;
-    }
-    let cookie = secret.cookie(is_secure);
-    Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(&state, &signed_in).await?))))
+    let change = RecordedChange {
+        action: "POST /session".into(),
+        summary: "Logs in".into(),
+        ..RecordedChange::default()
+    };
+    let browser = Browser { entrance, peer, headers: &headers };
+    browser.open_session(&state, account, Entry::Password(credential), change).await
 }
 
 /// Checks the second factor, after the password.
@@ -112,7 +139,7 @@ fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
 }
 
 /// Returns whether the browser has used HTTPS. If so, the cookie is marked `Secure`.
-fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
+pub(super) fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
     let protocol = headers.get("x-forwarded-proto").and_then(|value| value.to_str().ok());
     entrance == Entrance::Public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
 }
@@ -128,6 +155,11 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
         Proof::Password { session, csrf_token } => (session.expires, csrf_token.clone()),
         Proof::Token { expires, .. } => (*expires, String::new()),
     };
+    let session = match &signed_in.proof {
+        Proof::Password { session, .. } => Some(session),
+        _ => None,
+    };
+    let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
     Ok(SessionView {
         address: signed_in.account.address.clone(),
         name: signed_in.account.name.clone(),
@@ -135,6 +167,9 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
         expires,
         csrf_token,
         second_factor_needed: signed_in.needs_second_factor,
+        provider: single_sign_on.and_then(|login| login.provider.clone()),
+        confirmed_until: session.and_then(session::confirmed_until),
+        groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),
     })
 }
 

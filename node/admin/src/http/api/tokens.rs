@@ -71,7 +71,13 @@ pub(in crate::http) async fn create(
     };
     let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
     confirmation.check(&state, &caller, &account).await?;
-    if !new.restrict(state.directory.admin_role(account.id).await?).is_any() {
+    let role = new.restrict(state.directory.admin_role(account.id).await?);
+    if !caller.covers(&role) {
+        return Err(ApiError::forbidden(
+            "the token would have the role of your groups: log in at the provider",
+        ));
+    }
+    if !role.is_any() {
         return Err(ApiError::invalid("the token would have no rights: give the account a role first"));
     }
     state.directory.put_api_token(account.id, &new).await?;

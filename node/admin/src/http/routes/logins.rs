@@ -2,7 +2,9 @@
 
 use super::route::{Section, delete, get, post, put};
 use crate::http::access::Access::{Account, Address, Everyone, Own};
-use crate::http::api::{app_password, client_setup, credentials, devices, second_factor, session, tokens};
+use crate::http::api::{
+    app_password, client_setup, credentials, devices, login_link, second_factor, session, tokens,
+};
 use crate::http::mail_access::MailAccess::{ForOthers, Free};
 
 pub(super) fn sessions() -> Section {
@@ -11,6 +13,9 @@ pub(super) fn sessions() -> Section {
         delete("/session", Everyone, Free, "Logs out", session::logout)
             .unrecorded()
             .errors("400 if the request uses a token instead of a session; the token stays valid."),
+        post("/accounts/{address}/login-link", Own, ForOthers, "Creates a login link", login_link::create)
+            .details("The link opens one session within ten minutes, without password and second factor.")
+            .errors("400 unless the request has the admin token."),
     ];
     Section { title: "Sessions", introduction: "", routes }
 }

@@ -3,7 +3,7 @@
 use super::route::{Route, Section, get, post};
 use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server, spam, withheld};
 use crate::http::access::Access::Anyone;
-use crate::http::api::session;
+use crate::http::api::{login_link, session, single_sign_on};
 use crate::http::auth;
 use crate::http::mail_access::MailAccess::Free;
 use crate::http::state::Entrance;
@@ -14,17 +14,37 @@ pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
         .details("The response sets the session's cookie.")
         .errors(
             "401 for a wrong password, and with the kind `code_needed` if the code of a second factor \
-             is missing or wrong; 403 for a disabled account, or without HTTPS from another machine; \
+             is missing or wrong; 403 for a disabled account, without HTTPS from another machine, or \
+             if `login.console_passwords` is off; \
              429 after too many wrong passwords, counted across all protocols, or after five wrong \
              codes.",
         );
     // Before the command line sends the admin token, it requests proof that the server knows the token.
     let proof =
         get("/proof/{nonce}", Anyone, Free, "Proves that the server knows the admin token", auth::prove);
-    match entrance {
-        Entrance::Private => vec![login, proof],
-        Entrance::Public => vec![login],
-    }
+    let mut routes = vec![
+        login,
+        get("/login", Anyone, Free, "Lists the ways to log in", single_sign_on::options),
+        post("/login/start", Anyone, Free, "Begins a login at an identity provider", single_sign_on::start)
+            .details("The response sets a cookie that binds the login to this browser.")
+            .errors("404 without such a provider; 503 if it does not answer."),
+        post(
+            "/login/finish",
+            Anyone,
+            Free,
+            "Finishes a login at an identity provider",
+            single_sign_on::finish,
+        )
+        .details("The response sets the session's cookie.")
+        .errors(
+            "401 if the response, its token or its user is refused; 503 if the provider does not answer.",
+        ),
+        post("/login/link", Anyone, Free, "Logs in with a login link", login_link::log_in)
+            .details("The response sets the session's cookie.")
+            .errors("401 if the link has expired or was used before."),
+    ];
+    routes.extend((entrance == Entrance::Private).then_some(proof));
+    routes
 }
 
 /// Returns all routes that need a login or the admin token.

@@ -143,6 +143,7 @@ impl Server {
             calendar_host: None,
             trusted_networks: Vec::new(),
             password_characters: 12,
+            console_passwords: true,
             token: Secret::new(TOKEN.to_owned()),
         });
         let address = "127.0.0.1:0".parse().expect("address");

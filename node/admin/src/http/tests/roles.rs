@@ -113,6 +113,7 @@ const OWN: &[&str] = &[
 
 /// Routes that are for the account itself only, such as those that show its mail.
 const PRIVATE: &[&str] = &[
+    "POST /accounts/{address}/login-link",
     "PUT /accounts/{address}/password",
     "POST /accounts/{address}/app-passwords",
     "POST /accounts/{address}/tokens",

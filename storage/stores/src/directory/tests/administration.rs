@@ -19,6 +19,7 @@ fn session(number: u8, created: i64) -> WebSession {
         password_mark: [0; 16],
         source: Some([192, 0, 2, number].into()),
         client: "Browser".into(),
+        single_sign_on: None,
         login: None,
     }
 }

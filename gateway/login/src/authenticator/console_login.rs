@@ -1,0 +1,78 @@
+//! Logins to the console at an identity provider: finds the account of the provider's user, and the role that
+//! the user's groups grant.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use sterna_storage_stores::directory::{Account, AdminRole};
+use sterna_storage_types::Timestamp;
+
+use super::{Authenticator, LoginError};
+use crate::console_config::GroupRole;
+use crate::single_sign_on::{AuthorizationResponse, ConsoleProvider, ProviderUser, SignOnError, SignOnFlow};
+
+/// A successful login at a provider.
+pub struct SignedOn {
+    /// The user's account.
+    pub account: Arc<Account>,
+    /// The role that the user's groups grant, or the reason why the groups are not known.
+    pub role: Result<AdminRole, String>,
+    /// When the user last authenticated at the provider, if that is known.
+    pub authenticated: Option<Timestamp>,
+}
+
+impl Authenticator {
+    /// Returns the providers at which users of the console can log in.
+    pub fn console_providers(&self) -> &[ConsoleProvider] {
+        &self.shared.console_providers
+    }
+
+    /// Returns the provider with this id.
+    pub fn console_provider(&self, id: &str) -> Option<&ConsoleProvider> {
+        self.console_providers().iter().find(|provider| provider.id() == id)
+    }
+
+    /// Finishes a login that [`ConsoleProvider::begin`] has begun. A failure counts against no account,
+    /// because nothing in the response can be guessed.
+    pub async fn finish_sign_on(
+        &self,
+        flow: &SignOnFlow,
+        response: &AuthorizationResponse,
+        source: IpAddr,
+    ) -> Result<SignedOn, SignOnError> {
+        let provider = self.console_provider(flow.provider());
+        let provider =
+            provider.ok_or_else(|| SignOnError::Refused("unknown provider: log in again".into()))?;
+        let ProviderUser { user, roles, authenticated } = Box::pin(provider.finish(flow, response)).await?;
+        let name = user.name.clone();
+        let account = self.account_of(&provider.provider, user, source).await.map_err(|error| match error {
+            LoginError::Unavailable => SignOnError::Unavailable("cannot read the directory".into()),
+            LoginError::Invalid => SignOnError::Refused(format!(
+                "{name:.320} cannot log in here: there is no such account, it is bound to another user of the \
+                 provider, or it does not allow this network"
+            )),
+            other => SignOnError::Refused(other.to_string()),
+        })?;
+        let role = match roles {
+            Ok(roles) => {
+                let role = self.role_of(&roles).await;
+                Ok(role.map_err(|error| SignOnError::Unavailable(error.to_string()))?)
+            }
+            Err(reason) => Err(reason),
+        };
+        Ok(SignedOn { account, role, authenticated })
+    }
+
+    /// Combines the roles of groups. Domains that do not exist are skipped.
+    async fn role_of(&self, of_groups: &[GroupRole]) -> sterna_storage_types::Result<AdminRole> {
+        let mut roles = Vec::new();
+        for GroupRole { server, domains, mail_access, .. } in of_groups {
+            let mut role = AdminRole { server: *server, mail_access: *mail_access, ..AdminRole::default() };
+            for name in domains {
+                role.domains.extend(self.shared.directory.domain(name).await?.map(|domain| domain.id));
+            }
+            roles.push(role);
+        }
+        Ok(AdminRole::union(&roles))
+    }
+}

@@ -1,0 +1,80 @@
+//! Logins without a password: at an identity provider, or by a link.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::Timestamp;
+
+/// The ways to log in.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct LoginOptionsView {
+    /// Whether passwords are accepted.
+    pub passwords: bool,
+    /// The identity providers.
+    pub providers: Vec<LoginProviderView>,
+}
+
+/// An identity provider for the console.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct LoginProviderView {
+    /// Its id.
+    pub id: String,
+    /// Its name for users.
+    pub name: String,
+    /// The URL to which it sends the browser back. A login must begin at the same host.
+    pub console_url: String,
+}
+
+/// The beginning of a login at a provider.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignOnStart {
+    /// Id of the provider.
+    pub provider: String,
+    /// Whether the provider must authenticate the user again, even if it has a session.
+    #[serde(default)]
+    pub again: bool,
+}
+
+/// Where a login continues.
+#[derive(Serialize, JsonSchema)]
+pub struct SignOnStarted {
+    /// The provider's page.
+    pub url: String,
+}
+
+/// The query parameters with which the provider has sent the browser back.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignOnResponse {
+    /// The parameter `state`.
+    pub state: String,
+    /// The parameter `code`.
+    #[serde(default)]
+    pub code: Option<String>,
+    /// The parameter `iss`.
+    #[serde(default)]
+    pub iss: Option<String>,
+    /// The parameter `error`, which may be followed by `error_description`.
+    #[serde(default)]
+    pub error: Option<String>,
+}
+
+/// A link that logs an account in to the console, once.
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct LoginLinkView {
+    /// The link; `null` if no setting gives the console's URL.
+    pub url: Option<String>,
+    /// Its path and fragment, which the port of the admin API serves too.
+    pub path: String,
+    /// When it expires, in milliseconds since 1970.
+    #[schemars(with = "i64")]
+    pub expires: Timestamp,
+}
+
+/// A login by a link.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LinkLogin {
+    /// What follows the last slash of the link.
+    pub token: String,
+}
