@@ -17,3 +17,4 @@ mod readme;
 mod recall;
 mod set_up;
 mod statistics;
+mod webhooks;

@@ -3,4 +3,6 @@
 mod app_passwords;
 pub(crate) mod identity_provider;
 pub(crate) mod ldap;
+mod networks;
+mod single_sign_on;
 mod sql;

@@ -13,4 +13,5 @@ pub mod http;
 pub mod list_pages;
 pub mod metrics;
 pub mod tls_policy;
+pub mod webhooks;
 pub mod zone;

@@ -46,6 +46,7 @@ mod text;
 pub mod text_schemas;
 mod trace;
 mod typed_address;
+mod webhook;
 mod withheld;
 mod zone;
 
@@ -126,5 +127,6 @@ pub use text::{Phrase, Text};
 pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};
 pub use typed_address::TypedAddress;
 pub use typed_address::{into_addresses, unicode_name};
+pub use webhook::{NewWebhookReply, NewWebhookView, WebhookChange, WebhookTestView, WebhookView};
 pub use withheld::{QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
 pub use zone::{PublishRequest, RecordAction, RecordChangeView, ZoneChangesView};

@@ -10,6 +10,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Roster, key_holders};
+use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
@@ -76,6 +77,7 @@ impl KeyRotation {
         let domains = stores.bodies.renew_domain_keys().await?;
         let mut secrets = stores.directory.reseal().await?;
         secrets += stores.certificates.reseal().await?;
+        secrets += WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()).reseal().await?;
         stores.spam.renew_keys().await?;
         secrets += Roster::new(stores.directory_db.clone(), file.key.clone()).reseal().await?;
         // The bucket comes last, so that its outage leaves nothing else undone.

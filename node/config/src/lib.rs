@@ -38,6 +38,7 @@ mod tests;
 mod tls;
 mod trace;
 mod validate;
+mod webhooks;
 
 pub mod body_storage;
 pub mod cluster_key;
@@ -74,3 +75,4 @@ pub use sql::SqlSection;
 pub use standby::StandbySection;
 pub use tls::{DomainCertificate, TlsSection};
 pub use trace::TraceSection;
+pub use webhooks::WebhooksSection;

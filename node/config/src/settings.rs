@@ -33,6 +33,7 @@ use super::sql::SqlSection;
 use super::standby::StandbySection;
 use super::tls::TlsSection;
 use super::trace::TraceSection;
+use super::webhooks::WebhooksSection;
 
 /// The whole configuration file.
 #[derive(Debug, Clone, PartialEq, Default, Deserialize)]
@@ -60,6 +61,8 @@ pub struct Config {
     pub public: PublicSection,
     /// Push notifications for JMAP clients.
     pub push: PushSection,
+    /// Receivers of webhooks.
+    pub webhooks: WebhooksSection,
     /// Load balancers that announce the client's address.
     pub proxy_protocol: ProxyProtocolSection,
     /// Admin API and health checks.

@@ -80,6 +80,7 @@ pub(super) fn api_state(
         trusted_networks: config.login.trusted_networks.clone(),
         password_characters: config.login.password_characters,
         console_passwords: config.login.console_passwords,
+        webhooks: context.webhooks.clone(),
         token: admin_token(config)?,
     }))
 }

@@ -3,11 +3,14 @@
 use sterna_gateway_checks::spam::Teacher;
 use sterna_node_admin::dkim::KeyManager;
 use sterna_node_admin::http::run_dkim_tasks;
+use sterna_node_admin::http::WebhookEvents;
+use sterna_node_admin::webhooks::Webhooks;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::{Lease, in_background};
 use sterna_storage_stores::auxiliary::trace::TraceStore;
+use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -71,6 +74,25 @@ pub(crate) fn dkim_keys(
     let manager = KeyManager::new(config, stores.directory.clone());
     let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
     in_background(Box::pin(run_dkim_tasks(manager, audit, sharing.shards(Duty::DkimKeys))))
+}
+
+/// Returns the service that sends the events of webhooks.
+pub(crate) fn webhooks(config: &Config, stores: &Stores) -> anyhow::Result<Webhooks> {
+    Webhooks::new(config, WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()))
+}
+
+/// Starts the tasks that create and send the events of webhooks.
+pub(crate) fn spawn_webhooks(
+    context: &NodeContext,
+    sharing: &WorkSharing,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) {
+    let Stores { mail_db: database, directory, mail, .. } = context.stores.clone();
+    let events = WebhookEvents { webhooks: context.webhooks.clone(), database, directory, mail };
+    let shards = sharing.shards(Duty::Webhooks);
+    tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(events.run(shards.clone()))));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(context.webhooks.clone().run(shards)));
 }
 
 /// Returns the leases under which releases up to eec89f5c do this work.

@@ -17,6 +17,7 @@ use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
 use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::{PERIOD_HOURS, Retention, TraceStore};
+use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
 use sterna_storage_stores::spam::Owner;
 use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::time::Instant;
@@ -201,6 +202,9 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
         if !stores.directory.is_key_used_elsewhere(domain, &expired).await? {
             stores.spam.delete(Owner::Domain(domain)).await?;
             StatisticsStore::new(stores.mail_db.clone()).delete(domain).await?;
+            WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone())
+                .delete_domain(domain)
+                .await?;
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;
             tracing::info!(%domain, "encryption key of a deleted domain destroyed");

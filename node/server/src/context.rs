@@ -13,6 +13,7 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Drain, ServerTls};
 use sterna_node_admin::acme::Acme;
 use sterna_node_admin::backups::BackupService;
+use sterna_node_admin::webhooks::Webhooks;
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::Stores;
@@ -65,6 +66,8 @@ pub struct NodeContext {
     pub observer: Observer,
     /// Posts to push services; `None` if web push is disabled.
     pub push: Option<PushClient>,
+    /// Sends the events of webhooks.
+    pub webhooks: Webhooks,
     /// Takes what the spam filter learns from users; `None` if it does not learn.
     pub intake: Option<Intake>,
 }

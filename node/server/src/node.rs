@@ -7,6 +7,7 @@ use anyhow::Context;
 use futures::FutureExt;
 use sterna_gateway_checks::spam::Intake;
 use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
+use sterna_gateway_delivery::guarded_http::GuardedClient;
 use sterna_gateway_delivery::inbound::probing_limit::ProbingLimit;
 use sterna_gateway_delivery::inbound::rate_limits::RateLimits;
 use sterna_gateway_delivery::reports::Observer;
@@ -281,6 +282,7 @@ impl NodeStart<'_> {
         let intake = || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone());
         Ok(NodeContext {
             intake: config.policy.learns().then(intake),
+            webhooks: background::webhooks(config, &stores)?,
             deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits()),
             stores,
             authenticator,
@@ -338,7 +340,7 @@ fn push_client(config: &Config, stores: &Stores) -> anyhow::Result<PushClient> {
     let tls = verified_tls(config.push.authority.as_deref()).context("reading push.authority")?;
     let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
     let key = VapidKey::new(&stores.cluster_key, &config.public_names()[0])?;
-    Ok(PushClient::new(dns, &tls, config.push.private_networks.clone(), key)?)
+    Ok(PushClient::new(GuardedClient::new(dns, &tls, config.push.private_networks.clone())?, key))
 }
 
 /// Returns the service that makes backups of these stores.
@@ -412,6 +414,9 @@ impl Workers {
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
         background::spawn_learning(context, &sharing, &tasks, &stop);
         tasks.spawn(stop.clone().run_until_cancelled_owned(background::dkim_keys(config, stores, &sharing)));
+        if !is_backup {
+            background::spawn_webhooks(context, &sharing, &tasks, &stop);
+        }
         let moving = background::take_part_in_move(context.clone(), is_backup);
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
         let kept = cleanup::Retentions {

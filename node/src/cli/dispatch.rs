@@ -103,6 +103,7 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         Command::Audit(wanted) => commands.audit(wanted).await,
         Command::Statistics(wanted) => commands.statistics(wanted).await,
         Command::Trace(wanted) => commands.trace(wanted).await,
+        Command::Webhook(command) => commands.webhook(command).await,
         Command::Recall(wanted) => commands.recall(wanted).await,
         Command::Quarantine(command) => commands.quarantine(command).await,
         Command::Backup(command) => commands.backup(command).await,

@@ -193,6 +193,8 @@ fn is_time(name: &str) -> bool {
         name,
         "created"
             | "last_used"
+            | "last_success"
+            | "last_failure"
             | "due"
             | "oldest"
             | "next_attempt"

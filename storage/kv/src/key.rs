@@ -107,6 +107,8 @@ pub mod subspace {
     pub const WORKER: u8 = b'W';
     /// Per account: the revision of its mail, its identities and its submissions.
     pub const ACCOUNT_OBJECT: u8 = b'm';
+    /// Webhooks, and the events that wait for them.
+    pub const WEBHOOK: u8 = b'O';
     /// First octet of the keys reserved for an engine.
     pub const ENGINE: u8 = 0xff;
 }

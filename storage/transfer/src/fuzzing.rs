@@ -41,6 +41,7 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::SHARE_CHECKS,
         sterna_storage_stores::auxiliary::statistics::CHECKS,
         directory::fuzzing::DKIM_CHECKS,
+        sterna_storage_stores::auxiliary::webhooks::CHECKS,
     ]
     .concat()
 }

@@ -69,6 +69,9 @@ enum Change {
     SecondFactorAddedAndRemoved,
     DomainDisabledAndEnabled,
     DomainRequiresSecondFactor,
+    OtherNetworks,
+    OtherNetworksOfDomain,
+    OwnNetworkBesideOtherOfDomain,
 }
 
 /// The change, the password of the sessions, and the kinds of session that continue.
@@ -91,6 +94,9 @@ const TABLE: &[(Change, Password, &[Kind])] = &[
     (Change::SecondFactorAdded, Password::Temporary, NONE),
     (Change::SecondFactorAddedAndRemoved, Password::Own, NEW_LOGINS),
     (Change::DomainDisabledAndEnabled, Password::App, NEW_LOGINS),
+    (Change::OtherNetworks, Password::Own, NONE),
+    (Change::OtherNetworksOfDomain, Password::App, NONE),
+    (Change::OwnNetworkBesideOtherOfDomain, Password::App, ALL),
     (Change::DomainRequiresSecondFactor, Password::Own, NONE),
     (Change::DomainRequiresSecondFactor, Password::Temporary, NONE),
     // The console then serves only the setup of the second factor.
@@ -133,6 +139,12 @@ impl Change {
                 delete("/second-factor");
             }
             Self::DomainDisabledAndEnabled => set(&domain, "enabled", &[json!(false), json!(true)]),
+            Self::OtherNetworks => set(&account, "login_networks", &[json!(["192.0.2.0/24"])]),
+            Self::OtherNetworksOfDomain => set(&domain, "login_networks", &[json!(["192.0.2.0/24"])]),
+            Self::OwnNetworkBesideOtherOfDomain => {
+                set(&account, "login_networks", &[json!(["127.0.0.0/8"])]);
+                set(&domain, "login_networks", &[json!(["192.0.2.0/24"])]);
+            }
             Self::DomainRequiresSecondFactor => set(&domain, "needs_second_factor", &[json!(true)]),
         }
     }
@@ -275,7 +287,11 @@ fn each_change_ends_its_kinds_of_session() {
             wrong
                 .push(format!("{change:?} with {password:?}: {survivors:?} continue, expected {expected:?}"));
         }
-        admin.ok("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "needs_second_factor": false }));
+        admin.ok(
+            "PATCH",
+            &format!("/domains/{DOMAIN}"),
+            &json!({ "needs_second_factor": false, "login_networks": [] }),
+        );
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

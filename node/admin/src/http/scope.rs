@@ -1,9 +1,9 @@
 //! The addresses and domains whose affairs a caller may see: the domains that it administers, and its own
 //! account.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::directory::{Account, Directory};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp};
 
 use super::caller::Caller;
@@ -11,7 +11,8 @@ use super::caller::Caller;
 /// The scope of a caller that does not administer the whole server.
 pub(super) struct CallerScope<'a> {
     directory: &'a Directory,
-    caller: &'a Caller,
+    domains: &'a BTreeSet<DomainId>,
+    account: Option<&'a Account>,
     /// Cached results of `since`.
     known: HashMap<String, Option<Timestamp>>,
 }
@@ -19,17 +20,23 @@ pub(super) struct CallerScope<'a> {
 impl<'a> CallerScope<'a> {
     /// Returns the caller's scope, or `None` if the caller may see everything.
     pub(super) fn of(directory: &'a Directory, caller: &'a Caller) -> Option<Self> {
-        (!caller.is_server_admin()).then(|| Self { directory, caller, known: HashMap::new() })
+        let account = caller.signed_in().map(|signed_in| &*signed_in.account);
+        caller.domains().map(|domains| Self { account, ..Self::of_domains(directory, domains) })
+    }
+
+    /// Returns what every administrator of these domains may see.
+    pub(super) fn of_domains(directory: &'a Directory, domains: &'a BTreeSet<DomainId>) -> Self {
+        Self { directory, domains, account: None, known: HashMap::new() }
     }
 
     /// Returns all names of the caller's domains, and the caller's address with each name of its domain.
     pub(super) async fn names(&self) -> Result<Vec<String>> {
         let mut names = Vec::new();
-        for domain in self.caller.domains().into_iter().flatten() {
+        for domain in self.domains {
             names.extend(self.names_of(*domain).await?.iter().map(ToString::to_string));
         }
-        if let Some(account) = self.caller.signed_in().map(|signed_in| &signed_in.account)
-            && !self.caller.administers(account.domain)
+        if let Some(account) = self.account
+            && !self.domains.contains(&account.domain)
         {
             let local_part = account.address.local_part();
             let domains = self.names_of(account.domain).await?.into_iter();
@@ -58,9 +65,9 @@ impl<'a> CallerScope<'a> {
 
     /// Returns whether an account is in the scope, or no longer exists.
     pub(super) async fn includes_account(&self, id: AccountId) -> Result<bool> {
-        let is_own = self.caller.signed_in().is_some_and(|signed_in| signed_in.account.id == id);
+        let is_own = self.account.is_some_and(|own| own.id == id);
         Ok(is_own
-            || self.directory.account(id).await?.is_none_or(|other| self.caller.administers(other.domain)))
+            || self.directory.account(id).await?.is_none_or(|other| self.domains.contains(&other.domain)))
     }
 
     /// Returns whether an address is outside all domains of this server.
@@ -88,13 +95,12 @@ impl<'a> CallerScope<'a> {
             return Ok(None);
         };
         let Some(domain) = self.directory.domain(&domain).await? else { return Ok(None) };
-        if self.caller.administers(domain.id) {
+        if self.domains.contains(&domain.id) {
             return Ok(Some(domain.created));
         }
-        let (Ok(address), Some(signed_in)) = (name.parse::<Address>(), self.caller.signed_in()) else {
+        let (Ok(address), Some(own)) = (name.parse::<Address>(), self.account) else {
             return Ok(None);
         };
-        let own = &signed_in.account;
         let local_part = |address: &Address| address.local_part().to_lowercase();
         Ok((own.domain == domain.id && local_part(&own.address) == local_part(&address))
             .then_some(own.address_since.unwrap_or(own.created)))

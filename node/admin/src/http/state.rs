@@ -113,6 +113,8 @@ pub struct ApiServices {
     pub password_characters: usize,
     /// Whether accounts may log in with a password.
     pub console_passwords: bool,
+    /// Webhooks.
+    pub webhooks: crate::webhooks::Webhooks,
     /// The admin token. It grants access to everything.
     pub token: Secret<String>,
 }

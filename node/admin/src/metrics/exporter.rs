@@ -84,4 +84,5 @@ pub fn describe() {
     backup::describe();
     backups::describe_metrics();
     doctor::describe_metrics();
+    crate::webhooks::describe_metrics();
 }

@@ -28,6 +28,7 @@ use crate::{
     TypedAddress, UndeleteRequest, UndeletedView, VerifyView, WithPropagation, WithReferences,
 };
 use crate::{DkimKeysView, QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
+use crate::{NewWebhookReply, NewWebhookView, WebhookChange, WebhookTestView, WebhookView};
 
 type Changed<T> = WithPropagation<T>;
 
@@ -127,6 +128,13 @@ requests! {
     shares(address: &Address) -> Page<ShareView> = GET "/accounts/{address}/shares";
     share(address: &Address) body(ShareChange) -> Page<ShareView> = PUT "/accounts/{address}/shares";
     repair_shares(address: &Address) -> SharesRepaired = POST "/accounts/{address}/shares/repair";
+
+    webhooks() -> Page<WebhookView> = GET "/webhooks";
+    create_webhook() body(NewWebhookView) -> NewWebhookReply = POST "/webhooks";
+    webhook(id: &str) -> WebhookView = GET "/webhooks/{id}";
+    change_webhook(id: &str) body(WebhookChange) -> WebhookView = PATCH "/webhooks/{id}";
+    delete_webhook(id: &str) -> Empty = DELETE "/webhooks/{id}";
+    test_webhook(id: &str) -> WebhookTestView = POST "/webhooks/{id}/test";
 
     app_passwords(address: &Address) -> Page<AppPasswordView> = GET "/accounts/{address}/app-passwords";
     create_app_password(address: &Address) body(NewAppPasswordView) -> NewAppPasswordReply

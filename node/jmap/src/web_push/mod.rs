@@ -1,10 +1,8 @@
 //! Sends messages to push services (RFC 8030), for JMAP's push subscriptions.
 //!
-//! Reading order: `destination` (where requests may go), `encryption` (RFC 8291), `vapid` (RFC 8292),
-//! `client`.
+//! Reading order: `encryption` (RFC 8291), `vapid` (RFC 8292), `client`.
 
 mod client;
-mod destination;
 mod encryption;
 mod vapid;
 

@@ -27,6 +27,7 @@ use super::sieve::SieveCommand;
 use super::spam::SpamCommand;
 use super::statistics::StatisticsArgs;
 use super::trace::TraceArgs;
+use super::webhook::WebhookCommand;
 use super::withheld::{QuarantineCommand, RecallArgs};
 use crate::cli::moment::Moment;
 use crate::{demo, witness};
@@ -140,6 +141,9 @@ pub enum Command {
     Report(ReportCommand),
     /// Show changes by administrators and users, with the old and new values
     Audit(AuditArgs),
+    /// Send the events of the message trace and the audit log to other programs
+    #[command(subcommand)]
+    Webhook(WebhookCommand),
     /// Check the storage of message bodies
     #[command(subcommand)]
     Bodies(BodiesCommand),

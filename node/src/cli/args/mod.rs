@@ -27,6 +27,7 @@ mod sieve;
 mod spam;
 mod statistics;
 mod trace;
+mod webhook;
 mod withheld;
 
 pub use account::{
@@ -58,4 +59,5 @@ pub use sieve::{ScriptOwner, SieveCommand};
 pub use spam::{ExplainArgs, SendersArgs, SpamCommand, SpamOwner};
 pub use statistics::StatisticsArgs;
 pub use trace::TraceArgs;
+pub use webhook::WebhookCommand;
 pub use withheld::{QuarantineCommand, RecallArgs};

@@ -41,4 +41,5 @@ pub(in crate::cli) mod sieve;
 mod spam;
 pub(in crate::cli) mod statistics;
 pub(in crate::cli) mod trace;
+mod webhook;
 mod withheld;

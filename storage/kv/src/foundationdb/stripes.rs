@@ -9,7 +9,7 @@ use crate::key::subspace::{
     ACCOUNT, ACCOUNT_OBJECT, ACL, BODY, BODY_PIECE, CHANGE, COUNTER, COUNTERS, DOMAIN_USAGE, DUE,
     EMAIL_INDEX, ENGINE, EXPUNGED, IMPORTED, KEYWORD, MAILBOX, MAILBOX_NAME, MESSAGE, OPERATION,
     OPERATION_EXPIRY, OUTLINE, QUEUE, REFERENCE, SEARCH, SEGMENT, SENT, SPAM, STATISTICS, SUMMARY, TRACE,
-    UPLOAD, WITHHELD, WORK,
+    UPLOAD, WEBHOOK, WITHHELD, WORK,
 };
 use crate::range::KeyRange;
 
@@ -47,6 +47,10 @@ pub(super) fn selecting_offset(key: &[u8]) -> usize {
         // Withheld messages, by domain.
         [WITHHELD, b'w', ..] => 9,
         [WITHHELD, ..] => 1,
+        // New entries of the trace, by queue id, and events, by webhook.
+        [WEBHOOK, b'f', ..] => 12,
+        [WEBHOOK, b'e', ..] => 17,
+        [WEBHOOK, ..] => 1,
         // The journal, by its random octet.
         [ENGINE, b'j', ..] => 12,
         [SEARCH | WORK | BODY_PIECE | DUE | TRACE | ENGINE, ..] => 1,

@@ -39,11 +39,13 @@ pub enum Duty {
     SpamLearning = 9,
     /// Activates, rotates and deletes DKIM keys.
     DkimKeys = 10,
+    /// Creates and sends the events of webhooks.
+    Webhooks = 11,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -55,6 +57,7 @@ impl Duty {
         Self::Backup,
         Self::SpamLearning,
         Self::DkimKeys,
+        Self::Webhooks,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -74,6 +77,7 @@ impl Duty {
             Self::Backup => "backup",
             Self::DkimKeys => "dkim_keys",
             Self::SpamLearning => "spam_learning",
+            Self::Webhooks => "webhooks",
         }
     }
 

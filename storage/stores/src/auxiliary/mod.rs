@@ -9,3 +9,4 @@ pub mod policy_cache;
 pub mod reports;
 pub mod statistics;
 pub mod trace;
+pub mod webhooks;

@@ -72,7 +72,7 @@ fn is_of_kind(step: &Step, kind: AuditKind) -> bool {
 }
 
 /// Removes the objects outside the caller's scope from an entry. Returns whether the entry is visible.
-async fn restrict(scope: &mut CallerScope<'_>, step: &mut Step) -> ApiResult<bool> {
+pub(super) async fn restrict(scope: &mut CallerScope<'_>, step: &mut Step) -> ApiResult<bool> {
     // The reason for a legal hold is confidential, so even administrators of the domain do not see the entry.
     if step.name.ends_with(" /accounts/{address}/hold") {
         return Ok(false);
@@ -96,7 +96,7 @@ fn shows_object(step: &Step, wanted: &str) -> bool {
         .any(|object| object == wanted || object.rsplit_once('@').is_some_and(|(_, domain)| domain == wanted))
 }
 
-fn view(id: QueueId, step: Step) -> AuditView {
+pub(super) fn view(id: QueueId, step: Step) -> AuditView {
     let mut entry = AuditView {
         id: id.to_string(),
         at: step.at,

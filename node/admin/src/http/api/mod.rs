@@ -63,4 +63,6 @@ pub(super) mod tokens;
 pub(in crate::http) mod trace;
 mod trace_outcome;
 mod trace_scope;
+pub(in crate::http) mod webhook;
+pub(in crate::http) mod webhook_events;
 mod withheld;

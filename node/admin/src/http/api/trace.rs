@@ -118,7 +118,11 @@ async fn visible(
     }
 }
 
-async fn view(id: QueueId, steps: Vec<Step>, names: &mut FolderNames<'_>) -> Result<TraceView, ApiError> {
+pub(super) async fn view(
+    id: QueueId,
+    steps: Vec<Step>,
+    names: &mut FolderNames<'_>,
+) -> Result<TraceView, ApiError> {
     let (outcome, deciding_step) = trace_outcome::of(&steps);
     let mut shown = Vec::with_capacity(steps.len());
     for Step { at, name, details } in steps {
@@ -135,13 +139,13 @@ async fn view(id: QueueId, steps: Vec<Step>, names: &mut FolderNames<'_>) -> Res
 }
 
 /// Names of mailboxes, read once for each account.
-struct FolderNames<'m> {
+pub(super) struct FolderNames<'m> {
     mail: &'m MailStore,
     known: HashMap<AccountId, HashMap<MailboxId, String>>,
 }
 
 impl<'m> FolderNames<'m> {
-    fn new(mail: &'m MailStore) -> Self {
+    pub(super) fn new(mail: &'m MailStore) -> Self {
         Self { mail, known: HashMap::new() }
     }
 

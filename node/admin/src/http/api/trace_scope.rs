@@ -155,7 +155,7 @@ pub(super) fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
 }
 
 /// Splits a list of addresses, which may end with `and 3 others`.
-fn addresses(list: &str) -> impl Iterator<Item = &str> {
+pub(super) fn addresses(list: &str) -> impl Iterator<Item = &str> {
     let list = list
         .strip_suffix(" others")
         .and_then(|rest| rest.rsplit_once(" and "))

@@ -14,6 +14,7 @@ mod route;
 mod server;
 mod spam;
 mod table;
+mod webhooks;
 mod withheld;
 
 pub(super) use nodes::region;

@@ -81,6 +81,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         delivery::reports(),
         server::settings(),
         server::audit_log(),
+        super::webhooks::webhooks(),
         server::checks(),
         server::backups(),
         server::bodies(),

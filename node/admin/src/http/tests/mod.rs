@@ -114,6 +114,13 @@ impl Server {
             audit: Some(TraceStore::audit(database.clone())),
             doctor: doctor(&database, &name_server),
             dkim: key_manager(&directory, &name_server),
+            webhooks: {
+                use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
+                let mut config = Config::default();
+                config.dns.servers = vec![name_server.0.local_addr().expect("bound")];
+                let store = WebhookStore::new(database.clone(), ClusterKey::random());
+                crate::webhooks::Webhooks::new(&config, store).expect("valid settings")
+            },
             recorder: Trace::default(),
             spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
             policy: Config::default().policy,

@@ -139,6 +139,12 @@ const PRIVATE: &[&str] = &[
 
 /// Additional routes that administrators of a domain may use for that domain.
 const DOMAIN: &[&str] = &[
+    "GET /webhooks",
+    "POST /webhooks",
+    "GET /webhooks/{id}",
+    "PATCH /webhooks/{id}",
+    "DELETE /webhooks/{id}",
+    "POST /webhooks/{id}/test",
     "GET /domains",
     "GET /domains/{name}",
     "PATCH /domains/{name}",

@@ -123,3 +123,32 @@ pub(super) fn message_in_term(log: Log, key: &[u8]) -> Result<QueueId> {
     reader.fixed::<8>()?;
     Ok(QueueId(reader.fixed()?))
 }
+
+/// Returns the keys of all webhooks. While there is one, new steps are listed in the feed.
+pub(in crate::auxiliary) fn subscribers() -> KeyRange {
+    KeyRange::prefix(&[subspace::WEBHOOK, b'h'])
+}
+
+fn feed_prefix(log: Log) -> [u8; 3] {
+    [subspace::WEBHOOK, b'f', log.subspace()]
+}
+
+/// Returns the key that lists a key in the feed, if that is a [`steps`] key.
+pub(super) fn in_feed(log: Log, key: &[u8]) -> Option<Bytes> {
+    let [_, STEPS, _, _, _, _, message_and_rest @ ..] = key else { return None };
+    Some([&feed_prefix(log)[..], message_and_rest].concat().into())
+}
+
+/// Returns the feed's keys of the messages after `after`.
+pub(super) fn feed(log: Log, after: Option<QueueId>) -> KeyRange {
+    let whole = KeyRange::prefix(&feed_prefix(log));
+    let Some(after) = after else { return whole };
+    KeyRange::new(KeyRange::prefix(&[&feed_prefix(log)[..], &after.0].concat()).end, whole.end)
+}
+
+/// Reads the message's queue id from an [`in_feed`] key.
+pub(super) fn message_in_feed(key: &[u8]) -> Result<QueueId> {
+    let mut reader = KeyReader::new(key, subspace::WEBHOOK)?;
+    reader.fixed::<2>()?;
+    Ok(QueueId(reader.fixed()?))
+}

@@ -10,14 +10,14 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, VALUE_OCTETS};
 use sterna_storage_types::{Error, QueueId, Result, Timestamp};
 
-use super::keys;
 use super::step::{Step, StoredSteps, Term, TracedSteps};
+use super::{feed, keys};
 
 /// Maximum search terms of a message in one batch: sender, Message-ID, and the first recipients.
 const TRACE_TERMS: usize = 200;
 /// Maximum trace records that are read for one message. A message that is retried for five days has about 40
 /// records.
-const TRACE_RECORDS_PER_MESSAGE: usize = 1000;
+pub(super) const TRACE_RECORDS_PER_MESSAGE: usize = 1000;
 
 /// The trace of all messages. Cheap to clone.
 #[derive(Clone)]
@@ -84,6 +84,10 @@ impl TraceStore {
         // does no harm.
         let add = self.database.run_idempotent(async |tx| {
             let now = tx.now().await?.as_millis().max(0).cast_unsigned();
+            if feed::has_subscribers(tx).await? {
+                let fed = periods.values().flatten().filter_map(|write| keys::in_feed(self.log, &write.key));
+                fed.for_each(|key| tx.set(key, Bytes::new()));
+            }
             for (period, writes) in &periods {
                 let octets: usize = writes.iter().map(|write| write.key.len() + write.value.len()).sum();
                 tx.max(keys::written(self.log, *period), now);

@@ -1,4 +1,4 @@
-//! Decides where push messages may go. Users choose the URLs, so a URL must not be allowed to reach the
+//! Decides where requests may go. Users choose the URLs, so a URL must not be allowed to reach the
 //! server's own networks (RFC 8620 §8.6).
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use sterna_gateway_net::ip_network::Network;
 use url::{Host, Url};
 
-/// Longest URL of a push subscription.
-const PUSH_URL_OCTETS: usize = 2048;
+/// Longest URL of a push subscription or a webhook.
+const GUARDED_URL_OCTETS: usize = 2048;
 
 /// Networks that are not part of the public internet (RFC 6890), and networks that tunnel to arbitrary IPv4
 /// addresses.
@@ -34,7 +34,7 @@ const SPECIAL_NETWORKS: [&str; 19] = [
     "3fff::/20",
 ];
 
-/// The addresses that push messages may go to.
+/// The addresses that requests may go to.
 #[derive(Debug, Clone)]
 pub(super) struct Destinations {
     special: Vec<Network>,
@@ -68,7 +68,7 @@ impl Destinations {
     /// Parses a URL. The error says what is wrong with it. If the URL has a host name, its addresses must
     /// still be checked each time the name is resolved.
     pub(super) fn parse(&self, text: &str) -> Result<Url, &'static str> {
-        if text.len() > PUSH_URL_OCTETS {
+        if text.len() > GUARDED_URL_OCTETS {
             return Err("the URL is too long");
         }
         let url = Url::parse(text).ok().filter(|_| text.starts_with("https://"));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn push_urls_need_https_and_public_hosts() {
+    fn urls_need_https_and_public_hosts() {
         let destinations = Destinations::new(Vec::new());
         assert!(destinations.parse("https://push.example:8443/a?b=c").is_ok());
         for host in [
@@ -128,7 +128,7 @@ mod tests {
         ] {
             assert_eq!(destinations.parse(&format!("https://{host}/")), Err(NO_ADDRESS), "{host}");
         }
-        let long = format!("https://push.example/{}", "a".repeat(PUSH_URL_OCTETS));
+        let long = format!("https://push.example/{}", "a".repeat(GUARDED_URL_OCTETS));
         for text in ["", "http://push.example/", "file:///a", "https://", "https://a:b@push.example/", &long]
         {
             assert!(destinations.parse(text).is_err(), "{text}");

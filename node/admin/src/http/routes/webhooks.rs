@@ -1,0 +1,29 @@
+//! Routes for webhooks.
+
+use super::route::{Section, delete, get, patch, post};
+use crate::http::access::Access::Admins;
+use crate::http::api::webhook;
+use crate::http::mail_access::MailAccess::Free;
+
+pub(super) fn webhooks() -> Section {
+    let routes = vec![
+        get("/webhooks", Admins, Free, "Lists webhooks", webhook::list),
+        post("/webhooks", Admins, Free, "Creates a webhook", webhook::create)
+            .details("Only this response has the secret.")
+            .errors("400 if the URL leads to a private address; 413 above 10 webhooks of a domain or of the server."),
+        get("/webhooks/{id}", Admins, Free, "Shows a webhook", webhook::show),
+        patch("/webhooks/{id}", Admins, Free, "Changes a webhook", webhook::update)
+            .records_parameter("id")
+            .details("Events that wait are sent again at once."),
+        delete("/webhooks/{id}", Admins, Free, "Deletes a webhook", webhook::delete)
+            .records_parameter("id")
+            .details("Also deletes the events that wait."),
+        post("/webhooks/{id}/test", Admins, Free, "Sends a test event", webhook::test)
+            .unrecorded()
+            .details("Waits for the receiver, for at most 10 seconds.")
+            .errors("503 during another test for the same domain."),
+    ];
+    let introduction = "Webhooks receive the events of the message trace and the audit log. Administrators of \
+        domains manage the webhooks of their domains.";
+    Section { title: "Webhooks", introduction, routes }
+}

@@ -1,0 +1,14 @@
+//! Sends the events of webhooks (`docs/develop/decisions/0038`). The admin API's `webhook_events` creates
+//! them, with the rules by which the API shows the trace and the audit log.
+//!
+//! Reading order: `metrics`, `message` (body and signature), `service` (single requests), `worker` (backlogs).
+
+mod message;
+mod metrics;
+mod service;
+mod worker;
+
+pub(crate) use self::metrics::count_events;
+pub use self::metrics::describe_metrics;
+pub(crate) use message::{body, secret_text};
+pub use service::Webhooks;

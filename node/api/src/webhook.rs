@@ -1,0 +1,100 @@
+//! Webhooks: URLs that receive the events of the message trace and the audit log.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::{DomainName, Timestamp};
+
+use super::text_schemas::DomainText;
+
+/// A webhook and the state of its delivery. Times are in milliseconds since 1970.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct WebhookView {
+    /// Its id.
+    pub id: String,
+    /// The domain whose events it gets; `null` for the whole server.
+    #[schemars(with = "Option<String>")]
+    pub domain: Option<DomainName>,
+    /// The URL to which events are posted.
+    pub url: String,
+    /// A note.
+    pub description: String,
+    /// The types of events that it gets.
+    pub events: Vec<String>,
+    /// Whether its events wait instead of being sent.
+    pub paused: bool,
+    /// When it was created.
+    #[schemars(with = "i64")]
+    pub created: Timestamp,
+    /// Number of events that wait.
+    pub backlog: u64,
+    /// Number of events that were given up, because the backlog was full or they had waited three days.
+    pub dropped: u64,
+    /// Failed attempts since the last success.
+    pub failures: u32,
+    /// When the next attempt follows a failure.
+    #[schemars(with = "Option<i64>")]
+    pub next_attempt: Option<Timestamp>,
+    /// When the receiver last accepted an event.
+    #[schemars(with = "Option<i64>")]
+    pub last_success: Option<Timestamp>,
+    /// When a request last failed.
+    #[schemars(with = "Option<i64>")]
+    pub last_failure: Option<Timestamp>,
+    /// Why that request failed.
+    pub last_error: Option<String>,
+}
+
+/// A webhook to create.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewWebhookView {
+    /// The URL, which must begin with `https://`.
+    pub url: String,
+    /// The domain whose events it gets. Without one, it gets those of the whole server.
+    #[serde(default)]
+    #[schemars(with = "Option<DomainText>")]
+    pub domain: Option<DomainName>,
+    /// A note, up to 200 characters.
+    #[serde(default)]
+    pub description: String,
+    /// `audit`, `trace`, or single steps such as `trace.failed`. Default: all events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub events: Option<Vec<String>>,
+}
+
+/// A new webhook with its secret.
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct NewWebhookReply {
+    /// The key of the signatures, which begins with `whsec_`. It is not shown again.
+    pub secret: String,
+    /// The webhook.
+    #[serde(flatten)]
+    pub webhook: WebhookView,
+}
+
+/// Changes to a webhook. An absent field keeps its value.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct WebhookChange {
+    /// The URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// A note, up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
+    /// The types of events that it gets from now on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events: Option<Vec<String>>,
+    /// Whether its events wait instead of being sent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paused: Option<bool>,
+}
+
+/// The result of a test event.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct WebhookTestView {
+    /// Whether the receiver has accepted it.
+    pub delivered: bool,
+    /// Why it has not.
+    pub error: Option<String>,
+}

@@ -1,0 +1,66 @@
+//! `sterna webhook`.
+
+use sterna_node_api::client::requests;
+use sterna_node_api::{NewWebhookView, WebhookChange, WebhookView, field};
+
+use crate::cli::api_commands::{ApiCommands, ensure_change};
+use crate::cli::args::WebhookCommand;
+use crate::cli::output::{ApiColumn, shown};
+
+const COLUMNS: &[ApiColumn<WebhookView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("DOMAIN", |item| shown!(item, domain)),
+    ("URL", |item| shown!(item, url)),
+    ("EVENTS", |item| shown!(item, events)),
+    ("PAUSED", |item| shown!(item, paused)),
+    ("BACKLOG", |item| shown!(item, backlog)),
+    (
+        "ERROR",
+        |item| if field!(item, failures).or_default() > 0 { shown!(item, last_error) } else { "-".into() },
+    ),
+];
+
+impl ApiCommands {
+    pub(in crate::cli) async fn webhook(&self, command: WebhookCommand) -> anyhow::Result<()> {
+        let paused = |paused| WebhookChange { paused: Some(paused), ..WebhookChange::default() };
+        match command {
+            WebhookCommand::Add { url, domain, events, description } => {
+                let new =
+                    NewWebhookView { url, domain, description: description.unwrap_or_default(), events };
+                let made = self.client.send(&requests::create_webhook(&new)).await?;
+                let id = field!(made, webhook.id).text();
+                let secret = field!(made, secret).text();
+                self.changed(
+                    &format!("Webhook {id} is created. Its secret is not shown again: {secret}"),
+                    &made,
+                )
+            }
+            WebhookCommand::List => self.show_all(&requests::webhooks(), COLUMNS).await,
+            WebhookCommand::Show { id } => self.show(&requests::webhook(&id)).await,
+            WebhookCommand::Set { id, url, events, description } => {
+                let change = WebhookChange { url, description, events, paused: None };
+                ensure_change(&change, "webhook")?;
+                self.change_webhook(&id, &change, "The webhook is changed.").await
+            }
+            WebhookCommand::Pause { id } => {
+                self.change_webhook(&id, &paused(true), "The webhook is paused.").await
+            }
+            WebhookCommand::Resume { id } => {
+                self.change_webhook(&id, &paused(false), "The webhook is active.").await
+            }
+            WebhookCommand::Test { id } => {
+                let result = self.client.send(&requests::test_webhook(&id)).await?;
+                match field!(result, error).present() {
+                    Some(error) => anyhow::bail!("the receiver has not accepted the event: {}", error.text()),
+                    None => self.changed("The receiver has accepted the event.", &result),
+                }
+            }
+            WebhookCommand::Delete { id } => self
+                .changed("The webhook is deleted.", &self.client.send(&requests::delete_webhook(&id)).await?),
+        }
+    }
+
+    async fn change_webhook(&self, id: &str, change: &WebhookChange, text: &str) -> anyhow::Result<()> {
+        self.changed(text, &self.client.send(&requests::change_webhook(id, change)).await?)
+    }
+}

@@ -1,0 +1,17 @@
+//! Webhooks, and the events that wait for them (`docs/develop/decisions/0038`).
+//!
+//! Reading order: `records`, `keys`, `store` (creates, changes and lists webhooks), `backlog` (adds and removes
+//! events).
+
+mod backlog;
+mod keys;
+mod records;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use backlog::{Attempt, EventsOfEntry, NewEvent, WaitingEvent};
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub use records::CHECKS;
+pub use records::{DeliveryState, Webhook, WebhookId};
+pub use store::{WebhookStatus, WebhookStore};

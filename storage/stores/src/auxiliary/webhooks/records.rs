@@ -1,0 +1,101 @@
+//! What is stored about a webhook.
+
+use serde::{Deserialize, Serialize};
+#[cfg(any(test, fuzzing, feature = "testing"))]
+use sterna_storage_kv::fuzzing::{Check, record};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{DomainId, Timestamp};
+
+/// Fuzz checks of the stored forms. The order is part of the fuzz corpus, so only append.
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub const CHECKS: &[Check] = &[record::<Webhook>, record::<DeliveryState>, record::<EventRecord>];
+
+/// Id of a webhook: the id of its domain, or zero for the whole server, then eight random octets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct WebhookId(pub [u8; 16]);
+
+impl WebhookId {
+    /// Returns a new id.
+    pub fn random(domain: Option<DomainId>) -> Self {
+        let scope = u128::from(domain.map_or(0, |domain| domain.0));
+        Self(((scope << 64) | u128::from(rand::random::<u64>())).to_be_bytes())
+    }
+
+    /// Returns the domain whose events the webhook gets; `None` for the whole server.
+    pub fn domain(self) -> Option<DomainId> {
+        Some(DomainId((u128::from_be_bytes(self.0) >> 64) as u64)).filter(|domain| domain.0 != 0)
+    }
+}
+
+/// A URL that receives events.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Webhook {
+    /// Its id.
+    pub id: WebhookId,
+    /// The URL.
+    pub url: String,
+    /// A note of its administrator.
+    pub description: String,
+    /// The types of events that it gets, or the parts of types before the dot.
+    pub events: Vec<String>,
+    /// Whether its events wait instead of being sent.
+    pub is_paused: bool,
+    /// When it was created, by the wall clock.
+    pub created: Timestamp,
+    /// The key of the signatures, encrypted with the cluster key.
+    pub(super) sealed_secret: Vec<u8>,
+}
+
+impl Webhook {
+    /// Returns a webhook without a secret, which the store adds when it creates the webhook.
+    pub fn new(domain: Option<DomainId>, url: String, description: String, events: Vec<String>) -> Self {
+        let id = WebhookId::random(domain);
+        Self {
+            id,
+            url,
+            description,
+            events,
+            is_paused: false,
+            created: Timestamp::now(),
+            sealed_secret: Vec::new(),
+        }
+    }
+
+    /// Returns whether the webhook gets events of a type such as `trace.delivered`.
+    pub fn wants(&self, kind: &str) -> bool {
+        let family = kind.split('.').next();
+        self.events.iter().any(|wanted| wanted == kind || Some(wanted.as_str()) == family)
+    }
+}
+
+impl Record for Webhook {
+    const VERSION: u8 = 1;
+}
+
+/// The results of the latest requests to a webhook. Times are by the wall clock.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryState {
+    /// Failed attempts since the last success.
+    pub failures: u32,
+    /// When the receiver last accepted an event.
+    pub last_success: Option<Timestamp>,
+    /// When and why a request last failed.
+    pub last_error: Option<(Timestamp, String)>,
+}
+
+impl Record for DeliveryState {
+    const VERSION: u8 = 1;
+}
+
+/// An event that waits for a webhook.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct EventRecord {
+    pub(super) id: [u8; 16],
+    /// When it joined the backlog, by the store clock.
+    pub(super) created: Timestamp,
+    pub(super) body: String,
+}
+
+impl Record for EventRecord {
+    const VERSION: u8 = 1;
+}
