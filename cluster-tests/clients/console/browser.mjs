@@ -22,18 +22,18 @@ const FURTHER_VIEWS = [['phone', PHONE, 'light'], ['desktop', DESKTOP, 'dark']];
 const { STERNA_SCREENSHOTS: screenshots, STERNA_CONSOLE_FOLDER: sources } = process.env;
 
 /** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */
-export async function withBrowser(work) {
+export async function withBrowser(work, options = {}) {
   const executablePath = process.env.PATH.split(delimiter).map((folder) => join(folder, 'chromium')).find(existsSync);
   const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'];
   const browser = await chromium.launch({ executablePath, args });
-  const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce' });
+  const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce', ...options });
   const errors = [];
   page.setDefaultTimeout(PATIENCE);
   page.on('pageerror', (error) => errors.push(error.stack));
   page.on('console', (entry) => entry.text().includes('Content Security Policy') && errors.push(entry.text()));
   if (sources) {
-    await page.route(`${url}console/**`, (route) => route.fulfill({ path: join(sources, route.request().url().split('/console/')[1]) }).catch(() => route.fulfill({ status: 404 })));
-    await page.route(url, async (route) => route.fulfill({ response: await route.fetch(), body: readFileSync(join(sources, 'index.html')) }));
+    await page.context().route(`${url}console/**`, (route) => route.fulfill({ path: join(sources, route.request().url().split('/console/')[1]) }).catch(() => route.fulfill({ status: 404 })));
+    await page.context().route((asked) => asked.origin + asked.pathname === url, async (route) => route.fulfill({ response: await route.fetch(), body: readFileSync(join(sources, 'index.html')) }));
   }
   try {
     await work(page);

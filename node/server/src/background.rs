@@ -2,8 +2,8 @@
 
 use sterna_gateway_checks::spam::Teacher;
 use sterna_node_admin::dkim::KeyManager;
-use sterna_node_admin::http::run_dkim_tasks;
 use sterna_node_admin::http::WebhookEvents;
+use sterna_node_admin::http::run_dkim_tasks;
 use sterna_node_admin::webhooks::Webhooks;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine};

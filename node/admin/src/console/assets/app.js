@@ -7,10 +7,11 @@ import { frame } from './frame.js';
 import { t } from './i18n.js';
 import { head } from './layout.js';
 import { place } from './location.js';
-import { loginPage } from './login.js';
+import { groupsWarning, loginPage } from './login.js';
 import { pageGroups } from './navigation.js';
 import { currentSession } from './session.js';
-import { attempt, button } from './ui.js';
+import { finishLogin, logins } from './single_sign_on.js';
+import { attempt, button, notice } from './ui.js';
 
 /** A page that loads faster than this, in milliseconds, replaces the previous one without a text in between. */
 const LOADING_DELAY = 300;
@@ -38,14 +39,15 @@ function failure(error, retry) {
   return [h('p', { class: 'message bad', role: 'alert' }, messageOf(error)), h('div', {}, button(t('Try again'), retry))];
 }
 
-async function showLogin() {
+/** @param {unknown} [refusal] */
+async function showLogin(refusal) {
   current = undefined;
   // A different person may log in next at this browser.
   fill(document.getElementById('notices'));
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
-  showAlone(await loginPage(start));
+  showAlone(await loginPage(start, refusal));
   document.title = `${t('Log in')} – Sterna`;
-  app?.querySelector('input')?.focus();
+  /** @type {HTMLElement | null | undefined} */ (app?.querySelector('button, input'))?.focus();
 }
 
 async function logOut() {
@@ -73,7 +75,7 @@ async function showPage() {
   const shown = await load().then((module) => module.show({ session, parts, query })).catch((error) => [head(page.title), failure(error, showPage)]);
   clearTimeout(loading);
   if (visit !== visits) return;
-  fill(content, shown).removeAttribute('aria-busy');
+  fill(content, groupsWarning(session), shown).removeAttribute('aria-busy');
   /** @type {HTMLElement | null} */
   const tab = content.querySelector('.tabs [aria-current]');
   tab?.scrollIntoView({ block: 'nearest', inline: 'center' });
@@ -85,9 +87,11 @@ async function showPage() {
 
 async function start() {
   try {
+    const refusal = await finishLogin().catch((error) => error);
     const session = await currentSession();
+    if (session && refusal) notice(messageOf(refusal));
     if (!session) {
-      await showLogin();
+      await showLogin(refusal);
     } else if (session.second_factor_needed) {
       const { secondFactor } = await import('./second_factor.js');
       const factor = await secondFactor(session.address, true, start);
@@ -103,5 +107,7 @@ async function start() {
 }
 
 whenLoggedOut(() => current && showLogin());
-addEventListener('hashchange', showPage);
+// Another tab has replaced the session, and with it the CSRF token.
+logins.addEventListener('message', async () => (await currentSession())?.address === current?.session.address || start());
+addEventListener('hashchange', () => (place().name === 'login' ? start() : showPage()));
 start();

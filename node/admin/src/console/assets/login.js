@@ -1,19 +1,19 @@
 // @ts-check
 // The login page.
 
-import { ApiError, call } from './client.js';
+import { ApiError, call, messageOf } from './client.js';
 import { fill, h } from './dom.js';
 import { form } from './forms.js';
 import { languages } from './frame.js';
 import { t } from './i18n.js';
-import { field } from './ui.js';
+import { beginLogin } from './single_sign_on.js';
+import { button, field } from './ui.js';
 
 /**
- * Returns the content of the login page.
- * @param {() => void} restart called after the login, and after a change of language
- * @returns {Promise<Child>}
+ * @param {() => void} restart
+ * @param {string} kind the style of the button
  */
-export async function loginPage(restart) {
+function passwordForm(restart, kind) {
   const codeField = h('div');
   const submit = async (/** @type {FormValues} */ { login, password, code }) => {
     try {
@@ -27,11 +27,44 @@ export async function loginPage(restart) {
     }
     restart();
   };
+  const address = { name: 'login', type: 'text', autocomplete: 'username', inputmode: 'email', autocapitalize: 'none', required: true };
   const content = [
-    h('div', { class: 'brand row between' }, h('h1', { class: 'row' }, h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 }), 'Sterna')),
-    field(t('Address'), h('input', { name: 'login', type: 'text', autocomplete: 'username', inputmode: 'email', autocapitalize: 'none', required: true })),
+    field(t('Address'), h('input', address)),
     field(t('Password'), h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: true })),
     codeField,
   ];
-  return [form({ content, submit, label: t('Log in'), class: 'card' }), languages(restart)];
+  return form({ content, submit, label: t('Log in'), kind });
+}
+
+/**
+ * Returns the content of the login page.
+ * @param {() => void} restart called after the login, and after a change of language
+ * @param {unknown} [refusal] why a login at a provider or by a link has just failed
+ * @returns {Promise<Child>}
+ */
+export async function loginPage(restart, refusal) {
+  // During an upgrade, a node of an earlier release may answer.
+  const { passwords, providers } = await call('GET /login').catch(() => ({ passwords: true, providers: [] }));
+  const problem = h('div', { role: 'alert' });
+  const show = (/** @type {unknown} */ error) => fill(problem, h('p', { class: 'message bad break' }, messageOf(error)));
+  if (refusal) show(refusal);
+  const logo = h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 });
+  const card = h('div', { class: 'card ways' },
+    h('div', { class: 'brand' }, h('h1', { class: 'row' }, logo, 'Sterna')),
+    problem,
+    providers.map((one) => button(t('Log in with {name}', { name: one.name }), () => beginLogin(one).catch(show), 'primary')),
+    passwords && providers.length > 0 && h('p', { class: 'or muted small' }, t('or')),
+    passwords && passwordForm(restart, providers.length ? '' : 'primary'));
+  return [card, languages(restart)];
+}
+
+/**
+ * Returns a warning if the session lacks a role because the provider has not named the groups.
+ * @param {Visit['session']} session
+ * @returns {Child}
+ */
+export function groupsWarning(session) {
+  const what = t('The identity provider has not sent your groups, so this session lacks their role. The log of the server says why.');
+  const command = h('code', { class: 'break' }, `sterna account login-link ${session.address}`);
+  return session.groups_missing && h('p', { class: 'message warn' }, what, ' ', t('To log in with that role now, run:'), ' ', command);
 }
