@@ -5,6 +5,7 @@ mod certificates;
 mod deleted_mail;
 mod demo;
 mod directory_state;
+mod directory_sync;
 mod dkim;
 mod doctor;
 mod first_tasks;

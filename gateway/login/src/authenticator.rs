@@ -490,7 +490,9 @@ impl Shared {
         let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
         let external = match attempt.account.as_ref().filter(|_| hash.is_none()) {
             Some(account) => {
-                self.external.check(&account.address, &attempt.prepared, &self.passwords, priority).await?
+                self.external
+                    .check(&self.directory, account, &attempt.prepared, &self.passwords, priority)
+                    .await?
             }
             None => None,
         };

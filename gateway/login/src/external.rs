@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use moka::future::Cache;
 use sterna_gateway_net::TlsError;
+use sterna_storage_stores::directory::{Account, Directory};
 use sterna_storage_types::{Address, DomainName, Secret};
 
-use super::ldap::{LdapAnswer, LdapConfig, LdapDirectory};
+use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};
 use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
 use super::sql::{SqlConfig, SqlDirectory};
 
@@ -73,14 +74,21 @@ impl ExternalDirectories {
     /// dummy hash, so that the refusal takes the usual time.
     pub(super) async fn check(
         &self,
-        address: &Address,
+        directory: &Directory,
+        account: &Account,
         password: &Secret<String>,
         pool: &PasswordPool,
         priority: CheckPriority,
     ) -> Result<Option<bool>, PasswordError> {
+        let address = &account.address;
         let serves = |domains: &[DomainName]| includes(domains, address.domain());
         let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
-            match ldap.check(address, password).await? {
+            let id = match ldap.source() {
+                Some(source) => Box::pin(directory.id_in_source(account.id, source)).await,
+                None => Ok(None),
+            };
+            let id = id.map_err(|_| PasswordError::Unchecked)?;
+            match ldap.check(address, Attempt { password, id: id.as_deref() }).await? {
                 LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
                 LdapAnswer::Hashes(hashes) => hashes,
             }

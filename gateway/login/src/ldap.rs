@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ldap3::{
-    LdapConnAsync, LdapConnSettings, LdapResult, Scope, SearchEntry, SearchOptions, dn_escape, ldap_escape,
+    Ldap, LdapConnAsync, LdapConnSettings, LdapResult, Scope, SearchEntry, SearchOptions, dn_escape,
+    ldap_escape,
 };
 use rustls::ClientConfig;
 use sterna_gateway_net::{TlsError, client_tls as tls};
@@ -32,7 +33,8 @@ const LDAP_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const LDAP_QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
-const DISABLING_ATTRIBUTES: [&str; 3] = ["userAccountControl", "nsAccountLock", "pwdAccountLockedTime"];
+pub(super) const DISABLING_ATTRIBUTES: [&str; 3] =
+    ["userAccountControl", "nsAccountLock", "pwdAccountLockedTime"];
 
 /// An LDAP directory, and the accounts that it checks passwords for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,6 +50,33 @@ pub struct LdapConfig {
     pub authority: Option<PathBuf>,
     /// How an account's name in the LDAP directory is determined.
     pub user: LdapUser,
+    /// How entries are identified, if accounts follow this directory.
+    pub ids: Option<LdapIds>,
+}
+
+/// The stable ids of a directory that accounts follow. A login with a search checks the id, so that an entry that
+/// has taken over an address cannot open the mailbox of the address's former owner.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LdapIds {
+    /// Name of the source.
+    pub source: String,
+    /// Attributes with the id. The first that an entry has counts.
+    pub attributes: Vec<String>,
+}
+
+/// Returns an id as text. A binary one, such as `objectGUID`, becomes hexadecimal.
+pub fn ldap_id_text(id: &[u8]) -> String {
+    match id.iter().all(u8::is_ascii_graphic) {
+        true => String::from_utf8_lossy(id).into_owned(),
+        false => data_encoding::HEXLOWER.encode(id),
+    }
+}
+
+/// A password to check, and the id that the user's entry must have.
+#[derive(Clone, Copy)]
+pub(super) struct Attempt<'a> {
+    pub(super) password: &'a Secret<String>,
+    pub(super) id: Option<&'a str>,
 }
 
 /// How an account is named in an LDAP directory. In the strings, `{address}`, `{local}` and `{domain}` stand
@@ -98,14 +127,19 @@ impl LdapDirectory {
         &self.config.domains
     }
 
+    /// Returns the name of the source, if accounts follow this directory.
+    pub(super) fn source(&self) -> Option<&str> {
+        self.config.ids.as_ref().map(|ids| ids.source.as_str())
+    }
+
     /// Asks the directory to check a password. Tries the next server if one does not answer, and fails if
     /// none answers.
     pub(super) async fn check(
         &self,
         address: &Address,
-        password: &Secret<String>,
+        attempt: Attempt<'_>,
     ) -> Result<LdapAnswer, PasswordError> {
-        self.ask_any(address, Some(password)).await
+        self.ask_any(address, Some(attempt)).await
     }
 
     /// Like [`Self::check`], without a password: `Checked(true)` means that the search finds an enabled user,
@@ -120,7 +154,7 @@ impl LdapDirectory {
     async fn ask_any(
         &self,
         address: &Address,
-        password: Option<&Secret<String>>,
+        attempt: Option<Attempt<'_>>,
     ) -> Result<LdapAnswer, PasswordError> {
         let Ok(Ok(_permit)) = timeout(LDAP_QUEUE_TIMEOUT, self.connections.acquire()).await else {
             tracing::warn!("cannot check a password: all LDAP connections are in use");
@@ -132,7 +166,7 @@ impl LdapDirectory {
             let connect_timeout =
                 if order.last() == Some(index) { LDAP_TIMEOUT } else { LDAP_CONNECT_TIMEOUT };
             let reason =
-                match timeout(LDAP_TIMEOUT, self.ask(server, connect_timeout, address, password)).await {
+                match timeout(LDAP_TIMEOUT, self.ask(server, connect_timeout, address, attempt)).await {
                     Ok(Ok(answer)) => {
                         self.failover.answered(&order, *index);
                         return Ok(answer);
@@ -150,37 +184,39 @@ impl LdapDirectory {
         server: &str,
         connect_timeout: Duration,
         address: &Address,
-        password: Option<&Secret<String>>,
+        attempt: Option<Attempt<'_>>,
     ) -> Result<LdapAnswer, String> {
         let text = |error: ldap3::LdapError| error.to_string();
-        let settings = LdapConnSettings::new()
-            .set_conn_timeout(connect_timeout)
-            .set_starttls(self.config.starttls && server.starts_with("ldap:"))
-            .set_config(self.tls.clone());
-        let (connection, mut ldap) = LdapConnAsync::with_settings(settings, server).await.map_err(text)?;
-        ldap3::drive!(connection);
+        let mut ldap = connect(&self.config, self.tls.clone(), server, connect_timeout).await?;
         let name = match &self.config.user {
             // Active Directory accepts an address (the userPrincipalName) in place of a distinguished name.
             LdapUser::Name(rule) if !rule.contains('=') => fill_in(rule, address, |value| value),
             LdapUser::Name(rule) => fill_in(rule, address, dn_escape),
             LdapUser::Search { base, filter, reader, hash_attribute } => {
-                if let Some((name, file)) = reader {
-                    let password = password_file::read(file).await;
-                    let password = password.map_err(|error| format!("{}: {error}", file.display()))?;
-                    let bound = ldap.simple_bind(name, password.expose()).await.and_then(LdapResult::success);
-                    bound.map_err(|error| format!("cannot bind as {name}: {error}"))?;
-                }
+                bind_reader(&mut ldap, reader.as_ref()).await?;
                 let filter = fill_in(filter, address, ldap_escape);
                 ldap.with_search_options(SearchOptions::new().sizelimit(2));
                 let attribute = hash_attribute.as_deref().unwrap_or("1.1");
                 let mut wanted = vec![attribute];
-                if password.is_none() {
+                if attempt.is_none() {
                     wanted.extend(DISABLING_ATTRIBUTES);
                 }
+                let id = attempt.and_then(|attempt| attempt.id);
+                let id_attributes: Vec<&str> = match (&self.config.ids, id) {
+                    (Some(ids), Some(_)) => ids.attributes.iter().map(String::as_str).collect(),
+                    _ => Vec::new(),
+                };
+                wanted.extend(&id_attributes);
                 let found = ldap.search(base, Scope::Subtree, &filter, wanted).await.map_err(text)?;
                 let entries = found.0.into_iter().filter(|entry| !entry.is_ref());
                 let mut entries = entries.map(SearchEntry::construct);
-                match (entries.next(), entries.next()) {
+                let mut first = entries.next();
+                let found_id = first.as_mut().and_then(|entry| take_id(entry, &id_attributes));
+                match (first, entries.next()) {
+                    (Some(entry), None) if found_id.is_some_and(|found| Some(found.as_str()) != id) => {
+                        tracing::warn!(account = %address, entry = entry.dn, "login refused: the account follows another LDAP entry");
+                        return Ok(LdapAnswer::Checked(false));
+                    }
                     (Some(entry), None) if is_disabled(&entry) => return Ok(LdapAnswer::Checked(false)),
                     (Some(entry), None) if hash_attribute.is_some() => {
                         let _ = ldap.unbind().await;
@@ -192,7 +228,7 @@ impl LdapDirectory {
                 }
             }
         };
-        let Some(password) = password else {
+        let Some(Attempt { password, .. }) = attempt else {
             let _ = ldap.unbind().await;
             return Ok(LdapAnswer::Checked(true));
         };
@@ -202,9 +238,48 @@ impl LdapDirectory {
     }
 }
 
+/// Removes these attributes from an entry, and returns the id in the first that it had.
+fn take_id(entry: &mut SearchEntry, attributes: &[&str]) -> Option<String> {
+    let mut id = None;
+    for attribute in attributes {
+        let texts = entry.attrs.extract_if(|name, _| name.eq_ignore_ascii_case(attribute));
+        let mut values: Vec<Vec<u8>> = texts.flat_map(|(_, values)| values).map(String::into_bytes).collect();
+        let binary = entry.bin_attrs.extract_if(|name, _| name.eq_ignore_ascii_case(attribute));
+        values.extend(binary.flat_map(|(_, values)| values));
+        id = id.or(values.first().map(|value| ldap_id_text(value)));
+    }
+    id
+}
+
+/// Opens a connection to one of the directory's servers.
+pub(super) async fn connect(
+    config: &LdapConfig,
+    tls: Arc<ClientConfig>,
+    server: &str,
+    connect_timeout: Duration,
+) -> Result<Ldap, String> {
+    let settings = LdapConnSettings::new()
+        .set_conn_timeout(connect_timeout)
+        .set_starttls(config.starttls && server.starts_with("ldap:"))
+        .set_config(tls);
+    let (connection, ldap) =
+        LdapConnAsync::with_settings(settings, server).await.map_err(|error| error.to_string())?;
+    ldap3::drive!(connection);
+    Ok(ldap)
+}
+
+/// Binds as the DN for searches, with the password in its file. Without a DN, the connection stays anonymous.
+pub(super) async fn bind_reader(ldap: &mut Ldap, reader: Option<&(String, PathBuf)>) -> Result<(), String> {
+    let Some((name, file)) = reader else { return Ok(()) };
+    let password = password_file::read(file).await;
+    let password = password.map_err(|error| format!("{}: {error}", file.display()))?;
+    let bound = ldap.simple_bind(name, password.expose()).await.and_then(LdapResult::success);
+    bound.map(drop).map_err(|error| format!("cannot bind as {name}: {error}"))
+}
+
 /// Returns whether an administrator has disabled the entry. A lockout after wrong passwords does not count,
 /// because anyone can cause one.
-fn is_disabled(entry: &SearchEntry) -> bool {
+pub(super) fn is_disabled(entry: &SearchEntry) -> bool {
     /// The flag ACCOUNTDISABLE of Active Directory.
     const DISABLED: u32 = 2;
     let mut values =
@@ -288,12 +363,14 @@ mod tests {
         let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let servers = vec![format!("ldaps://{}", silent.local_addr().expect("bound")); 2];
         let user = LdapUser::Name("{address}".into());
-        let config = LdapConfig { domains: Vec::new(), servers, starttls: false, authority: None, user };
+        let config =
+            LdapConfig { domains: Vec::new(), servers, starttls: false, authority: None, user, ids: None };
         let directory = LdapDirectory::new(config).expect("valid");
         let address = "ann@a.example".parse().expect("an address");
         let password = Secret::new("secret".to_owned());
         let began = tokio::time::Instant::now();
-        let checks = (0..10 * LDAP_CONNECTIONS).map(|_| directory.check(&address, &password));
+        let checks = (0..10 * LDAP_CONNECTIONS)
+            .map(|_| directory.check(&address, Attempt { password: &password, id: None }));
         let results = futures::future::join_all(checks).await;
         assert!(results.iter().all(|result| matches!(result, Err(PasswordError::Unchecked))));
         assert!(began.elapsed().as_secs() <= 30, "{:?}", began.elapsed());

@@ -80,6 +80,9 @@ pub struct AccountDetails {
     pub used_octets: u64,
     /// Number of its messages.
     pub messages: u64,
+    /// Name of the LDAP or SCIM source that manages it, if there is one. Lists leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
 }
 
 /// An account to create.

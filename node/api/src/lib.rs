@@ -8,6 +8,7 @@ mod app_password;
 mod audit;
 mod backups;
 mod bodies;
+pub mod byte_size;
 mod checks;
 pub mod client;
 mod cluster;
@@ -42,6 +43,7 @@ pub mod shown_id;
 mod single_sign_on;
 mod spam;
 mod statistics;
+mod sync;
 mod text;
 pub mod text_schemas;
 mod trace;
@@ -122,6 +124,10 @@ pub use spam::{
 pub use statistics::{
     LastBackupState, LastBackupView, MailCountsView, StatisticsPeriod, StatisticsQuery, StatisticsRowView,
     StatisticsView,
+};
+pub use sync::{
+    SyncApproval, SyncPlanView, SyncPreviewView, SyncProblemView, SyncRunView, SyncSourceView, SyncStepView,
+    SyncTotalView,
 };
 pub use text::{Phrase, Text};
 pub use trace::{TraceOutcome, TraceQuery, TraceStepView, TraceView};

@@ -4,13 +4,20 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use sterna_gateway_login::{LdapConfig, LdapUser};
+use sterna_gateway_login::{LdapConfig, LdapIds, LdapUser};
 use sterna_storage_types::DomainName;
+
+use super::ldap_sync::{LdapSource, LdapSyncSection};
 
 /// A validated `[[login.ldap]]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "LdapTable")]
-pub struct LdapSection(LdapConfig);
+pub struct LdapSection {
+    config: LdapConfig,
+    /// DN to bind as for searches, and the file with its password.
+    reader: Option<(String, PathBuf)>,
+    sync: Option<LdapSyncSection>,
+}
 
 /// The table as written in the file, before validation.
 #[derive(Deserialize)]
@@ -28,6 +35,7 @@ struct LdapTable {
     search_login: Option<String>,
     search_password_file: Option<PathBuf>,
     hash_attribute: Option<String>,
+    sync: Option<LdapSyncSection>,
 }
 
 /// The setting `tls` of an LDAP directory.
@@ -42,28 +50,36 @@ pub(super) enum TlsSetting {
 impl LdapSection {
     /// Returns the settings for the gateway.
     pub(super) fn ldap_config(&self) -> LdapConfig {
-        self.0.clone()
+        self.config.clone()
+    }
+
+    /// Returns the directory as a source of accounts, if it has a `sync` table.
+    pub fn source(&self) -> Option<LdapSource> {
+        Some(LdapSource {
+            connection: self.config.clone(),
+            reader: self.reader.clone(),
+            sync: self.sync.clone()?,
+        })
     }
 
     /// Returns the file with the bind password for LDAP searches, if one is configured.
     pub(super) fn password_file(&self) -> Option<PathBuf> {
-        match &self.0.user {
-            LdapUser::Search { reader: Some((_, file)), .. } => Some(file.clone()),
-            _ => None,
-        }
+        self.reader.as_ref().map(|(_, file)| file.clone())
     }
 
     /// Returns the paths in the table.
     pub(super) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        let reader = match &mut self.0.user {
+        let reader = match &mut self.config.user {
             LdapUser::Search { reader: Some((_, file)), .. } => Some(file),
             _ => None,
         };
-        reader.into_iter().chain(&mut self.0.authority)
+        let for_sync = self.reader.as_mut().map(|(_, file)| file);
+        reader.into_iter().chain(for_sync).chain(&mut self.config.authority)
     }
 
     fn warning(&self) -> Option<String> {
-        let plain = self.0.servers.iter().find(|server| server.starts_with("ldap:") && !self.0.starttls)?;
+        let plain =
+            self.config.servers.iter().find(|server| server.starts_with("ldap:") && !self.config.starttls)?;
         Some(format!("login.ldap sends passwords to {plain} without TLS: remove tls = \"off\""))
     }
 }
@@ -73,12 +89,26 @@ pub(super) fn warnings(tables: &[LdapSection]) -> Vec<String> {
     tables.iter().filter_map(LdapSection::warning).collect()
 }
 
+/// Returns a name that two `sync` tables have.
+pub(super) fn repeated_source(tables: &[LdapSection]) -> Option<&str> {
+    let mut seen = std::collections::HashSet::new();
+    tables
+        .iter()
+        .filter_map(|table| Some(table.sync.as_ref()?.name.as_str()))
+        .find(|name| !seen.insert(*name))
+}
+
 impl TryFrom<LdapTable> for LdapSection {
     type Error = String;
 
     fn try_from(table: LdapTable) -> Result<Self, Self::Error> {
         let user = user(&table)?;
-        let LdapTable { domains, servers, tls, authority, .. } = table;
+        let reader = reader(&table)?;
+        let LdapTable { domains, servers, tls, authority, search_base, sync, .. } = table;
+        let sync = sync.map(|sync| sync.completed(search_base.as_deref())).transpose()?;
+        if sync.is_some() && domains.is_empty() {
+            return Err("sync needs domains: name those whose accounts follow this directory".into());
+        }
         if servers.is_empty() {
             return Err("servers is empty: name at least one, as in \"ldaps://dc1.example.org\"".into());
         }
@@ -87,7 +117,12 @@ impl TryFrom<LdapTable> for LdapSection {
                 "{wrong:?} is not an LDAP URL: write ldaps://HOST or ldap://HOST, with :PORT if needed"
             ));
         }
-        Ok(Self(LdapConfig { domains, servers, starttls: tls == TlsSetting::Required, authority, user }))
+        let ids = sync
+            .as_ref()
+            .map(|sync| LdapIds { source: sync.name.clone(), attributes: sync.id_attributes.clone() });
+        let config =
+            LdapConfig { ids, domains, servers, starttls: tls == TlsSetting::Required, authority, user };
+        Ok(Self { config, reader, sync })
     }
 }
 
@@ -101,6 +136,14 @@ fn is_url(text: &str) -> bool {
     rest.is_some_and(|host| !host.is_empty() && !host.contains(['/', '@', ' ', '?']))
 }
 
+fn reader(table: &LdapTable) -> Result<Option<(String, PathBuf)>, String> {
+    match (&table.search_login, &table.search_password_file) {
+        (Some(name), Some(file)) => Ok(Some((name.clone(), file.clone()))),
+        (None, None) => Ok(None),
+        _ => Err("set both search_login and search_password_file, or neither".into()),
+    }
+}
+
 fn user(table: &LdapTable) -> Result<LdapUser, String> {
     let LdapTable { user, search_base, search_filter, search_login, search_password_file, .. } = table;
     let hash_attribute = table.hash_attribute.clone();
@@ -108,7 +151,9 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
         (Some(_), ..) if hash_attribute.is_some() => {
             Err("hash_attribute needs search_base and search_filter in place of user".into())
         }
-        (Some(user), None, None) if search_login.is_none() && search_password_file.is_none() => {
+        (Some(user), None, None)
+            if table.sync.is_some() || (search_login.is_none() && search_password_file.is_none()) =>
+        {
             match names_user(user) {
                 true => Ok(LdapUser::Name(user.clone())),
                 false => {
@@ -127,11 +172,7 @@ fn user(table: &LdapTable) -> Result<LdapUser, String> {
                         .into(),
                 );
             }
-            let reader = match (search_login, search_password_file) {
-                (Some(name), Some(file)) => Some((name.clone(), file.clone())),
-                (None, None) => None,
-                _ => return Err("set both search_login and search_password_file, or neither".into()),
-            };
+            let reader = reader(table)?;
             Ok(LdapUser::Search { base: base.clone(), filter: filter.clone(), reader, hash_attribute })
         }
         _ => Err("set user, or search_base and search_filter, to locate users in the LDAP directory".into()),

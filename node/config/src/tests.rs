@@ -475,6 +475,10 @@ fn incomplete_login_tables_are_refused() {
         (provider, "client_id = \"sterna\"", "set both client_id and"),
         (provider, "introspection_url = \"http://a.example\"", "must begin with https"),
         (ldap, "hash_attribute = \"userPassword\"", "needs search_base"),
+        (ldap, "sync = {}", "needs user_base"),
+        (ldap, "sync.user_base = \"o=a\"", "needs domains"),
+        (ldap, "sync = { user_base = \"o=a\", user_filter = \"(a\" }", "not an LDAP filter"),
+        (ldap, "sync = { user_base = \"o=a\", name = \"scim:a\" }", "sync.name must"),
     ] {
         let errors = wrong(&format!("{table}{setting}\n"));
         assert!(errors[0].2.contains(message), "{errors:?}");

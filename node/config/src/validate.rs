@@ -277,6 +277,8 @@ fn check_combinations(config: &Config) -> Vec<InvalidSetting> {
     {
         wrong.push(("login.console_passwords", "needs a [[login.oidc]] table with console_url".into()));
     }
+    let repeated = ldap::repeated_source(&config.login.ldap);
+    wrong.extend(repeated.map(|name| ("login.ldap", format!("two sync tables have the name {name:?}"))));
     wrong.extend(config.acme.check());
     wrong.extend(config.public.check());
     wrong.extend(config.http.cors_origins.iter().filter_map(|origin| cors_origin(origin)));

@@ -52,6 +52,7 @@ pub(super) fn api_state(
         policy: config.policy.clone(),
         bodies: context.stores.bodies.clone(),
         backups: context.backups.clone(),
+        sync: context.sync.clone(),
         merge,
         key_rotation: is_primary
             .then(|| KeyRotation::new(config, context.stores.clone(), context.cluster.clone())),

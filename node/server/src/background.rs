@@ -3,12 +3,15 @@
 use sterna_gateway_checks::spam::Teacher;
 use sterna_node_admin::dkim::KeyManager;
 use sterna_node_admin::http::WebhookEvents;
+use sterna_node_admin::http::provisioner;
 use sterna_node_admin::http::run_dkim_tasks;
 use sterna_node_admin::webhooks::Webhooks;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{Config, MetadataEngine};
+use sterna_node_config::{Config, LdapSection, MetadataEngine};
+use sterna_node_provision::SyncService;
 use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_kv::{Lease, in_background};
+use sterna_storage_stores::auxiliary::sync_status::SyncStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
 use tokio_util::sync::CancellationToken;
@@ -24,6 +27,7 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
         Duty::Indexing => config.search.index,
         Duty::SpamLearning => config.policy.learns(),
         Duty::Push => context.push.is_some(),
+        Duty::DirectorySync => config.login.ldap.iter().any(|table| table.source().is_some()),
         Duty::Backup => {
             config.backup.location().is_some()
                 && (!config.cluster.frontend || config.metadata.involves(MetadataEngine::FoundationDb))
@@ -112,4 +116,12 @@ pub(crate) async fn take_part_in_move(context: NodeContext, is_backup: bool) {
     }
     let node = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
     Box::pin(moving.run(context.stores.queue.heartbeat_key(), node, !is_backup)).await;
+}
+
+/// Returns the service that makes accounts follow the configured LDAP directories.
+pub(crate) fn sync_service(config: &Config, stores: &Stores) -> SyncService {
+    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
+    let provisioner = provisioner(stores.directory.clone(), stores.mail.clone(), audit);
+    let sources = config.login.ldap.iter().filter_map(LdapSection::source).collect();
+    SyncService::new(provisioner, SyncStore::new(stores.mail_db.clone()), sources)
 }

@@ -18,6 +18,7 @@ use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_jmap::web_push::PushClient;
+use sterna_node_provision::SyncService;
 
 /// The resources that sessions need apart from the stores. They are available before the stores open.
 #[derive(Clone)]
@@ -58,6 +59,8 @@ pub struct NodeContext {
     pub trace: Trace,
     /// Backups; `None` in a backup region.
     pub(crate) backups: Option<BackupService>,
+    /// The sources that accounts follow.
+    pub(crate) sync: SyncService,
     /// Counts the unknown recipients that each client tries.
     pub probing: ProbingLimit,
     /// Counts the messages that other servers send, for rate limits.

@@ -281,6 +281,7 @@ impl NodeStart<'_> {
         let push = config.push.enabled.then(|| push_client(config, &stores)).transpose()?;
         let intake = || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone());
         Ok(NodeContext {
+            sync: background::sync_service(config, &stores),
             intake: config.policy.learns().then(intake),
             webhooks: background::webhooks(config, &stores)?,
             deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits()),
@@ -459,6 +460,8 @@ impl Workers {
             let watching = context.readiness.clone().watch(stores.mail_db.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
         }
+        let syncing = Box::pin(context.sync.clone().run(sharing.shards(Duty::DirectorySync)));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(syncing));
         if let Some(backups) = &context.backups {
             backups::spawn(backups.clone(), sharing.shards(Duty::Backup), &tasks, stop.clone());
         }

@@ -106,6 +106,7 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         Command::Webhook(command) => commands.webhook(command).await,
         Command::Recall(wanted) => commands.recall(wanted).await,
         Command::Quarantine(command) => commands.quarantine(command).await,
+        Command::Sync(command) => commands.sync(command).await,
         Command::Backup(command) => commands.backup(command).await,
         Command::Bodies(command) => commands.bodies(command).await,
         Command::Move(command) => commands.moving(command).await,

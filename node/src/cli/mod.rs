@@ -7,7 +7,6 @@
 mod api_client;
 mod api_commands;
 pub mod args;
-mod byte_size;
 mod commands;
 mod config_file;
 mod data_owner;

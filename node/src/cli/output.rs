@@ -11,8 +11,8 @@ use sterna_node_mailbox::printable;
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::{DateTime, Day};
 
-use super::byte_size::Octets;
 use super::table_layout::{self, TextColumn};
+use sterna_node_api::byte_size::Octets;
 
 /// Whether a JSON document was printed. A command prints at most one.
 static HAS_PRINTED: AtomicBool = AtomicBool::new(false);

@@ -28,7 +28,7 @@ struct Section {
 
 /// Parses the example file. A setting that is commented out has no default; its value is only an example.
 fn sections(example: &str) -> Vec<Section> {
-    let setting = Regex::new(r"^(# )?([a-z_0-9]+) = (.+)$").expect("a valid pattern");
+    let setting = Regex::new(r"^(# )?([a-z_0-9.]+) = (.+)$").expect("a valid pattern");
     let heading = Regex::new(r"^(?:# )?(\[\[?[a-z0-9_.]+\]\]?)$").expect("a valid pattern");
     let mut sections = Vec::<Section>::new();
     let mut comment = String::new();
@@ -90,7 +90,7 @@ fn reference_page_of_settings_is_current() {
         let listed: BTreeSet<String> = entries
             .iter()
             .flat_map(|entry| &entry.names)
-            .map(|name| name.trim_matches('`').to_owned())
+            .filter_map(|name| name.trim_matches('`').split('.').next().map(str::to_owned))
             .collect();
         let name = heading.trim_matches(['[', ']']);
         let missing = accepted(heading)

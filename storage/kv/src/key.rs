@@ -97,6 +97,8 @@ pub mod subspace {
     pub const PUSH: u8 = b'P';
     /// Results of the daily `sterna doctor` checks, and the findings that administrators have accepted.
     pub const DOCTOR: u8 = b'u';
+    /// Status of the sources that accounts follow.
+    pub const SYNC: u8 = b'y';
     /// Examples from which the spam filter learns, and its tasks.
     pub const SPAM: u8 = b'n';
     /// Messages that a backup region has handed over, and that a standby has not confirmed yet.

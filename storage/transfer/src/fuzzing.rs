@@ -42,6 +42,8 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_stores::auxiliary::statistics::CHECKS,
         directory::fuzzing::DKIM_CHECKS,
         sterna_storage_stores::auxiliary::webhooks::CHECKS,
+        directory::fuzzing::LINK_CHECKS,
+        sterna_storage_stores::auxiliary::sync_status::CHECKS,
     ]
     .concat()
 }

@@ -27,6 +27,7 @@ mod schedule;
 mod server;
 pub(crate) mod service;
 mod strict;
+mod sync;
 #[cfg(test)]
 mod tests;
 mod tls_ports;
@@ -45,3 +46,4 @@ pub use server::{check_server, check_versions};
 pub use service::{Doctor, Installation};
 pub use sterna_node_api::finding::{Finding, RECORDS, SERVER, State};
 pub use strict::check_tls;
+pub use sync::check_sync;

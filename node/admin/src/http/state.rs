@@ -17,6 +17,7 @@ use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_jmap::JmapContext;
+use sterna_node_provision::SyncService;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
 use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
@@ -69,6 +70,8 @@ pub struct ApiServices {
     pub bodies: BodyStore,
     /// Backups; `None` in a backup region.
     pub backups: Option<BackupService>,
+    /// The sources that accounts follow.
+    pub sync: SyncService,
     /// Merges a former primary region; `None` on a single server and in a backup region.
     pub merge: Option<RegionMerge>,
     /// Rotates the cluster key; `None` in a backup region.

@@ -83,6 +83,7 @@ pub fn describe() {
     cluster::describe();
     backup::describe();
     backups::describe_metrics();
+    sterna_node_provision::describe_metrics();
     doctor::describe_metrics();
     crate::webhooks::describe_metrics();
 }

@@ -29,6 +29,7 @@ use crate::{
 };
 use crate::{DkimKeysView, QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
 use crate::{NewWebhookReply, NewWebhookView, WebhookChange, WebhookTestView, WebhookView};
+use crate::{SyncApproval, SyncPreviewView, SyncSourceView};
 
 type Changed<T> = WithPropagation<T>;
 
@@ -263,6 +264,13 @@ requests! {
     accepted_findings() -> Page<AcceptanceView> = GET "/checks/accepted";
     accept_finding() body(AcceptanceView) -> AcceptanceView = POST "/checks/accepted";
     reopen_finding(id: &str) -> Empty = DELETE "/checks/accepted/{id}";
+    sync_sources() -> Page<SyncSourceView> = GET "/sync/sources";
+    sync_source(source: &str) -> SyncSourceView = GET "/sync/sources/{source}";
+    preview_sync(source: &str) -> ProgressLine<SyncPreviewView> = GET "/sync/sources/{source}/preview";
+    run_sync(source: &str) -> SyncSourceView = POST "/sync/sources/{source}/runs";
+    approve_sync(source: &str) body(SyncApproval) -> SyncSourceView = POST "/sync/sources/{source}/approval";
+    forget_sync_source(source: &str) -> Empty = DELETE "/sync/sources/{source}";
+    release_account(address: &Address) -> Empty = DELETE "/accounts/{address}/source";
     backups() -> BackupsView = GET "/backups";
     make_backup() query(new_target: bool) -> ProgressLine<StoredBackupView> = POST "/backups";
     verify_backups() query(quick: bool) -> ProgressLine<BackupVerificationView> = POST "/backups/verify";

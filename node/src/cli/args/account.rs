@@ -7,8 +7,8 @@ use sterna_storage_stores::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
 use super::list_file::ListFileArgs;
-use crate::cli::byte_size::Quota;
 use crate::cli::moment::Moment;
+use sterna_node_api::byte_size::Quota;
 
 /// `sterna account`
 #[derive(Debug, Subcommand)]

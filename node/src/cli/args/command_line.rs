@@ -26,6 +26,7 @@ use super::settings::SettingsCommand;
 use super::sieve::SieveCommand;
 use super::spam::SpamCommand;
 use super::statistics::StatisticsArgs;
+use super::sync::SyncCommand;
 use super::trace::TraceArgs;
 use super::webhook::WebhookCommand;
 use super::withheld::{QuarantineCommand, RecallArgs};
@@ -147,6 +148,9 @@ pub enum Command {
     /// Check the storage of message bodies
     #[command(subcommand)]
     Bodies(BodiesCommand),
+    /// Make accounts and groups follow LDAP or Active Directory, and approve large changes
+    #[command(subcommand)]
+    Sync(SyncCommand),
     /// Make backups in another folder or bucket, and restore mail from them
     #[command(subcommand)]
     Backup(BackupCommand),

@@ -9,7 +9,7 @@ use sterna_node_api::{AlgorithmView, RelayTarget, TypedAddress};
 use sterna_storage_stores::directory::{AgeLimit, FailureAction, ListedAction, MailRule, StsMode};
 use sterna_storage_types::DomainName;
 
-use crate::cli::byte_size::Quota;
+use sterna_node_api::byte_size::Quota;
 
 /// `sterna domain`
 #[derive(Debug, Subcommand)]

@@ -11,9 +11,9 @@ use sterna_node_server::migrate::{Migration, MigrationProgress, MigrationResult,
 use sterna_storage_transfer::migrate::SubspaceChecksum;
 
 use crate::cli::args::MigrateArgs;
-use crate::cli::byte_size::Octets;
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::progress_bar::Bar;
+use sterna_node_api::byte_size::Octets;
 
 const SUM_COLUMNS: &[Column] = &[
     ("KEYS", |item| cell(item, "subspace")),

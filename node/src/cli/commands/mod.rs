@@ -40,6 +40,7 @@ pub(in crate::cli) mod share;
 pub(in crate::cli) mod sieve;
 mod spam;
 pub(in crate::cli) mod statistics;
+mod sync;
 pub(in crate::cli) mod trace;
 mod webhook;
 mod withheld;

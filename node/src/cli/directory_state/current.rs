@@ -8,10 +8,9 @@ use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 use sterna_node_api::client::{Client, Reply, requests};
 use sterna_node_api::{AdministratorView, AliasDetails, AliasDomainView, TypedAddress, field};
+use sterna_node_provision::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
+use sterna_node_provision::plan::fields;
 use sterna_storage_types::{Address, DomainName};
-
-use super::file::fields;
-use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
 
 /// Reads all domains, or only the given ones.
 pub(super) async fn current(

@@ -9,9 +9,10 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use sterna_node_import::directory_files::utf8::read_text;
 use sterna_node_mailbox::printable;
+use sterna_node_provision::model::{AccountState, DirectoryState, DomainState, GroupState};
+use sterna_node_provision::plan::fields;
 use sterna_storage_stores::directory::GroupSenders;
 
-use super::model::{AccountState, DirectoryState, DomainState, GroupState};
 use crate::cli::commands::import::open;
 
 /// Reads several files that together describe one directory of domains and accounts.
@@ -86,14 +87,6 @@ fn escaped(text: String) -> String {
     let escaped = printable::lines(&text).into_owned();
     let values = |text: &str| toml::from_str::<toml::Table>(text).ok();
     if escaped == text || values(&escaped) == values(&text) { escaped } else { text }
-}
-
-/// Returns the fields of one object in the state, under the names that the API uses.
-pub(super) fn fields(state: &impl Serialize) -> anyhow::Result<Map<String, Value>> {
-    match serde_json::to_value(state)? {
-        Value::Object(fields) => Ok(fields),
-        other => bail!("{other} has no fields"),
-    }
 }
 
 /// Removes the fields that equal the default from each entry of a table.

@@ -9,12 +9,12 @@ use std::str::FromStr;
 use sterna_gateway_login::password::{HashCost, PasswordPool, is_usable_hash};
 use sterna_node_api::TypedAddress;
 use sterna_node_import::hmailserver::backup::{Account, Backup, Domain, List, ListSenders, Password};
+use sterna_node_provision::model::{DirectoryState, GroupState, Quota};
+use sterna_node_provision::plan::{Removal, plan};
 use sterna_storage_stores::directory::GroupSenders;
 use sterna_storage_types::{DomainName, Secret};
 
 use super::current::current;
-use super::model::{DirectoryState, GroupState, Quota};
-use super::plan::{Removal, plan};
 use super::run::Applied;
 use crate::cli::api_commands::ApiCommands;
 

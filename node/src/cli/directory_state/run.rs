@@ -9,12 +9,12 @@ use serde_json::{Map, Value, json};
 use sterna_node_api::PropagationView;
 use sterna_node_api::client::Request;
 use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
+use sterna_node_provision::model::DirectoryState;
+use sterna_node_provision::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
 use sterna_storage_stores::directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
 
 use super::current::current;
 use super::file;
-use super::model::DirectoryState;
-use super::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::ApplyArgs;
 
@@ -232,8 +232,8 @@ fn list_difference<'v>(old: &'v Value, new: &'v Value) -> (Vec<&'v str>, Vec<&'v
 fn describe(step: &Step) -> String {
     let sign = match step.action {
         Action::Create => '+',
-        Action::Change => '~',
         Action::Delete => '-',
+        _ => '~',
     };
     let mut text = format!("{sign} {} {}", step.kind.as_str(), step.name).trim_end().to_owned();
     for field in &step.fields {

@@ -14,9 +14,9 @@ use super::covered::{Covered, Mark};
 use super::folders::{self, Choice, Folder};
 use super::pending::Pending;
 use super::target::{Target, Upload};
-use crate::cli::byte_size::Octets;
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::progress_bar::Bar;
+use sterna_node_api::byte_size::Octets;
 
 /// Options of every import.
 #[derive(Debug, Clone)]

@@ -41,11 +41,13 @@ pub enum Duty {
     DkimKeys = 10,
     /// Creates and sends the events of webhooks.
     Webhooks = 11,
+    /// Makes accounts follow LDAP directories.
+    DirectorySync = 12,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -58,6 +60,7 @@ impl Duty {
         Self::SpamLearning,
         Self::DkimKeys,
         Self::Webhooks,
+        Self::DirectorySync,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -78,6 +81,7 @@ impl Duty {
             Self::DkimKeys => "dkim_keys",
             Self::SpamLearning => "spam_learning",
             Self::Webhooks => "webhooks",
+            Self::DirectorySync => "directory_sync",
         }
     }
 

@@ -8,5 +8,6 @@ pub mod observations;
 pub mod policy_cache;
 pub mod reports;
 pub mod statistics;
+pub mod sync_status;
 pub mod trace;
 pub mod webhooks;

@@ -12,10 +12,11 @@ use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Resu
 use super::account::{held_error, insert_account};
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
+use super::linked::Linked;
 use super::model::{Account, DeletedAccount, Page};
 use super::records::{AccountRecord, DeletedAccountRecord};
 use super::store::{Directory, next_batch};
-use super::{keys, unsettled};
+use super::{keys, links, unsettled};
 
 /// How long a deleted account can be restored: as long as a deleted message.
 pub const ACCOUNT_RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -269,6 +270,7 @@ async fn erase(tx: &mut Transaction, account: Account) -> Result<()> {
     tx.clear_range(keys::scripts(id.into()));
     tx.clear(keys::active_script(id));
     tx.clear(keys::second_factor(id));
+    links::unlink(tx, Linked::Account(id)).await?;
     let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };
     tx.set(keys::deleted_account(id), DeletedAccountRecord::from(&deleted).encode());
     Ok(())

@@ -225,6 +225,7 @@ impl Directory {
         for range in keys::groups_of(id).chain([keys::personal_aliases(id)]) {
             self.shared.database.clear_range_in_batches(range).await?;
         }
+        self.release_groups_of(id).await?;
         self.unindex_aliases_of(id).await?;
         self.shared.database.clear_range_in_batches(keys::addresses(id, None)).await
     }

@@ -14,6 +14,8 @@ use super::former_places::FormerPlace;
 use super::group::GroupRecord;
 use super::group_members::GroupMemberRecord;
 use super::keys;
+use super::link_edits::PendingRename;
+use super::links::Link;
 use super::password_link::PasswordLinkRecord;
 use super::personal_alias::PersonalAliasRecord;
 use super::records::{
@@ -54,6 +56,8 @@ pub const ACCOUNT_CHECKS: &[Check] = &[record::<PasswordLinkRecord>, record::<Fo
 
 /// Fuzz check for the stored form of the tasks of DKIM keys.
 pub const DKIM_CHECKS: &[Check] = &[record::<DkimTask>];
+/// Fuzz checks for the stored forms of links to outside sources.
+pub const LINK_CHECKS: &[Check] = &[record::<Link>, record::<PendingRename>];
 
 fn name(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))

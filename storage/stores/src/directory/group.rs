@@ -12,6 +12,8 @@ use super::account::{check_display_name, claim_address};
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::keys;
+use super::linked::Linked;
+use super::links::unlink;
 use super::lookup::Lookup;
 use super::model::{Account, Page};
 use super::records::{AccountRecord, AddressRecord, NameRecord};
@@ -327,6 +329,7 @@ impl Directory {
         self.change(async |tx| {
             group_in(tx, &group).await?;
             tx.clear(keys::group(domain, id));
+            unlink(tx, Linked::Group(domain, id)).await?;
             // Clear the members that were added meanwhile.
             tx.clear_range(keys::group_members(domain, id, None));
             tx.clear_range(keys::group_tokens(domain, id));
@@ -453,7 +456,7 @@ pub(super) fn set_members(tx: &mut Transaction, group: &AddressGroup, members: u
     tx.set(keys::group(group.domain, group.id), record.encode());
 }
 
-fn check(group: &AddressGroup) -> Result<()> {
+pub(super) fn check(group: &AddressGroup) -> Result<()> {
     if group.owners.is_empty() {
         return Err(Error::Invalid("a group needs an owner".into()));
     }

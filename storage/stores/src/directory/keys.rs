@@ -5,6 +5,7 @@ use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp};
 
+use super::linked::{LinkKind, Linked};
 use super::model::{ScriptOwner, ScriptStage};
 
 const SUBSPACE: u8 = b'd';
@@ -36,6 +37,8 @@ const GROUP: u8 = b'g';
 const GROUP_MEMBER: u8 = b'G';
 const GROUP_TOKEN: u8 = b'h';
 const HELD: u8 = b'H';
+const LINK: u8 = b'b';
+const LINK_INDEX: u8 = b'c';
 const UNFINISHED_RESTORE: u8 = b'B';
 const FORMER_ADDRESS: u8 = b'R';
 const PERSONAL_ALIAS: u8 = b'u';
@@ -366,6 +369,44 @@ pub(super) fn all_second_factors() -> KeyRange {
 /// Reads the account from the key of a second factor.
 pub(super) fn read_second_factor_owner(key: &[u8]) -> Result<AccountId> {
     Ok(AccountId(reader(key, SECOND_FACTOR)?.u64()?))
+}
+
+/// The link of an entry of a source.
+pub(super) fn link(source: &str, kind: LinkKind, id: &str) -> Bytes {
+    writer(LINK).text(source).u8(kind as u8).text(id).finish()
+}
+
+/// The links of a source whose ids sort after `after`.
+pub(super) fn links(source: &str, kind: LinkKind, after: Option<&str>) -> KeyRange {
+    rest_of(writer(LINK).text(source).u8(kind as u8).finish(), after.map(|id| link(source, kind, id)))
+}
+
+/// Maps an account or group to the key of its link.
+pub(super) fn link_of(object: Linked) -> Bytes {
+    match object {
+        Linked::Account(id) => writer(LINK_INDEX).u8(b'a').u64(id.0).finish(),
+        Linked::Group(domain, id) => writer(LINK_INDEX).u8(b'g').u64(domain.0).u64(id).finish(),
+    }
+}
+
+/// The keys of [`link_of`] for the groups of a domain.
+pub(super) fn links_of_groups(domain: DomainId) -> KeyRange {
+    rest_of(writer(LINK_INDEX).u8(b'g').u64(domain.0).finish(), None)
+}
+
+/// The number of a source's links.
+pub(super) fn link_count(source: &str, kind: LinkKind) -> Bytes {
+    writer(LINK_INDEX).u8(b'n').text(source).u8(kind as u8).finish()
+}
+
+/// A rename by a source, while groups may still have the old address.
+pub(super) fn pending_rename(source: &str, account: AccountId, old: &Address) -> Bytes {
+    writer(LINK_INDEX).u8(b'r').text(source).u64(account.0).text(&canonical_address(old)).finish()
+}
+
+/// The keys of [`pending_rename`] for a source.
+pub(super) fn pending_renames(source: &str) -> KeyRange {
+    rest_of(writer(LINK_INDEX).u8(b'r').text(source).finish(), None)
 }
 
 /// Marks an account as under a legal hold.

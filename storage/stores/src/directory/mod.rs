@@ -9,6 +9,7 @@
 //! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
 //! - DKIM keys with their encryption, states and tasks
 //! - mail filter scripts, and the secret for tokens in mail
+//! - links to the entries of outside sources, and the changes that such a source makes
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
 //! - the new encryption of all secrets after a rotation of the cluster key
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
@@ -19,6 +20,7 @@ mod admin_role;
 mod age_limit;
 mod alias;
 mod alias_index;
+mod alias_removal;
 mod api_token;
 mod app_password;
 mod cache;
@@ -38,10 +40,14 @@ mod group;
 mod group_members;
 mod group_references;
 mod keys;
+mod link_edits;
+mod linked;
+mod links;
 mod login_link;
 mod lookup;
 mod mail_rule;
 mod model;
+mod occupants;
 mod password_hint;
 mod password_link;
 mod personal_alias;
@@ -83,6 +89,9 @@ pub use group_members::GROUP_MEMBERS_BATCH;
 pub use group_members::{GroupMember, MemberCursor, MemberToken};
 pub use keys::all_of_log as bound_to_engine;
 pub use keys::is_account_key;
+pub use link_edits::{LinkEdit, interim_address};
+pub use linked::{LinkKind, Linked};
+pub use links::{LINK_ID_OCTETS, Link};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, Domain,
@@ -91,6 +100,7 @@ pub use model::{
     ScriptStage, Settings, StsMode, TemporaryPassword,
 };
 pub use model::{InactiveKey, InactiveState};
+pub use occupants::{Holder, Occupant};
 pub use personal_alias::PersonalAlias;
 pub use references::{Reference, ReferenceKind};
 pub use relay_recipients::RELAY_RECIPIENTS_BATCH;

@@ -226,3 +226,21 @@ pub(super) async fn disown(tx: &mut Transaction, domain: DomainId, address: &Add
     }
     Ok(())
 }
+
+/// Keeps an alias personal, if it is, when its targets `old` are replaced by another address of its owner.
+pub(super) async fn follow_target(
+    tx: &mut Transaction,
+    domain: DomainId,
+    address: &Address,
+    old: &[Address],
+    new: &[Address],
+) -> Result<()> {
+    if let Some(mut record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await?
+        && let ([old], [new]) = (old, new)
+        && record.target == *old
+    {
+        record.target = new.clone();
+        tx.set(record.key(), record.encode());
+    }
+    Ok(())
+}

@@ -20,7 +20,7 @@ use super::records::{AccountRecord, AddressRecord};
 use super::store::{Directory, encode_bounded};
 
 /// Value stored under [`keys::former_address`] until the old address has been replaced in all groups.
-const UNFINISHED: Bytes = Bytes::from_static(&[1]);
+pub(super) const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
@@ -73,27 +73,39 @@ impl Directory {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
             let mut account: Account = AccountRecord::decode(&value)?.into();
             self.precondition.check("the account", &account)?;
-            let old_domain = account.domain;
-            let domain = domain_in(tx, new.domain()).await?;
-            let old = std::mem::replace(&mut account.address, new.clone());
-            let mut touched = vec![CacheKey::Account(id)];
-            if domain != old_domain {
-                touched.extend(change_domain(tx, &mut account, domain)?);
-            }
-            if old.lookup_key() != new.lookup_key() {
-                touched.extend(move_address(tx, &account, old_domain, &old).await?);
-                drop_scram_keys(tx, &mut account).await?;
-                account.session_epoch += 1;
-                account.revocations += 1;
-                account.address_since = Some(Timestamp::now());
-                tx.clear_range(keys::web_sessions(id));
-            }
+            let touched = readdress(tx, &mut account, new).await?;
             check(&account)?;
             tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, touched).await
         })
         .await
     }
+}
+
+/// Gives an account a new address and ends its sessions. Returns the affected cache keys. The caller writes the
+/// account's record.
+pub(super) async fn readdress(
+    tx: &mut Transaction,
+    account: &mut Account,
+    new: &Address,
+) -> Result<Vec<CacheKey>> {
+    let id = account.id;
+    let old_domain = account.domain;
+    let domain = domain_in(tx, new.domain()).await?;
+    let old = std::mem::replace(&mut account.address, new.clone());
+    let mut touched = vec![CacheKey::Account(id)];
+    if domain != old_domain {
+        touched.extend(change_domain(tx, account, domain)?);
+    }
+    if old.lookup_key() != new.lookup_key() {
+        touched.extend(move_address(tx, account, old_domain, &old).await?);
+        drop_scram_keys(tx, account).await?;
+        account.session_epoch += 1;
+        account.revocations += 1;
+        account.address_since = Some(Timestamp::now());
+        tx.clear_range(keys::web_sessions(id));
+    }
+    Ok(touched)
 }
 
 /// Assigns the new address to an account, and makes the old address an alias. Returns the affected cache

@@ -43,6 +43,18 @@ pub(super) async fn change_and_end_sessions(
     change_log::append(tx, vec![CacheKey::Account(id)]).await
 }
 
+/// Deletes the app passwords, API tokens and password link of an account.
+pub(super) fn clear_credentials(tx: &mut Transaction, account: AccountId) {
+    tx.clear_range(keys::app_passwords(account));
+    tx.clear_range(keys::api_tokens(account));
+    tx.clear(keys::password_link(account));
+}
+
+pub(super) fn drop_temporary_password(account: &mut Account) {
+    account.temporary_password = None;
+    account.drop_old_scram_keys();
+}
+
 impl Directory {
     /// Ends all mail client sessions of the account, and all its browser sessions except `kept`. Fails with
     /// `NotFound` if there is no such account.
@@ -53,15 +65,9 @@ impl Directory {
     /// Like [`Directory::end_sessions`], and in the same transaction deletes the account's app passwords, API
     /// tokens, temporary password and password link.
     pub async fn revoke_credentials(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
-        let revoke = |account: &mut Account| {
-            account.temporary_password = None;
-            account.drop_old_scram_keys();
-        };
         self.change(async |tx| {
-            tx.clear_range(keys::app_passwords(account));
-            tx.clear_range(keys::api_tokens(account));
-            tx.clear(keys::password_link(account));
-            change_and_end_sessions(tx, account, kept, revoke).await
+            clear_credentials(tx, account);
+            change_and_end_sessions(tx, account, kept, drop_temporary_password).await
         })
         .await
     }

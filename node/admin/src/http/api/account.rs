@@ -12,7 +12,7 @@ use sterna_node_api::{
     WithPropagation, WithReferences, into_addresses,
 };
 use sterna_storage_stores::directory::{
-    Account, NewAccount, TemporaryPassword, check_display_name, check_targets, held_error,
+    Account, Linked, NewAccount, TemporaryPassword, check_display_name, check_targets, held_error,
 };
 use sterna_storage_stores::mailstore::Usage;
 use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, Timestamp};
@@ -104,9 +104,10 @@ pub(in crate::http) async fn show(
 ) -> ApiResult<Tagged<Json<AccountDetails>>> {
     let account = load_or_404(&state, &address.0).await?;
     let Usage { octets: used_octets, messages } = state.mail.usage(account.id).await?;
+    let source = state.directory.link_of(Linked::Account(account.id)).await?.map(|link| link.source);
     Ok(Tagged::new(
         &*account,
-        Json(AccountDetails { account: AccountView::from(&account), used_octets, messages }),
+        Json(AccountDetails { account: AccountView::from(&account), used_octets, messages, source }),
     ))
 }
 

@@ -14,7 +14,7 @@ use super::domain::load_or_404;
 use super::{cluster, dns_records, queue};
 use crate::doctor::{
     Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_server,
-    check_versions,
+    check_sync, check_versions,
 };
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -68,6 +68,7 @@ async fn server_findings(
     if let Some(backups) = &state.backups {
         findings.push(check_backups(backups).await);
     }
+    findings.extend(Box::pin(check_sync(&state.sync)).await);
     let mut hosts = Vec::new();
     if with_hosts {
         let all = state.mail_hosts().await?;

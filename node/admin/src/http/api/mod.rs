@@ -59,6 +59,7 @@ pub(in crate::http) mod share;
 pub(in crate::http) mod single_sign_on;
 pub(in crate::http) mod spam;
 pub(in crate::http) mod statistics;
+pub(in crate::http) mod sync;
 pub(super) mod tokens;
 pub(in crate::http) mod trace;
 mod trace_outcome;

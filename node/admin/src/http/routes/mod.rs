@@ -12,6 +12,7 @@ mod mail;
 mod nodes;
 mod route;
 mod server;
+mod sources;
 mod spam;
 mod table;
 mod webhooks;

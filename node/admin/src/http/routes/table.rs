@@ -68,6 +68,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         logins::devices(),
         addresses::aliases(),
         addresses::groups(),
+        super::sources::directory_sync(),
         mail::scripts(),
         spam::spam_filter(),
         mail::messages(),

@@ -45,6 +45,8 @@ const WITHOUT_RIGHT: &[&str] = &[
     "POST /webhooks/{id}/test",
     "POST /quarantine/{id}/release",
     "DELETE /domains/{name}/quarantine/{id}",
+    "POST /sync/sources/{source}/runs",
+    "POST /sync/sources/{source}/approval",
     "POST /backups",
     "POST /backups/verify",
     "POST /search/rebuild",

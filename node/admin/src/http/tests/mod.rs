@@ -104,10 +104,14 @@ impl Server {
         let drain = Drain::new();
         let name_server = own_ports();
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
+        let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
+        let provisioner = crate::http::provisioner(directory.clone(), mail.clone(), None);
+        let status = sterna_storage_stores::auxiliary::sync_status::SyncStore::new(database.clone());
         let state = ApiState::new(ApiServices {
+            sync: sterna_node_provision::SyncService::new(provisioner, status, Vec::new()),
             authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
             jmap: None,
-            mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
+            mail,
             trace: TraceStore::new(database.clone()),
             statistics: sterna_storage_stores::auxiliary::statistics::StatisticsStore::new(database.clone()),
             reports: sterna_storage_stores::auxiliary::reports::ReportStore::new(database.clone()),

@@ -8,12 +8,12 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use sterna_storage_types::DomainName;
 
-use super::file::fields;
 use super::model::{AccountState, DirectoryState, DomainState, GroupState, SettingsState};
 
 /// The kind of object that a step changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+#[allow(missing_docs, reason = "each is a table of the directory's state")]
+pub enum Kind {
     Settings,
     Domain,
     DomainAlias,
@@ -23,7 +23,8 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn as_str(self) -> &'static str {
+    /// Returns its name in messages and in JSON.
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Settings => "settings",
             Self::Domain => "domain",
@@ -35,50 +36,83 @@ impl Kind {
     }
 }
 
+/// What a step does. The last four occur only in plans for a source, which knows its objects by id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
+pub enum Action {
+    /// Creates the object.
     Create,
+    /// Changes fields of the object.
     Change,
+    /// Deletes the object.
     Delete,
+    /// Links an existing object to an entry of the source.
+    Adopt,
+    /// Gives the object a new address.
+    Rename,
+    /// Disables the account, and revokes its sessions and credentials.
+    Suspend,
+    /// Enables the account.
+    Resume,
 }
 
 impl Action {
-    pub(super) fn as_str(self) -> &'static str {
+    /// Returns its name in messages and in JSON.
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Create => "create",
             Self::Change => "change",
             Self::Delete => "delete",
+            Self::Adopt => "adopt",
+            Self::Rename => "rename",
+            Self::Suspend => "suspend",
+            Self::Resume => "resume",
         }
     }
 }
 
 /// One object to create, change or delete.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Step {
-    pub(super) action: Action,
-    pub(super) kind: Kind,
-    pub(super) name: String,
-    pub(super) fields: Vec<Difference>,
+pub struct Step {
+    /// What happens.
+    pub action: Action,
+    /// The kind of object.
+    pub kind: Kind,
+    /// Address or name of the object after the step.
+    pub name: String,
+    /// The fields that change.
+    pub fields: Vec<Difference>,
+}
+
+impl Step {
+    /// Returns a step without fields.
+    pub fn plain(action: Action, kind: Kind, name: &impl ToString) -> Self {
+        Self { action, kind, name: name.to_string(), fields: Vec::new() }
+    }
 }
 
 /// A field that changes. For a new object, `old` is the default.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Difference {
-    pub(super) name: String,
-    pub(super) old: Value,
-    pub(super) new: Value,
+pub struct Difference {
+    /// Name of the field in the API.
+    pub name: String,
+    /// The present value.
+    pub old: Value,
+    /// The wanted value.
+    pub new: Value,
 }
 
 /// Which kinds of objects to delete if the file does not list them.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Removal {
-    pub(super) addresses: bool,
-    pub(super) accounts: bool,
+pub struct Removal {
+    /// Aliases, groups and domain aliases.
+    pub addresses: bool,
+    /// Accounts, with their mail.
+    pub accounts: bool,
 }
 
 /// Returns the steps that turn `current` into `wanted`. Also returns how many accounts are kept although
 /// `wanted` does not list them.
-pub(super) fn plan(
+pub fn plan(
     current: &DirectoryState,
     wanted: &DirectoryState,
     removal: Removal,
@@ -108,17 +142,34 @@ pub(super) fn plan(
         &targets(&wanted.domain_aliases),
         &mut steps,
     )?;
-    let account = fields(&AccountState::default())?;
-    compare(Kind::Account, &account, &current.accounts, &wanted.accounts, &mut steps)?;
-    let group = fields(&GroupState::default())?;
-    compare(Kind::Group, &group, &current.groups, &wanted.groups, &mut steps)?;
-    compare(Kind::Alias, &Map::new(), &targets(&current.aliases), &targets(&wanted.aliases), &mut steps)?;
+    compare_addresses(current, wanted, &mut steps)?;
     if let Some(settings) = &wanted.settings {
         let current = BTreeMap::from([("", current.settings.clone().unwrap_or_default())]);
         let default = fields(&SettingsState::default())?;
         compare(Kind::Settings, &default, &current, &BTreeMap::from([("", settings.clone())]), &mut steps)?;
     }
     Ok((steps, kept.len()))
+}
+
+/// Returns the steps that turn the accounts, groups and aliases of `current` into those of `wanted`. Only aliases
+/// are deleted.
+pub(crate) fn address_steps(current: &DirectoryState, wanted: &DirectoryState) -> anyhow::Result<Vec<Step>> {
+    let mut steps = Vec::new();
+    delete(Kind::Alias, current.aliases.keys(), &wanted.aliases, &mut steps);
+    compare_addresses(current, wanted, &mut steps)?;
+    Ok(steps)
+}
+
+fn compare_addresses(
+    current: &DirectoryState,
+    wanted: &DirectoryState,
+    steps: &mut Vec<Step>,
+) -> anyhow::Result<()> {
+    let account = fields(&AccountState::default())?;
+    compare(Kind::Account, &account, &current.accounts, &wanted.accounts, steps)?;
+    let group = fields(&GroupState::default())?;
+    compare(Kind::Group, &group, &current.groups, &wanted.groups, steps)?;
+    compare(Kind::Alias, &Map::new(), &targets(&current.aliases), &targets(&wanted.aliases), steps)
 }
 
 /// Fails if the files list a renamed account under its old address. Applying the files would create an empty
@@ -139,8 +190,16 @@ fn check_not_renamed(current: &DirectoryState, wanted: &DirectoryState) -> anyho
     Ok(())
 }
 
+/// Returns the fields of one object in the state, under the names that the API uses.
+pub fn fields(state: &impl Serialize) -> anyhow::Result<Map<String, Value>> {
+    match serde_json::to_value(state)? {
+        Value::Object(fields) => Ok(fields),
+        other => bail!("{other} has no fields"),
+    }
+}
+
 /// Returns the domains that a state mentions.
-pub(super) fn domains(state: &DirectoryState) -> BTreeSet<DomainName> {
+pub fn domains(state: &DirectoryState) -> BTreeSet<DomainName> {
     let addresses = state.accounts.keys().chain(state.aliases.keys()).chain(state.groups.keys());
     let of_addresses = addresses.map(|address| address.domain());
     let names = state.domains.keys().chain(state.domain_aliases.keys()).chain(state.domain_aliases.values());
@@ -167,12 +226,7 @@ fn delete<'k, K: Ord + ToString + 'k, T>(
     steps: &mut Vec<Step>,
 ) {
     let missing = current.filter(|name| !wanted.contains_key(name));
-    steps.extend(missing.map(|name| Step {
-        action: Action::Delete,
-        kind,
-        name: name.to_string(),
-        fields: Vec::new(),
-    }));
+    steps.extend(missing.map(|name| Step::plain(Action::Delete, kind, name)));
 }
 
 fn compare<K: Ord + ToString, T: Serialize, U: Serialize>(

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 /// A size in octets. Parses `1048576`, `500MB` (powers of ten) and `20GiB` (powers of two).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Octets(pub u64);
+pub struct Octets(pub u64);
 
 /// A storage limit. `0` is refused: in other mail servers it means "no limit", but in Sterna a limit of 0
 /// would reject all mail. A small number needs a unit, because other servers count in megabytes.

@@ -1,9 +1,12 @@
 //! The content of the file that `sterna apply` reads. Fields are named as in the API. An absent field has its
 //! default value, so that a file describes a domain or account completely.
 
+#![allow(missing_docs, reason = "each field is the API's field of the same name")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
+use sterna_node_api::byte_size::Octets;
 use sterna_node_api::{RelayTarget, RoleView, TypedAddress};
 use sterna_storage_stores::directory::{
     AgeLimit, DEFAULT_QUARANTINE_DAYS, FailureAction, GroupSenders, ListedAction, MailRule,
@@ -11,60 +14,58 @@ use sterna_storage_stores::directory::{
 };
 use sterna_storage_types::DomainName;
 
-use crate::cli::byte_size::Octets;
-
 /// The directory of domains and accounts, or a part of it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct DirectoryState {
-    pub(super) settings: Option<SettingsState>,
-    pub(super) domains: BTreeMap<DomainName, DomainState>,
+pub struct DirectoryState {
+    pub settings: Option<SettingsState>,
+    pub domains: BTreeMap<DomainName, DomainState>,
     /// The domain that each domain alias refers to.
-    pub(super) domain_aliases: BTreeMap<DomainName, DomainName>,
-    pub(super) accounts: BTreeMap<TypedAddress, AccountState>,
+    pub domain_aliases: BTreeMap<DomainName, DomainName>,
+    pub accounts: BTreeMap<TypedAddress, AccountState>,
     /// The targets of each alias.
-    pub(super) aliases: BTreeMap<TypedAddress, BTreeSet<TypedAddress>>,
-    pub(super) groups: BTreeMap<TypedAddress, GroupState>,
+    pub aliases: BTreeMap<TypedAddress, BTreeSet<TypedAddress>>,
+    pub groups: BTreeMap<TypedAddress, GroupState>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct SettingsState {
-    pub(super) default_domain: Option<DomainName>,
-    pub(super) postmaster: Option<TypedAddress>,
+pub struct SettingsState {
+    pub default_domain: Option<DomainName>,
+    pub postmaster: Option<TypedAddress>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct DomainState {
-    pub(super) enabled: bool,
-    pub(super) catch_all: Option<TypedAddress>,
-    pub(super) contact: Option<TypedAddress>,
-    pub(super) quota_octets: Option<Quota>,
-    pub(super) dmarc_fail: Option<FailureAction>,
-    pub(super) own_domain_unauthenticated: Option<FailureAction>,
-    pub(super) junk_score: Option<f64>,
-    pub(super) listed_clients: Option<ListedAction>,
-    pub(super) rules: Vec<MailRule>,
-    pub(super) mta_sts: Option<StsMode>,
-    pub(super) needs_second_factor: bool,
+pub struct DomainState {
+    pub enabled: bool,
+    pub catch_all: Option<TypedAddress>,
+    pub contact: Option<TypedAddress>,
+    pub quota_octets: Option<Quota>,
+    pub dmarc_fail: Option<FailureAction>,
+    pub own_domain_unauthenticated: Option<FailureAction>,
+    pub junk_score: Option<f64>,
+    pub listed_clients: Option<ListedAction>,
+    pub rules: Vec<MailRule>,
+    pub mta_sts: Option<StsMode>,
+    pub needs_second_factor: bool,
     /// In the file, 0 means that messages in Junk and Trash are never deleted.
     #[serde(deserialize_with = "zero_is_never")]
-    pub(super) trash_days: Option<u32>,
-    pub(super) journal: Option<TypedAddress>,
-    pub(super) personal_aliases: u32,
-    pub(super) subdomains: bool,
-    pub(super) age_limits: Vec<AgeLimit>,
-    pub(super) quarantine_score: Option<f64>,
-    pub(super) quarantine_days: u32,
-    pub(super) phishing_checks: bool,
-    pub(super) mark_external: bool,
-    pub(super) external_forwarding: bool,
-    pub(super) footer: Option<String>,
-    pub(super) relay_to: Option<RelayTarget>,
-    pub(super) any_recipient: bool,
+    pub trash_days: Option<u32>,
+    pub journal: Option<TypedAddress>,
+    pub personal_aliases: u32,
+    pub subdomains: bool,
+    pub age_limits: Vec<AgeLimit>,
+    pub quarantine_score: Option<f64>,
+    pub quarantine_days: u32,
+    pub phishing_checks: bool,
+    pub mark_external: bool,
+    pub external_forwarding: bool,
+    pub footer: Option<String>,
+    pub relay_to: Option<RelayTarget>,
+    pub any_recipient: bool,
     /// Recipients of a domain that relays its mail.
-    pub(super) recipients: BTreeSet<TypedAddress>,
+    pub recipients: BTreeSet<TypedAddress>,
 }
 
 impl Default for DomainState {
@@ -105,18 +106,18 @@ fn zero_is_never<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u3
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct AccountState {
-    pub(super) name: String,
-    pub(super) enabled: bool,
-    pub(super) quota_octets: Option<Quota>,
-    pub(super) forward: BTreeSet<TypedAddress>,
-    pub(super) keep_copy: bool,
-    pub(super) recipients_per_day: Option<u32>,
-    pub(super) shared: bool,
-    pub(super) role: Role,
+pub struct AccountState {
+    pub name: String,
+    pub enabled: bool,
+    pub quota_octets: Option<Quota>,
+    pub forward: BTreeSet<TypedAddress>,
+    pub keep_copy: bool,
+    pub recipients_per_day: Option<u32>,
+    pub shared: bool,
+    pub role: Role,
     /// The hash of the initial password. It is used only when the account is created. After that, the user
     /// manages the password.
-    pub(super) password_hash: Option<String>,
+    pub password_hash: Option<String>,
 }
 
 impl Default for AccountState {
@@ -138,10 +139,10 @@ impl Default for AccountState {
 /// What an account may administer.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Role {
-    pub(super) server: bool,
-    pub(super) domains: BTreeSet<DomainName>,
-    pub(super) mail_access: bool,
+pub struct Role {
+    pub server: bool,
+    pub domains: BTreeSet<DomainName>,
+    pub mail_access: bool,
 }
 
 impl Default for Role {
@@ -158,22 +159,22 @@ impl From<RoleView> for Role {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct GroupState {
-    pub(super) name: String,
-    pub(super) list: bool,
-    pub(super) owners: BTreeSet<TypedAddress>,
+pub struct GroupState {
+    pub name: String,
+    pub list: bool,
+    pub owners: BTreeSet<TypedAddress>,
     /// Which senders may write to the group. The default is the same as for a new group: the members for a
     /// mailing list, otherwise anyone.
-    pub(super) senders: Option<GroupSenders>,
-    pub(super) named_senders: BTreeSet<TypedAddress>,
-    pub(super) send_as: SendAs,
-    pub(super) members: BTreeSet<TypedAddress>,
+    pub senders: Option<GroupSenders>,
+    pub named_senders: BTreeSet<TypedAddress>,
+    pub send_as: SendAs,
+    pub members: BTreeSet<TypedAddress>,
 }
 
 /// A number of octets, or text such as `5GB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "QuotaText", into = "u64")]
-pub(super) struct Quota(pub(super) u64);
+pub struct Quota(pub u64);
 
 #[derive(Deserialize)]
 #[serde(untagged)]

@@ -1,0 +1,445 @@
+//! Accounts, aliases and groups follow an LDAP directory. The LDAP server is OpenLDAP, with the attributes of Active
+//! Directory added to its schema.
+
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fs, thread};
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::openldap::{BASE, LIMITED_READER, OpenLdap, READER, READER_PASSWORD};
+use sterna_cluster_tests::programs::run;
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
+
+use crate::console::script;
+use crate::support::incoming::json;
+use crate::support::mail;
+
+/// Returns the DN of a user. It depends on the number, which also makes the user's stable id.
+fn dn(number: usize) -> String {
+    format!("uid=u{number},ou=people,{BASE}")
+}
+
+/// Returns the LDIF of a user with the address `local`, and further lines.
+fn user(number: usize, local: &str, more: &str) -> String {
+    format!(
+        "dn: {}\nobjectClass: inetOrgPerson\nuid: u{number}\ncn: User {number}\nsn: x\n\
+         entryUUID: 00000000-0000-4000-8000-{number:012}\nmail: {}\nuserPassword: {PASSWORD}\n{more}\n",
+        dn(number),
+        address(local)
+    )
+}
+
+/// Returns the LDIF of a group. `lines` has its class, its address and its members.
+fn group(number: usize, lines: &str) -> String {
+    format!(
+        "dn: cn=Group {number},{BASE}\ncn: Group {number}\n\
+         entryUUID: 00000000-0000-4000-9000-{number:012}\n{lines}\n"
+    )
+}
+
+fn options(ldap: &OpenLdap, sync: &str) -> Options {
+    let password = ldap.authority().with_file_name("password");
+    fs::write(&password, READER_PASSWORD).expect("a writable folder");
+    let settings = format!(
+        "[[login.ldap]]\ndomains = [\"{DOMAIN}\"]\nservers = [\"{}\"]\ntls = \"off\"\nsearch_base = \"{BASE}\"\n\
+         search_filter = \"(mail={{address}})\"\nsearch_login = \"{READER}\"\nsearch_password_file = {password:?}\n\
+         [login.ldap.sync]\n{sync}\n",
+        ldap.url()
+    );
+    Options { settings, ..Options::default() }
+}
+
+/// Starts a server that syncs only on command, and never asks for approval.
+fn start(ldap: &OpenLdap, accounts: &[&str], sync: &str) -> TestServer {
+    let sync = format!("interval_seconds = 0\nmax_changes_percent = 100\n{sync}");
+    TestServer::start_with(accounts, &options(ldap, &sync))
+}
+
+fn status(server: &TestServer) -> Value {
+    json(server, &["sync", "status"])[0].take()
+}
+
+/// Runs the sync, and returns the reasons of its problems, sorted.
+fn sync(server: &TestServer) -> Vec<String> {
+    let source = json(server, &["sync", "run"]);
+    let problems = source["last_run"]["problems"].as_array().expect("a list").iter();
+    let mut reasons: Vec<String> = problems.map(|one| one["reason"].as_str().expect("text").into()).collect();
+    reasons.sort();
+    reasons
+}
+
+/// Runs a command that must fail, and returns its output.
+fn refused(server: &TestServer, arguments: &[&str]) -> String {
+    run(&mut server.command(arguments)).failed().all()
+}
+
+fn account(server: &TestServer, local: &str) -> Value {
+    json(server, &["account", "show", &address(local)])
+}
+
+/// Returns all accounts, aliases and groups, in the form that `sterna apply` reads.
+fn state(server: &TestServer) -> Value {
+    json(server, &["export", "--directory"])
+}
+
+fn addresses(locals: &[&str]) -> Value {
+    locals.iter().map(|local| address(local)).collect()
+}
+
+fn accepts(server: &TestServer, local: &str, password: &str) -> bool {
+    let mut wire = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
+    wire.expect("* OK");
+    wire.send_line(&format!("t LOGIN {} \"{password}\"", address(local)));
+    wire.expect_after("t ").pop().expect("a tagged line").starts_with("t OK")
+}
+
+/// Runs a sync that must wait, and returns its plan.
+fn waiting_plan(server: &TestServer) -> Value {
+    assert!(refused(server, &["sync", "run"]).contains("waits for approval"));
+    status(server)["waiting"].take()
+}
+
+/// Approves a plan, and returns the number of changes that it has made.
+fn approve(server: &TestServer, plan: &Value) -> Value {
+    json(server, &["sync", "approve", plan["id"].as_str().expect("an id")])["last_run"]["changes"].take()
+}
+
+/// Copies at most `limit` octets, and replaces a text by another of the same length.
+fn relay(from: &TcpStream, mut to: &TcpStream, limit: u64, [old, new]: [&str; 2]) {
+    let mut from = from.take(limit);
+    let mut buffer = vec![0; 1 << 16];
+    while let Ok(length @ 1..) = from.read(&mut buffer) {
+        while let Some(at) = buffer[..length].windows(old.len()).position(|part| part == old.as_bytes()) {
+            buffer[at..at + old.len()].copy_from_slice(new.as_bytes());
+        }
+        if to.write_all(&buffer[..length]).is_err() {
+            break;
+        }
+    }
+    let _ = to.shutdown(Shutdown::Both);
+}
+
+/// Starts a server that reaches the LDAP server through a proxy. The proxy closes each connection after as many
+/// octets of replies as the returned limit. It also turns the option `range=1-9` into Active Directory's
+/// `range=1-*`, which OpenLDAP cannot store.
+fn start_with_proxy(ldap: &OpenLdap, sync: &str) -> (TestServer, Arc<AtomicU64>) {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+    let url = format!("ldap://{}", listener.local_addr().expect("bound"));
+    let target = ldap.url().replace("ldap://", "");
+    let limit = Arc::new(AtomicU64::new(u64::MAX));
+    let octets = limit.clone();
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let Ok(server) = TcpStream::connect(&target) else { continue };
+            thread::scope(|scope| {
+                scope.spawn(|| relay(&client, &server, u64::MAX, ["range=1-*", "range=1-9"]));
+                relay(&server, &client, octets.load(Ordering::Relaxed), ["range=1-9", "range=1-*"]);
+            });
+        }
+    });
+    let mut options = options(ldap, &format!("interval_seconds = 0\n{sync}"));
+    options.settings = options.settings.replace(&ldap.url(), &url);
+    (TestServer::start_with(&[], &options), limit)
+}
+
+#[test]
+fn thousands_are_created_renamed_and_suspended() {
+    require!(needs::program("slapd"));
+    const USERS: usize = 3000;
+    let staff = |prefix: &str, from: usize, more: &str| -> String {
+        (from..USERS).map(|number| user(number, &format!("{prefix}{number}"), more)).collect()
+    };
+    let count = |server: &TestServer, prefix: &str, is_enabled: bool| {
+        let state = state(server);
+        let accounts = state["accounts"].as_object().expect("a table").iter();
+        accounts
+            .filter(|(name, account)| name.starts_with(prefix) && account["enabled"] == is_enabled)
+            .count()
+    };
+    let mut ldap = OpenLdap::with_entries(&staff("old", 0, ""));
+    let mut server = TestServer::start_with(&[], &options(&ldap, "interval_seconds = 0"));
+    let plan = waiting_plan(&server);
+    assert_eq!(plan["totals"], json!([{ "action": "create", "kind": "account", "count": USERS }]));
+    assert_eq!(approve(&server, &plan), USERS);
+    assert_eq!(count(&server, "old", true), USERS);
+    mail::deliver(&server, "old0", "before the rename");
+
+    ldap.replace_entries(&staff("new", 0, ""));
+    assert_eq!(approve(&server, &waiting_plan(&server)), USERS);
+    assert_eq!(count(&server, "new", true), USERS);
+    assert_eq!(mail::count(&server, "new0"), 1);
+
+    server.restart_with("interval_seconds = 0", "interval_seconds = 2");
+    let mut session = mail::log_in(&server, "new0");
+    ldap.kill();
+    wait_for("a failed run", || status(&server)["last_run"]["failure"].as_str().map(drop));
+    mail::command(&mut session, "NOOP");
+    ldap.replace_entries(&staff("new", 1, ""));
+    wait_for("the first run with an answer", || status(&server)["last_run"]["failure"].as_null());
+    assert_eq!(account(&server, "new0")["enabled"], false, "one run must be enough");
+    assert!(session.until_closed().contains("* BYE"));
+    assert_eq!(account(&server, "new0")["messages"], 1);
+
+    server.restart_with("interval_seconds = 2", "interval_seconds = 0");
+    ldap.replace_entries(&staff("new", 1, "userAccountControl: 514\n"));
+    assert_eq!(approve(&server, &waiting_plan(&server)), USERS - 1);
+    assert_eq!(count(&server, "new", false), USERS);
+}
+
+#[test]
+fn sync_keeps_what_only_sterna_knows() {
+    require!(needs::program("slapd"));
+    let proxies = format!("proxyAddresses: smtp:{}\nproxyAddresses: X500:/o=a\n", address("sales"));
+    let named = format!("displayName: Ann <b>Lee</b>\nobjectGUID:: /wABAgMEBQYHCAkKCwwNDg==\n{proxies}");
+    let mut ldap = OpenLdap::with_entries(&user(1, "ann", &named));
+    let server = start(&ldap, &["ann", "printer"], "");
+    server.cli(&["account", "set", &address("ann"), "--quota", "5GB"]);
+    server.cli(&["alias", "add", &address("info"), &address("ann")]);
+    mail::deliver(&server, "ann", "kept");
+    let before = state(&server);
+    assert!(server.cli(&["sync", "run", "--dry-run"]).stdout.contains("adopt account"));
+    assert_eq!(state(&server), before);
+
+    assert_eq!(sync(&server), [""; 0]);
+    let ann = account(&server, "ann");
+    assert_eq!([&ann["source"], &ann["name"]], ["ldap", "Ann <b>Lee</b>"]);
+    assert_eq!(state(&server)["aliases"][address("sales")], addresses(&["ann"]));
+    assert_eq!(json(&server, &["sync", "run"])["last_run"]["changes"], 0);
+
+    // The entry moves, which changes its DN and entryUUID here. It keeps its objectGUID.
+    ldap.replace_entries(&user(2, "anna", &named.replace(&proxies, "")));
+    assert_eq!(sync(&server), [""; 0]);
+    let anna = account(&server, "anna");
+    assert_eq!([&anna["quota_octets"], &anna["messages"]], [5_000_000_000_u64, 1]);
+    let expected = json!({ address("ann"): addresses(&["anna"]), address("info"): addresses(&["ann"]) });
+    assert_eq!(state(&server)["aliases"], expected);
+    assert_eq!(account(&server, "printer")["enabled"], true);
+    let audit = server.cli(&["audit"]).stdout;
+    assert!(audit.contains("sync ldap"), "{audit}");
+}
+
+#[test]
+fn swapped_addresses_keep_mail_aliases_and_groups() {
+    require!(needs::program("slapd"));
+    let mut ldap = OpenLdap::with_entries(&(user(1, "ann", "") + &user(2, "bob", "")));
+    let server = start(&ldap, &[], "");
+    sync(&server);
+    mail::deliver(&server, "ann", "for user 1");
+    server.cli(&["alias", "add", &address("info"), &address("ann")]);
+    server.cli(&["group", "add", &address("board"), "--owner", &address("bob")]);
+    server.cli(&["group", "add-member", &address("board"), &address("ann")]);
+
+    ldap.replace_entries(&(user(1, "bob", "") + &user(2, "ann", "")));
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!([mail::count(&server, "bob"), mail::count(&server, "ann")], [1, 0]);
+    let swapped = state(&server);
+    assert_eq!(swapped["aliases"], json!({ address("info"): addresses(&["bob"]) }));
+    let board = &swapped["groups"][address("board")];
+    assert_eq!([&board["members"], &board["owners"]], [&addresses(&["bob"]), &addresses(&["ann"])]);
+
+    // A newcomer takes the address that user 1 gives up.
+    ldap.replace_entries(&(user(1, "cy", "") + &user(2, "ann", "") + &user(3, "bob", "")));
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!([mail::count(&server, "cy"), mail::count(&server, "bob")], [1, 0]);
+    assert_eq!(state(&server)["aliases"], json!({ address("info"): addresses(&["cy"]) }));
+}
+
+#[test]
+fn newcomer_never_gets_mailbox_of_leaver() {
+    require!(needs::program("slapd"));
+    let staff = user(1, "ann", "") + &user(2, "bob", "") + &user(3, "cy", "");
+    let mut ldap = OpenLdap::with_entries(&staff);
+    let server = start(&ldap, &[], "");
+    sync(&server);
+    mail::deliver(&server, "ann", "private");
+    let created = json(&server, &["account", "app-password", &address("ann"), "--add", "phone"]);
+    let app_password = created["password"].as_str().expect("a password");
+    assert!(accepts(&server, "ann", app_password));
+    server.cli(&["account", "set", &address("bob"), "--disable"]);
+
+    let newcomer = user(4, "ann", "").replace(PASSWORD, "new word");
+    ldap.replace_entries(&(user(3, "cy", "") + &newcomer));
+    assert!(!accepts(&server, "ann", "new word"), "not even before the next run");
+    assert_eq!(sync(&server), ["address_of_leaver"]);
+    assert_eq!(account(&server, "ann")["enabled"], false);
+    server.cli(&["account", "delete", &address("ann"), "--yes"]);
+    server.cli(&["account", "undelete", &address("ann")]);
+    assert_eq!(sync(&server), ["address_of_leaver"], "a restored account is still the leaver's");
+
+    ldap.replace_entries(&staff);
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!(mail::count(&server, "ann"), 1);
+    assert!(!accepts(&server, "ann", app_password));
+    assert_eq!(account(&server, "bob")["enabled"], false, "an administrator has disabled it");
+
+    ldap.replace_entries(&(user(3, "cy", "") + &newcomer));
+    sync(&server);
+    server.cli(&["account", "rename", &address("ann"), &address("ann.old")]);
+    assert_eq!(sync(&server), [""; 0]);
+    assert!(accepts(&server, "ann", "new word"));
+    assert_eq!([&account(&server, "ann")["messages"], &account(&server, "ann.old")["messages"]], [0, 1]);
+}
+
+#[test]
+fn groups_follow_nested_ranged_and_posix_members() {
+    require!(needs::program("slapd"));
+    let staff: String = (1..=4).map(|number| user(number, &format!("u{number}"), "")).collect();
+    let names = "objectClass: groupOfNames\n";
+    let outer = |local: &str| format!("{names}mail: {}\nmember: cn=Group 2,{BASE}\n", address(local));
+    let inner = format!("{names}member: cn=Group 1,{BASE}\nmember: {}\n", dn(1).to_uppercase());
+    let ranged = format!("{names}member;range=0-0: {}\nmember;range=1-9: {}\n", dn(2), dn(3));
+    let posix = "objectClass: posixGroup\ngidNumber: 1\nmemberUid: u4\n";
+    let rest = group(2, &inner) + &group(3, &ranged);
+    let mut ldap =
+        OpenLdap::with_entries(&[staff.clone(), group(1, &outer("all")), rest, group(4, posix)].concat());
+    let (server, _) = start_with_proxy(&ldap, &format!("group_address = \"{{cn}}@{DOMAIN}\""));
+    assert_eq!(sync(&server), [""; 0]);
+    let members = |local: &str| state(&server)["groups"][address(local)]["members"].take();
+    assert_eq!(members("all"), addresses(&["u1"]));
+    assert_eq!(members("group-3"), addresses(&["u2", "u3"]));
+    assert_eq!(members("group-4"), addresses(&["u4"]));
+    server.cli(&["group", "add-member", &address("all"), "guest@elsewhere.test"]);
+
+    let inner = format!("{names}member: {}\n", dn(2));
+    ldap.replace_entries(&[staff.clone(), group(1, &outer("staff")), group(2, &inner)].concat());
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!(members("staff"), json!(["guest@elsewhere.test", address("u2")]));
+    assert_eq!([members("group-3"), members("group-4")], [Value::Null, Value::Null]);
+    mail::deliver(&server, "group-2", "to the group");
+    mail::wait_for_messages(&server, "u2", 1);
+    let before = state(&server);
+    assert_eq!(before["aliases"], json!({ address("all"): addresses(&["staff"]) }));
+
+    ldap.replace_entries(&staff);
+    assert_eq!(sync(&server), ["no_groups"]);
+    assert_eq!(state(&server), before);
+}
+
+#[test]
+fn bad_entries_lock_out_no_user() {
+    require!(needs::program("slapd"));
+    let id = |text: &str| format!("employeeNumber: {text}\n");
+    let good = [
+        user(1, "ann", &id("1")),
+        user(2, "bob", &id("2")),
+        user(3, "cy", &id("3")),
+        user(4, "di", &id("4")),
+    ];
+    let mut ldap = OpenLdap::with_entries(&good.concat());
+    let server = start(&ldap, &[], "id_attributes = [\"employeeNumber\"]");
+    sync(&server);
+    let before = state(&server);
+    let bad = [
+        // The name is "Ann", then an escape character and a new line.
+        user(1, "ann", &(id("1") + "displayName:: QW5uG1szMW0K\n")),
+        user(2, "ann", &id("2")),
+        user(3, "cy", ""),
+        user(4, "di di", &id("4")),
+        user(5, "twin", &id("5")),
+        user(6, "twin", &id("6")),
+        user(7, "eve", &id("7")),
+        user(8, "fay", &id("7")),
+        user(9, "gus", &id("9")).replace(DOMAIN, "other.test"),
+    ];
+    ldap.replace_entries(&bad.concat());
+    let repeated = ["repeated_address", "repeated_address", "repeated_address", "repeated_id", "repeated_id"];
+    assert_eq!(sync(&server), [&["invalid_address", "invalid_name", "no_id"], &repeated[..]].concat());
+    assert_eq!(state(&server), before);
+    let shown = server.cli(&["sync", "status"]).stdout;
+    assert!(shown.contains(&format!("another entry has the address {} too", address("twin"))), "{shown}");
+}
+
+#[test]
+fn incomplete_search_changes_nothing() {
+    require!(needs::program("slapd"));
+    // Only the last three users are in the domain. They come after the first page, and after the size limit.
+    let foreign = (0..600).map(|number| user(number, "x", "").replace(DOMAIN, "other.test"));
+    let staff: String =
+        foreign.chain((600..603).map(|number| user(number, &format!("u{number}"), ""))).collect();
+    let mut ldap = OpenLdap::with_entries(&staff);
+    let (mut server, limit) = start_with_proxy(&ldap, "");
+    sync(&server);
+    assert_eq!(status(&server)["accounts"], 3);
+    let before = state(&server);
+    let assert_fails = |server: &TestServer, reason: &str| {
+        let output = refused(server, &["sync", "run"]);
+        assert!(output.contains(reason), "{output}");
+        assert_eq!(state(server), before);
+    };
+
+    limit.store(20_000, Ordering::Relaxed);
+    assert_fails(&server, "the search stopped after");
+    limit.store(u64::MAX, Ordering::Relaxed);
+    server.restart_with(READER, LIMITED_READER);
+    assert_fails(&server, "sizeLimitExceeded");
+    ldap.replace_entries("");
+    assert_fails(&server, "finds no users");
+    server.direct_doctor_here();
+    let findings = run(&mut server.command(&["doctor"])).all();
+    assert!(findings.contains("finds no users"), "{findings}");
+}
+
+#[test]
+fn approval_applies_only_the_plan_shown() {
+    require!(needs::program("slapd"));
+    let staff = |users: usize| -> String {
+        (0..users).map(|number| user(number, &format!("u{number}"), "")).collect()
+    };
+    let mut ldap = OpenLdap::with_entries(&staff(20));
+    let server = TestServer::start_with(&[], &options(&ldap, "interval_seconds = 0"));
+    approve(&server, &waiting_plan(&server));
+    let before = state(&server);
+
+    ldap.replace_entries(&staff(12));
+    let shown = waiting_plan(&server);
+    assert_eq!([&shown["changed_accounts"], &shown["managed_accounts"]], [8, 20]);
+    ldap.replace_entries(&staff(2));
+    let id = shown["id"].as_str().expect("an id");
+    assert!(refused(&server, &["sync", "approve", id]).contains("waits for approval"));
+    assert!(refused(&server, &["sync", "approve", id]).contains("no plan with this id"));
+    assert_eq!(state(&server), before);
+
+    ldap.replace_entries(&staff(19));
+    sync(&server);
+    assert_eq!(
+        [&status(&server)["waiting"], &account(&server, "u19")["enabled"]],
+        [&Value::Null, &false.into()]
+    );
+    server.cli(&["sync", "forget", "ldap"]);
+    assert_eq!([&status(&server)["accounts"], &account(&server, "u0")["source"]], [&0.into(), &Value::Null]);
+}
+
+#[test]
+fn another_node_takes_over_the_sync() {
+    require!(needs::program("slapd"));
+    let mut ldap = OpenLdap::with_entries(&user(1, "ann", ""));
+    let mut cluster = TestCluster::start_with(&[], &options(&ldap, "interval_seconds = 0"));
+    // The first run may come before the nodes know that all of them have this release.
+    wait_for("a run", || run(&mut cluster.nodes[1].command(&["sync", "run"])).status.success().then_some(()));
+    let has_run = |node: &TestServer| node.log().contains("directory sync complete");
+    let runner = wait_for("the log of the run", || cluster.nodes.iter().position(has_run));
+    assert_eq!(cluster.nodes.iter().filter(|node| has_run(node)).count(), 1);
+
+    cluster.nodes[runner].stop();
+    ldap.replace_entries(&user(1, "anna", ""));
+    let other = &cluster.nodes[(runner + 1) % 3];
+    wait_for("a run on another node", || {
+        run(&mut other.command(&["sync", "run"])).status.success().then_some(())
+    });
+    assert_eq!(account(other, "anna")["source"], "ldap");
+}
+
+#[test]
+fn console_shows_and_approves_a_plan() {
+    require!(needs::program("slapd"), script::needs());
+    let staff = (0..20).map(|number| user(number, &format!("u{number}"), ""));
+    let staff: String = staff.chain([user(20, "twin", ""), user(21, "twin", "")]).collect();
+    let ldap = OpenLdap::with_entries(&staff.replace("cn: User 1\n", "cn: <img src=x onerror=alert(1)>\n"));
+    script::run(&TestServer::start_with(&["admin"], &options(&ldap, "interval_seconds = 0")), "directory");
+}

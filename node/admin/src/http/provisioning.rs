@@ -1,0 +1,78 @@
+//! Connects the sources that accounts follow with the audit log.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use serde_json::Value;
+use sterna_node_provision::plan::{Action, Step};
+use sterna_node_provision::{AuditLog, Provisioner};
+use sterna_storage_stores::auxiliary::trace::TraceStore;
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::mailstore::MailStore;
+
+use super::audit_log::{RecordedChange, store};
+use super::state::ApiState;
+
+/// Entries of the audit log that a sync writes at the same time.
+const CONCURRENT_ENTRIES: usize = 100;
+
+/// Returns a provisioner that records its changes in the audit log, unless that is off.
+pub fn provisioner(directory: Directory, mail: MailStore, audit: Option<TraceStore>) -> Provisioner {
+    Provisioner::new(directory, mail, audit.map(|audit| Arc::new(SourceAudit(audit)) as Arc<dyn AuditLog>))
+}
+
+impl ApiState {
+    /// Returns the planner and executor for the changes that sources send.
+    pub fn provisioner(&self) -> &Provisioner {
+        self.sync.provisioner()
+    }
+}
+
+struct SourceAudit(TraceStore);
+
+#[async_trait]
+impl AuditLog for SourceAudit {
+    async fn record(&self, actor: &str, steps: &[Step]) {
+        for steps in steps.chunks(CONCURRENT_ENTRIES) {
+            let mut writes = Vec::with_capacity(steps.len());
+            for step in steps {
+                writes.push(Box::pin(store(&self.0, recorded(actor, step))));
+            }
+            join_all(writes).await;
+        }
+    }
+}
+
+fn recorded(actor: &str, step: &Step) -> RecordedChange {
+    let text = |value: &Value| match value {
+        Value::Null => None,
+        Value::String(text) => Some(text.clone()),
+        value => Some(value.to_string()),
+    };
+    let verb = match step.action {
+        Action::Create => "Creates",
+        Action::Change => "Changes",
+        Action::Delete => "Deletes",
+        Action::Adopt => "Adopts",
+        Action::Rename => "Renames",
+        Action::Suspend => "Suspends",
+        Action::Resume => "Resumes",
+    };
+    let kind = step.kind.as_str();
+    let article = if kind.starts_with('a') { "an" } else { "a" };
+    let old =
+        step.fields.iter().filter(|_| step.action == Action::Rename).filter_map(|field| text(&field.old));
+    RecordedChange {
+        actor: actor.to_owned(),
+        action: format!("{} {kind}", step.action.as_str()),
+        summary: format!("{verb} {article} {kind}"),
+        objects: [step.name.clone()].into_iter().chain(old).collect(),
+        values: step
+            .fields
+            .iter()
+            .map(|field| (field.name.clone(), (text(&field.old), text(&field.new))))
+            .collect(),
+        ..RecordedChange::default()
+    }
+}

@@ -1,0 +1,107 @@
+//! `[login.ldap.sync]`: which entries of an LDAP directory become accounts and groups.
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use sterna_gateway_login::{LdapConfig, is_ldap_filter};
+
+/// Longest name of a source, in characters.
+const NAME_CHARACTERS: usize = 40;
+
+/// The settings of a sync.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct LdapSyncSection {
+    /// Name of the source. The links of its accounts are stored under this name.
+    pub name: String,
+    /// Time between two runs; 0: only on command.
+    pub interval_seconds: u64,
+    /// Share of the source's accounts that a run may change without approval.
+    pub max_changes_percent: u8,
+    /// Base DN of the search for users; empty: `search_base`.
+    pub user_base: String,
+    /// Filter of the search for users.
+    pub user_filter: String,
+    /// Attributes with the stable id. The first that an entry has counts.
+    pub id_attributes: Vec<String>,
+    /// Attribute with the address. Further values are aliases.
+    pub address_attribute: String,
+    /// Attributes with the name. The first that an entry has counts.
+    pub name_attributes: Vec<String>,
+    /// Attributes with aliases.
+    pub alias_attributes: Vec<String>,
+    /// Whether groups are synced.
+    pub groups: bool,
+    /// Base DN of the search for groups; empty: `user_base`.
+    pub group_base: String,
+    /// Filter of the search for groups.
+    pub group_filter: String,
+    /// Address of a group that has none, with `{cn}` for its name; empty: such a group is left out.
+    pub group_address: String,
+}
+
+impl Default for LdapSyncSection {
+    fn default() -> Self {
+        let texts = |texts: &[&str]| -> Vec<String> { texts.iter().map(|text| (*text).to_owned()).collect() };
+        Self {
+            name: "ldap".into(),
+            interval_seconds: 300,
+            max_changes_percent: 10,
+            user_base: String::new(),
+            // The number selects the users of Active Directory, without contacts and computers.
+            user_filter: "(&(mail=*)(|(objectClass=inetOrgPerson)(sAMAccountType=805306368)))".into(),
+            id_attributes: texts(&["objectGUID", "entryUUID", "nsUniqueId"]),
+            address_attribute: "mail".into(),
+            name_attributes: texts(&["displayName", "cn"]),
+            alias_attributes: texts(&["proxyAddresses", "mailAlternateAddress", "mailLocalAddress"]),
+            groups: true,
+            group_base: String::new(),
+            group_filter: "(|(objectClass=group)(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)\
+                           (objectClass=posixGroup))"
+                .into(),
+            group_address: String::new(),
+        }
+    }
+}
+
+impl LdapSyncSection {
+    /// Fills in the base DNs, and checks the settings.
+    pub(super) fn completed(mut self, search_base: Option<&str>) -> Result<Self, String> {
+        if self.user_base.is_empty() {
+            self.user_base = search_base.ok_or("sync needs user_base, or search_base")?.to_owned();
+        }
+        if self.group_base.is_empty() {
+            self.group_base.clone_from(&self.user_base);
+        }
+        let is_plain = |octet: u8| octet.is_ascii_alphanumeric() || b"-_".contains(&octet);
+        if !(1..=NAME_CHARACTERS).contains(&self.name.len()) || !self.name.bytes().all(is_plain) {
+            return Err(format!("sync.name must have 1 to {NAME_CHARACTERS} letters, digits, `-` or `_`"));
+        }
+        if let Some(wrong) =
+            [&self.user_filter, &self.group_filter].into_iter().find(|one| !is_ldap_filter(one))
+        {
+            return Err(format!("{wrong:?} is not an LDAP filter such as \"(objectClass=person)\""));
+        }
+        if self.max_changes_percent > 100 {
+            return Err("sync.max_changes_percent must be at most 100".into());
+        }
+        if self.id_attributes.is_empty() {
+            return Err("sync.id_attributes is empty: name one that never changes, such as entryUUID".into());
+        }
+        if !self.group_address.is_empty() && !self.group_address.contains("{cn}") {
+            return Err("sync.group_address must contain {cn}, as in \"{cn}@example.org\"".into());
+        }
+        Ok(self)
+    }
+}
+
+/// An LDAP directory that accounts follow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LdapSource {
+    /// Its servers and domains.
+    pub connection: LdapConfig,
+    /// DN to bind as, and the file with its password.
+    pub reader: Option<(String, PathBuf)>,
+    /// What is synced, and when.
+    pub sync: LdapSyncSection,
+}

@@ -1,0 +1,28 @@
+//! Plans changes of domains, accounts, aliases and groups, and makes accounts follow outside sources.
+//!
+//! Reading order:
+//! - [`model`] (a state of the directory) and [`plan`] (the steps between two states), which `sterna apply` uses too
+//! - `source` (what a source wants), `problem`, `present` (reads what the directory has), `matching` (finds the
+//!   account and address of each entry), `changes` (what is to be written), `execute` (writes it)
+//! - `ldap` (turns an LDAP directory into entries), `status`, `service` (runs on a schedule and on command)
+
+mod changes;
+mod execute;
+mod ldap;
+mod matching;
+pub mod model;
+pub mod plan;
+mod present;
+mod problem;
+mod service;
+mod source;
+mod status;
+#[cfg(test)]
+mod tests;
+
+pub use changes::Plan;
+pub use execute::{AuditLog, Outcome, Provisioner};
+pub use problem::{Problem, ProblemKind};
+pub use service::{SyncService, describe_metrics};
+pub use source::{Entry, Guard, Source, Wanted};
+pub use status::{finished_run, waiting_plan};

@@ -1,0 +1,94 @@
+//! Why an entry of a source is not followed in full.
+
+use sterna_storage_types::Error;
+
+/// What the source can do about a problem.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProblemKind {
+    /// The entry has a value that cannot be used.
+    Invalid,
+    /// An address of the entry belongs to something else.
+    Taken,
+    /// The directory has changed since the plan was made. A new plan may succeed.
+    Changed,
+}
+
+/// A problem with one entry. The other entries are not affected.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    /// The label of the entry.
+    pub entry: String,
+    /// What the source can do about it.
+    pub kind: ProblemKind,
+    /// Names the cause in the admin API.
+    pub reason: &'static str,
+    /// The address or value concerned.
+    pub value: String,
+    /// The problem as a sentence.
+    pub text: String,
+}
+
+/// The causes of problems.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reason {
+    NoId,
+    RepeatedId,
+    InvalidAddress,
+    ForeignDomain,
+    UnknownDomain,
+    RepeatedAddress,
+    AddressOfLeaver,
+    AddressTaken,
+    GroupMove,
+    OverQuota,
+    InvalidName,
+    TooManyAliases,
+    NoGroups,
+}
+
+impl Reason {
+    /// Returns the problem that this cause gives an entry.
+    pub(crate) fn of(self, entry: &str, value: impl ToString) -> Problem {
+        use ProblemKind::{Invalid, Taken};
+        let (kind, reason, text) = match self {
+            Self::NoId => (Invalid, "no_id", "the entry has no usable id"),
+            Self::RepeatedId => (Invalid, "repeated_id", "several entries have the id {}"),
+            Self::InvalidAddress => (Invalid, "invalid_address", "\"{}\" is not an address"),
+            Self::ForeignDomain => (Invalid, "foreign_domain", "{} is outside the domains of this source"),
+            Self::UnknownDomain => (Invalid, "unknown_domain", "the domain of {} does not exist: add it"),
+            Self::RepeatedAddress => (Taken, "repeated_address", "another entry has the address {} too"),
+            Self::AddressOfLeaver => (
+                Taken,
+                "address_of_leaver",
+                "{} is the account of a user that has left: rename, delete or release that account",
+            ),
+            Self::AddressTaken => (Taken, "address_taken", "{} belongs to another account, alias or group"),
+            Self::GroupMove => (Invalid, "group_move", "a group cannot move to the domain of {}"),
+            Self::OverQuota => {
+                (Invalid, "over_quota", "the account's mail exceeds the quota of the domain of {}")
+            }
+            Self::InvalidName => (Invalid, "invalid_name", "the name is too long or has control characters"),
+            Self::TooManyAliases => (Invalid, "too_many_aliases", "only the first {} aliases are used"),
+            Self::NoGroups => {
+                (Invalid, "no_groups", "the search finds no groups, so groups stay as they are")
+            }
+        };
+        let value = value.to_string();
+        Problem { entry: entry.to_owned(), kind, reason, text: text.replace("{}", &value), value }
+    }
+}
+
+impl Problem {
+    /// Returns the problem for a change that the directory has refused. Fails if the error does not concern this
+    /// entry alone.
+    pub(crate) fn of_refusal(entry: &str, error: Error) -> Result<Self, Error> {
+        let kind = match error {
+            Error::Exists(_) => ProblemKind::Taken,
+            Error::Changed(_) | Error::NotFound(_) => ProblemKind::Changed,
+            Error::Invalid(_) | Error::TooLarge(_) => ProblemKind::Invalid,
+            error => return Err(error),
+        };
+        let text = error.to_string();
+        Ok(Self { entry: entry.to_owned(), kind, reason: "refused", value: text.clone(), text })
+    }
+}

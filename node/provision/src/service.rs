@@ -1,0 +1,302 @@
+//! Runs the syncs with LDAP directories, on their intervals and on command. One node runs them all. Other nodes
+//! pass commands on through the stored status.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use metrics::{counter, describe_counter, describe_gauge, gauge};
+use sterna_node_api::{SyncPreviewView, SyncSourceView};
+use sterna_node_config::LdapSource;
+use sterna_storage_kv::shards::{Duty, Shard, Shards};
+use sterna_storage_stores::auxiliary::sync_status::{SourceStatus, SyncRun, SyncStore, WaitingPlan};
+use sterna_storage_stores::directory::LinkKind;
+use sterna_storage_types::{Error, Result};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use crate::changes::Plan;
+use crate::execute::Provisioner;
+use crate::ldap;
+use crate::problem::Reason;
+use crate::source::{Guard, Source};
+use crate::status::{finished_run, first_steps, is_scim, plan_view, problem_view, source_view, waiting_plan};
+
+/// How often each node reads the status of a source.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Steps, and problems, that the preview of a sync lists.
+const PREVIEW_ITEMS: usize = 10_000;
+/// The job whose shard decides which node runs the syncs.
+const JOB: &str = "directory sync";
+
+const LAST_SUCCESS: &str = "sterna_sync_last_success_timestamp_seconds";
+const FAILED: &str = "sterna_sync_failed";
+const WAITING: &str = "sterna_sync_waiting";
+const PROBLEMS: &str = "sterna_sync_problems";
+const CHANGES: &str = "sterna_sync_changes_total";
+
+/// Registers the descriptions of the metrics.
+pub fn describe_metrics() {
+    describe_gauge!(
+        LAST_SUCCESS,
+        "When the LDAP source was last followed, since 1970 in seconds; 0 if never"
+    );
+    describe_gauge!(FAILED, "1 if the last sync with the LDAP source has failed");
+    describe_gauge!(WAITING, "1 if changes from the LDAP source wait for approval");
+    describe_gauge!(PROBLEMS, "Problems with single entries in the last sync with the LDAP source");
+    describe_counter!(CHANGES, "Changes that this node has made for the LDAP source");
+}
+
+/// The sources of this installation; cheap to clone.
+#[derive(Clone)]
+pub struct SyncService(Arc<Inner>);
+
+struct Inner {
+    provisioner: Provisioner,
+    store: SyncStore,
+    sources: Vec<LdapSource>,
+    /// Held during a preview, which keeps a whole directory in memory.
+    previewing: Mutex<()>,
+}
+
+impl SyncService {
+    /// Creates the service for the LDAP directories in this node's configuration.
+    pub fn new(provisioner: Provisioner, store: SyncStore, sources: Vec<LdapSource>) -> Self {
+        Self(Arc::new(Inner { provisioner, store, sources, previewing: Mutex::default() }))
+    }
+
+    /// Returns the planner and executor for all sources.
+    pub fn provisioner(&self) -> &Provisioner {
+        &self.0.provisioner
+    }
+
+    /// Returns the status of all sources.
+    pub fn store(&self) -> &SyncStore {
+        &self.0.store
+    }
+
+    /// Lists the sources that are configured or have a status, sorted by name.
+    pub async fn sources(&self) -> Result<Vec<SyncSourceView>> {
+        let mut all = self.store().list().await?;
+        for source in &self.0.sources {
+            if all.iter().all(|status| status.name != source.sync.name) {
+                all.push(SourceStatus { name: source.sync.name.clone(), ..SourceStatus::default() });
+            }
+        }
+        all.sort_by(|one, other| one.name.cmp(&other.name));
+        let mut views = Vec::with_capacity(all.len());
+        for status in all {
+            views.push(self.view(status).await?);
+        }
+        Ok(views)
+    }
+
+    /// Returns one source. Fails with `NotFound` if there is none.
+    pub async fn source(&self, name: &str) -> Result<SyncSourceView> {
+        self.view(self.status(name).await?).await
+    }
+
+    /// Asks for a run, which starts within a second.
+    pub async fn request_run(&self, name: &str) -> Result<SyncSourceView> {
+        self.configured(name)?;
+        self.view(self.store().update(name, |status, _| status.requested += 1).await?).await
+    }
+
+    /// Approves the waiting plan. Fails with `Changed` unless it has this id. The next run applies its plan only
+    /// if that plan is the same.
+    pub async fn approve(&self, name: &str, plan: &str) -> Result<SyncSourceView> {
+        self.status(name).await?;
+        let approve = self.store().update(name, |status, _| {
+            if status.waiting.take_if(|waiting| waiting.id == plan).is_some() {
+                status.approved = Some(plan.to_owned());
+                status.requested += u64::from(!is_scim(name));
+            }
+        });
+        let status = approve.await?;
+        let is_other = status.waiting.is_some() || (status.approved.as_deref() != Some(plan));
+        match is_other {
+            true => Err(Error::Changed("the plan that waits for approval".into())),
+            false => self.view(status).await,
+        }
+    }
+
+    /// Releases all accounts and groups of an LDAP source, and deletes its status.
+    pub async fn forget(&self, name: &str) -> Result<()> {
+        self.status(name).await?;
+        if is_scim(name) {
+            return Err(Error::Invalid(format!("{name} is not an LDAP source").into()));
+        }
+        self.provisioner().directory().release_source(name).await?;
+        self.store().forget(name).await
+    }
+
+    /// Returns what a run would do now. Fails with `Overloaded` while this node makes another preview.
+    pub async fn preview(&self, name: &str) -> Result<SyncPreviewView> {
+        let ldap = self.configured(name)?;
+        let Ok(_previewing) = self.0.previewing.try_lock() else {
+            return Err(Error::Overloaded("another preview is being made".into()));
+        };
+        let (plan, summary) = self.plan(ldap).await.map_err(|reason| Error::Invalid(reason.into()))?;
+        Ok(SyncPreviewView {
+            needs_approval: !is_allowed(ldap, &summary),
+            problems: plan.problems.iter().take(PREVIEW_ITEMS).map(problem_view).collect(),
+            plan: plan_view(WaitingPlan { steps: first_steps(&plan.steps(), PREVIEW_ITEMS), ..summary }),
+        })
+    }
+
+    /// Runs the syncs while this node has the duty, and publishes their status as metrics.
+    pub async fn run(self, shards: Shards) {
+        let mut loops = Vec::new();
+        for source in &self.0.sources {
+            loops.push(Box::pin(self.follow(source, &shards)));
+        }
+        join_all(loops).await;
+    }
+
+    fn configured(&self, name: &str) -> Result<&LdapSource> {
+        let source = self.0.sources.iter().find(|source| source.sync.name == name);
+        source.ok_or_else(|| Error::NotFound(format!("LDAP source {name}").into()))
+    }
+
+    async fn status(&self, name: &str) -> Result<SourceStatus> {
+        match self.store().find(name).await? {
+            Some(status) => Ok(status),
+            None => {
+                self.configured(name).map(|_| SourceStatus { name: name.into(), ..SourceStatus::default() })
+            }
+        }
+    }
+
+    async fn view(&self, status: SourceStatus) -> Result<SyncSourceView> {
+        let directory = self.provisioner().directory();
+        let mut view = source_view(status);
+        view.accounts = directory.count_links(&view.name, LinkKind::Account).await?;
+        view.groups = directory.count_links(&view.name, LinkKind::Group).await?;
+        if let Ok(source) = self.configured(&view.name) {
+            view.domains = source.connection.domains.iter().map(ToString::to_string).collect();
+            view.interval_seconds = Some(source.sync.interval_seconds);
+        }
+        Ok(view)
+    }
+
+    async fn follow(&self, source: &LdapSource, shards: &Shards) {
+        loop {
+            tokio::select! {
+                checked = Box::pin(self.run_if_due(source, shards)) => if let Err(error) = checked {
+                    tracing::debug!(%error, "cannot read or write the status of a sync, will retry");
+                },
+                () = duty_lost(shards) => {}
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn run_if_due(&self, source: &LdapSource, shards: &Shards) -> Result<()> {
+        let name = &source.sync.name;
+        let status = self.store().get(name).await?;
+        publish(&status);
+        if !shards.owned().contains(Shard::of_job(JOB)) {
+            return Ok(());
+        }
+        let now = self.store().now().await?;
+        let interval = Duration::from_secs(source.sync.interval_seconds);
+        let is_due =
+            !interval.is_zero() && status.began_in_store.is_none_or(|began| now.since(began) >= interval);
+        if is_due || status.requested > status.served {
+            let (run, waiting) = match Box::pin(self.run_once(source, status.approved.as_deref())).await {
+                Ok(result) => result,
+                Err(reason) => {
+                    tracing::warn!(source = name, reason, "directory sync failed");
+                    (finished_run(0, &[], Some(&reason)), None)
+                }
+            };
+            let finish = self.store().update(name, |stored, _| {
+                stored.began_in_store = Some(now);
+                stored.served = status.requested;
+                stored.last_run = Some(run.clone());
+                // An approval that has arrived during the run is for the next one.
+                if run.failure.is_none() && stored.approved == status.approved {
+                    stored.approved = None;
+                    stored.waiting.clone_from(&waiting);
+                    stored.last_success = stored.last_success.max(waiting.is_none().then_some(run.at));
+                }
+            });
+            publish(&finish.await?);
+            Duty::DirectorySync.count_done(1);
+        }
+        shards.caught_up(Instant::now());
+        Ok(())
+    }
+
+    /// Makes a plan, and applies it if it is small or approved. Otherwise returns it.
+    async fn run_once(
+        &self,
+        ldap: &LdapSource,
+        approved: Option<&str>,
+    ) -> Result<(SyncRun, Option<WaitingPlan>), String> {
+        let name = &ldap.sync.name;
+        let (mut plan, summary) = self.plan(ldap).await?;
+        let mut problems = std::mem::take(&mut plan.problems);
+        if !is_allowed(ldap, &summary) && approved != Some(summary.id.as_str()) {
+            let accounts = summary.changed;
+            tracing::warn!(source = name, accounts, plan = summary.id, "directory sync waits for approval");
+            return Ok((finished_run(0, &problems, None), Some(summary)));
+        }
+        let source = source_of(ldap);
+        let outcome = self.provisioner().execute(&source, plan).await.map_err(|error| error.to_string())?;
+        problems.extend(outcome.failed);
+        let changes = outcome.done.len();
+        counter!(CHANGES, "source" => name.clone()).increment(changes as u64);
+        if changes > 0 {
+            tracing::info!(source = name, changes, problems = problems.len(), "directory sync complete");
+        }
+        Ok((finished_run(changes, &problems, None), None))
+    }
+
+    /// Reads the LDAP directory. Returns the plan, and its summary.
+    async fn plan(&self, ldap: &LdapSource) -> Result<(Plan, WaitingPlan), String> {
+        let text = |error: Error| error.to_string();
+        let source = source_of(ldap);
+        let directory = self.provisioner().directory();
+        let mut wanted = Box::pin(ldap::read(ldap)).await?;
+        let groups = directory.count_links(&source.name, LinkKind::Group).await.map_err(text)?;
+        if ldap.sync.groups && !wanted.has_all_groups && groups > 0 {
+            wanted.problems.push(Reason::NoGroups.of(&ldap.sync.group_base, ""));
+        }
+        let plan = self.provisioner().plan(&source, wanted).await.map_err(text)?;
+        let managed = directory.count_links(&source.name, LinkKind::Account).await.map_err(text)?;
+        let summary = waiting_plan(plan.id(), plan.changed_accounts(), managed, &plan.steps());
+        Ok((plan, summary))
+    }
+}
+
+fn source_of(ldap: &LdapSource) -> Source {
+    Source { name: ldap.sync.name.clone(), domains: ldap.connection.domains.clone(), creates_inactive: false }
+}
+
+fn is_allowed(ldap: &LdapSource, plan: &WaitingPlan) -> bool {
+    Guard { percent: ldap.sync.max_changes_percent }.allows(plan.changed, plan.managed)
+}
+
+/// Waits until the duty has passed from this node to another.
+async fn duty_lost(shards: &Shards) {
+    let mut owned = shards.owned();
+    loop {
+        let had_duty = owned.contains(Shard::of_job(JOB));
+        shards.changed_from(owned).await;
+        owned = shards.owned();
+        if had_duty && !owned.contains(Shard::of_job(JOB)) {
+            return;
+        }
+    }
+}
+
+fn publish(status: &SourceStatus) {
+    let set = |name: &'static str, value: f64| gauge!(name, "source" => status.name.clone()).set(value);
+    let run = status.last_run.as_ref();
+    set(LAST_SUCCESS, status.last_success.map_or(0, |at| at.as_secs()) as f64);
+    set(FAILED, f64::from(u8::from(run.is_some_and(|run| run.failure.is_some()))));
+    set(WAITING, f64::from(u8::from(status.waiting.is_some())));
+    set(PROBLEMS, run.map_or(0, |run| run.problem_count) as f64);
+    counter!(CHANGES, "source" => status.name.clone()).increment(0);
+}

@@ -1,0 +1,97 @@
+//! A source of accounts and groups, what it wants, and how much it may change at once.
+
+use std::collections::BTreeSet;
+
+use sterna_storage_stores::directory::LinkKind;
+use sterna_storage_types::{Address, DomainName};
+
+use crate::problem::Problem;
+
+/// Accounts that a sync may always change without approval, so that small companies are not asked for each.
+const UNGUARDED_ACCOUNTS: u64 = 5;
+
+/// An LDAP directory or a SCIM client.
+#[derive(Debug, Clone)]
+pub struct Source {
+    /// Its unique name, under which its links are stored.
+    pub name: String,
+    /// The only domains in which it changes anything.
+    pub domains: Vec<DomainName>,
+    /// Whether a user that is disabled from the start gets an account.
+    pub creates_inactive: bool,
+}
+
+impl Source {
+    pub(crate) fn has(&self, address: &Address) -> bool {
+        self.domains.contains(address.domain())
+    }
+}
+
+/// A user or group, as a source describes it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Entry {
+    /// Its id in the source, which never changes.
+    pub id: String,
+    /// Names it in problems.
+    pub label: String,
+    /// Its address.
+    pub address: Option<Address>,
+    /// Its name; `None` leaves the name as it is.
+    pub name: Option<String>,
+    /// Its further addresses. Those outside the source's domains are ignored.
+    pub aliases: Vec<Address>,
+    /// Whether the user must not log in.
+    pub is_disabled: bool,
+    /// The ids of the users in the group; `None` leaves the members as they are.
+    pub members: Option<BTreeSet<String>>,
+    /// What the source wants to store in the link.
+    pub data: Vec<u8>,
+}
+
+/// The state that a source wants, or a part of it.
+#[derive(Debug, Clone, Default)]
+pub struct Wanted {
+    /// Users that the source has.
+    pub users: Vec<Entry>,
+    /// Groups that the source has.
+    pub groups: Vec<Entry>,
+    /// Ids of entries that the source no longer has.
+    pub gone: Vec<(LinkKind, String)>,
+    /// Whether all users that are not listed are gone.
+    pub is_complete: bool,
+    /// Whether all groups that are not listed are gone.
+    pub has_all_groups: bool,
+    /// Problems that were found while the source was read.
+    pub problems: Vec<Problem>,
+}
+
+impl Wanted {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (LinkKind, &Entry)> {
+        let users = self.users.iter().map(|entry| (LinkKind::Account, entry));
+        users.chain(self.groups.iter().map(|entry| (LinkKind::Group, entry)))
+    }
+
+    /// Returns whether all entries of this kind are listed.
+    pub(crate) fn has_all(&self, kind: LinkKind) -> bool {
+        match kind {
+            LinkKind::Account => self.is_complete,
+            LinkKind::Group => self.has_all_groups,
+        }
+    }
+}
+
+/// The limit above which changes need an administrator's approval.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Guard {
+    /// Share of the source's accounts that may change; 100 allows any change.
+    pub percent: u8,
+}
+
+impl Guard {
+    /// Returns whether `changed` accounts may change without approval if the source manages `managed`.
+    pub fn allows(self, changed: u64, managed: u64) -> bool {
+        self.percent >= 100
+            || changed <= UNGUARDED_ACCOUNTS
+            || changed * 100 <= managed * u64::from(self.percent)
+    }
+}

@@ -1,0 +1,154 @@
+//! Tests of plans against real stores in memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use proptest::prelude::*;
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_stores::directory::{Directory, Holder, LinkKind, Linked, NewDomain, Occupant};
+use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_types::{Address, Secret};
+use tempfile::TempDir;
+
+use crate::{Entry, Guard, Problem, Provisioner, Source, Wanted};
+
+const USERS: usize = 4;
+/// Few enough addresses that the users often want each other's.
+const ADDRESSES: usize = 7;
+
+fn address(number: usize) -> Address {
+    format!("a{number}@a.example").parse().expect("an address")
+}
+
+struct Fixture {
+    provisioner: Provisioner,
+    source: Source,
+    _folder: TempDir,
+}
+
+impl Fixture {
+    async fn new() -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let database = Database::new(MemoryEngine::new());
+        let directory = Directory::open(database.clone()).await.expect("opens");
+        let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
+        let bodies =
+            BodyStore::open(database.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
+        let mail =
+            MailStore::new(database, Box::pin(bodies).await.expect("opens"), MailStoreConfig::default());
+        let domain = address(0).domain().clone();
+        directory.create_domain(NewDomain::named(domain.clone())).await.expect("created");
+        let source = Source { name: "ldap".into(), domains: vec![domain], creates_inactive: false };
+        Self { provisioner: Provisioner::new(directory, mail, None), source, _folder: folder }
+    }
+
+    /// Runs a sync with these users, and a group of them all. Returns the problems of its plan.
+    async fn sync(&self, users: &[Entry]) -> Vec<Problem> {
+        let members = Some(users.iter().map(|user| user.id.clone()).collect());
+        let group =
+            Entry { id: "all".into(), address: Some(address(ADDRESSES)), members, ..Entry::default() };
+        let wanted =
+            Wanted { users: users.to_vec(), groups: vec![group], is_complete: true, ..Wanted::default() };
+        let plan = self.provisioner.plan(&self.source, wanted).await.expect("a plan");
+        let problems = plan.problems.clone();
+        assert_eq!(self.provisioner.execute(&self.source, plan).await.expect("runs").failed, []);
+        problems
+    }
+
+    /// Returns the account of each id.
+    async fn accounts(&self) -> BTreeMap<String, Holder> {
+        let directory = self.provisioner.directory();
+        let mut accounts = BTreeMap::new();
+        for link in directory.links("ldap", LinkKind::Account, None, 100).await.expect("reads").items {
+            accounts.insert(link.id, directory.holders(&[link.object]).await.expect("reads").remove(0));
+        }
+        accounts
+    }
+
+    async fn check(&self, users: &[Entry], problems: &[Problem], accounts: &BTreeMap<String, Holder>) {
+        let directory = self.provisioner.directory();
+        for (id, account) in accounts {
+            assert_eq!(
+                account.is_enabled,
+                users.iter().any(|user| user.id == *id && !user.is_disabled),
+                "{id}"
+            );
+            assert!(account.address.local_part().starts_with('a'), "{account:?}");
+        }
+        let is_sound =
+            |user: &&Entry| !user.is_disabled && problems.iter().all(|one| one.entry != user.label);
+        for user in users.iter().filter(is_sound) {
+            let account = &accounts[&user.id];
+            assert_eq!(user.address.as_ref(), Some(&account.address));
+            for occupant in directory.occupants(&user.aliases).await.expect("reads") {
+                let (Occupant::Object(owner) | Occupant::Alias { owner: Some(owner), .. }) = occupant else {
+                    panic!("{occupant:?}");
+                };
+                assert_eq!(owner, account.object);
+            }
+        }
+        let group = directory.group(&address(ADDRESSES)).await.expect("reads").expect("exists");
+        let members = directory.group_members(&group, None, 100).await.expect("reads").items;
+        let expected = users.iter().filter_map(|user| Some(accounts.get(&user.id)?.address.clone()));
+        assert_eq!(
+            BTreeSet::from_iter(members.into_iter().map(|one| one.address)),
+            BTreeSet::from_iter(expected)
+        );
+    }
+}
+
+async fn follow(states: Vec<Vec<Entry>>) {
+    let fixture = Fixture::new().await;
+    let directory = fixture.provisioner.directory();
+    let mut objects: BTreeMap<String, Linked> = BTreeMap::new();
+    for users in states {
+        let problems = fixture.sync(&users).await;
+        let accounts = fixture.accounts().await;
+        fixture.check(&users, &problems, &accounts).await;
+        for (id, account) in &accounts {
+            assert_eq!(*objects.entry(id.clone()).or_insert(account.object), account.object, "{id}");
+        }
+        assert_eq!(BTreeSet::from_iter(objects.values()).len(), objects.len());
+        // The second run drops the aliases that have passed to other entries from their old links.
+        fixture.sync(&users).await;
+        assert_eq!(fixture.accounts().await, accounts);
+        let version = directory.latest_version().await.expect("reads");
+        fixture.sync(&users).await;
+        assert_eq!(directory.latest_version().await.expect("reads"), version, "an unchanged run writes");
+    }
+}
+
+fn users() -> impl Strategy<Value = Vec<Entry>> {
+    let user = (0..ADDRESSES, prop::collection::vec(0..ADDRESSES, 0..2), prop::bool::weighted(0.15));
+    prop::collection::vec(prop::option::weighted(0.85, user), USERS).prop_map(|users| {
+        let entry = |(id, user): (usize, Option<(usize, Vec<usize>, bool)>)| {
+            user.map(|(own, aliases, is_disabled)| Entry {
+                id: id.to_string(),
+                label: id.to_string(),
+                address: Some(address(own)),
+                aliases: aliases.into_iter().map(address).collect(),
+                is_disabled,
+                ..Entry::default()
+            })
+        };
+        users.into_iter().enumerate().filter_map(entry).collect()
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(60))]
+    #[test]
+    fn each_user_keeps_its_own_account(states in prop::collection::vec(users(), 6)) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        runtime.block_on(Box::pin(follow(states)));
+    }
+}
+
+#[test]
+fn guard_allows_its_share_and_few_accounts() {
+    for (percent, changed, managed, expected) in
+        [(10, 300, 3000, true), (10, 301, 3000, false), (0, 5, 0, true), (10, 6, 0, false), (100, 9, 0, true)]
+    {
+        assert_eq!(Guard { percent }.allows(changed, managed), expected, "{percent} {changed} {managed}");
+    }
+}

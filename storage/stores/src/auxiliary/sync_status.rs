@@ -1,0 +1,168 @@
+//! The status of each source that accounts follow: its last run, and the plan that waits for approval. The key
+//! `y name` has the [`SourceStatus`] of one source.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_types::{OperationId, Result, Timestamp};
+
+/// Checks of this module's decoders.
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] =
+    &[sterna_storage_kv::fuzzing::record::<SourceStatus>];
+
+/// What is known of a source.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceStatus {
+    /// Name of the source.
+    pub name: String,
+    /// The last run that has ended.
+    pub last_run: Option<SyncRun>,
+    /// When the last run began, by the store clock.
+    pub began_in_store: Option<Timestamp>,
+    /// When a run last applied its plan, by the wall clock.
+    pub last_success: Option<Timestamp>,
+    /// The plan that changes too much to be applied without approval.
+    pub waiting: Option<WaitingPlan>,
+    /// Id of the plan that an administrator has approved.
+    pub approved: Option<String>,
+    /// Number of runs that administrators have asked for.
+    pub requested: u64,
+    /// Number of these requests that runs have served.
+    pub served: u64,
+}
+
+impl Record for SourceStatus {
+    const VERSION: u8 = 1;
+}
+
+/// The result of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncRun {
+    /// When it ended, by the wall clock.
+    pub at: Timestamp,
+    /// Why it stopped early.
+    pub failure: Option<String>,
+    /// Number of changes that it has made.
+    pub changes: u64,
+    /// Number of its problems.
+    pub problem_count: u64,
+    /// The first of them.
+    pub problems: Vec<StoredProblem>,
+}
+
+/// Why an entry of the source was not followed in full.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredProblem {
+    /// Name of the entry.
+    pub entry: String,
+    /// The kind of problem, as the admin API names it.
+    pub reason: String,
+    /// The address or value concerned.
+    pub value: String,
+    /// The problem as a sentence.
+    pub text: String,
+}
+
+/// A plan that needs approval.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WaitingPlan {
+    /// Identifies exactly these changes.
+    pub id: String,
+    /// Number of accounts that it changes.
+    pub changed: u64,
+    /// Number of accounts that the source manages.
+    pub managed: u64,
+    /// Number of steps for each action and kind of object.
+    pub totals: Vec<(String, String, u64)>,
+    /// The first steps.
+    pub steps: Vec<StoredStep>,
+}
+
+/// One change of a plan.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredStep {
+    /// What happens, as the admin API names it.
+    pub action: String,
+    /// The kind of object.
+    pub kind: String,
+    /// Address of the object.
+    pub name: String,
+    /// The values that change.
+    pub detail: String,
+}
+
+/// The status of all sources, shared by all nodes. Cheap to clone.
+#[derive(Clone)]
+pub struct SyncStore {
+    database: Database,
+}
+
+impl SyncStore {
+    /// Creates a handle on the status in this database.
+    pub fn new(database: Database) -> Self {
+        Self { database }
+    }
+
+    /// Returns the time of the store clock.
+    pub async fn now(&self) -> Result<Timestamp> {
+        self.database.now().await
+    }
+
+    /// Returns the status of a source, or `None` if none is stored.
+    pub async fn find(&self, name: &str) -> Result<Option<SourceStatus>> {
+        read(&mut self.database.begin(), name).await
+    }
+
+    /// Like [`SyncStore::find`], with an empty status if none is stored.
+    pub async fn get(&self, name: &str) -> Result<SourceStatus> {
+        Ok(self.find(name).await?.unwrap_or_else(|| empty(name)))
+    }
+
+    /// Lists all sources, sorted by name.
+    pub async fn list(&self) -> Result<Vec<SourceStatus>> {
+        let mut tx = self.database.begin();
+        let pairs = tx.range(KeyRange::prefix(&[subspace::SYNC]), RangeOptions::SNAPSHOT).collect().await?;
+        pairs.iter().map(|(_, value)| SourceStatus::decode(value)).collect()
+    }
+
+    /// Changes the status of a source, and returns the result. `update` also gets the time of the store clock.
+    pub async fn update(
+        &self,
+        name: &str,
+        update: impl Fn(&mut SourceStatus, Timestamp) + Send + Sync,
+    ) -> Result<SourceStatus> {
+        let write = self.database.run_once(OperationId::random(), async |tx| {
+            let mut status = read(tx, name).await?.unwrap_or_else(|| empty(name));
+            let now = tx.now().await?;
+            update(&mut status, now);
+            tx.set(key(name), status.encode());
+            Ok(())
+        });
+        write.await?;
+        self.get(name).await
+    }
+
+    /// Deletes the status of a source.
+    pub async fn forget(&self, name: &str) -> Result<()> {
+        let forget = self.database.run_idempotent(async |tx| {
+            tx.clear(key(name));
+            Ok(())
+        });
+        forget.await
+    }
+}
+
+fn empty(name: &str) -> SourceStatus {
+    SourceStatus { name: name.to_owned(), ..SourceStatus::default() }
+}
+
+async fn read(tx: &mut Transaction, name: &str) -> Result<Option<SourceStatus>> {
+    tx.get(&key(name)).await?.map(|value| SourceStatus::decode(&value)).transpose()
+}
+
+fn key(name: &str) -> Bytes {
+    KeyWriter::new(subspace::SYNC).text(name).finish()
+}

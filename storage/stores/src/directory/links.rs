@@ -1,0 +1,196 @@
+//! Links between the entries of an outside source, such as an LDAP directory, and accounts or groups. A link
+//! has the source's stable id, so an entry keeps its account when its address changes.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+
+use super::keys;
+use super::linked::{LinkKind, Linked};
+use super::model::Page;
+use super::store::{Directory, encode_bounded, next_batch};
+
+/// Longest id of an entry in a source, in octets. The id is part of a key.
+pub const LINK_ID_OCTETS: usize = 256;
+
+/// An entry of a source, and the account or group that follows it. The link of a deleted account lasts as long
+/// as the account can be restored, so that no other entry can adopt the restored account.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Link {
+    /// Name of the source.
+    pub source: String,
+    /// The source's stable id of the entry.
+    pub id: String,
+    /// The account or group.
+    pub object: Linked,
+    /// The aliases that the source manages for it.
+    pub aliases: Vec<Address>,
+    /// Whether the entry exists and is enabled.
+    pub is_active: bool,
+    /// Whether the source no longer has the entry.
+    pub is_gone: bool,
+    /// Whether the source has disabled the account. Only then may it enable the account again.
+    pub has_suspended: bool,
+    /// What else the source stores about the entry.
+    pub data: Vec<u8>,
+}
+
+impl Record for Link {
+    const VERSION: u8 = 1;
+}
+
+impl Link {
+    pub(super) fn key(&self) -> Bytes {
+        keys::link(&self.source, self.object.kind(), &self.id)
+    }
+
+    /// Adds `sign` to the number of the source's links, unless the entry is gone.
+    fn count(&self, tx: &mut Transaction, sign: i64) {
+        if !self.is_gone {
+            tx.add(keys::link_count(&self.source, self.object.kind()), sign);
+        }
+    }
+}
+
+impl Directory {
+    /// Fails with `Invalid` while a node runs a release that would leave links behind.
+    pub fn check_links_allowed(&self) -> Result<()> {
+        match self.shared.database.formats().includes(DataFormat::SOURCE_LINKS) {
+            true => Ok(()),
+            false => Err(Error::Invalid("cannot sync accounts until all nodes run this release".into())),
+        }
+    }
+
+    /// Returns the link of an entry.
+    pub async fn link(&self, source: &str, kind: LinkKind, id: &str) -> Result<Option<Link>> {
+        if id.len() > LINK_ID_OCTETS {
+            return Ok(None);
+        }
+        read(&mut self.shared.database.begin(), &keys::link(source, kind, id)).await
+    }
+
+    /// Lists the links of a source, sorted by id, starting after the id `after`.
+    pub async fn links(
+        &self,
+        source: &str,
+        kind: LinkKind,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<Link>> {
+        self.page(keys::links(source, kind, after), limit, async |_, _, value| {
+            let link = Link::decode(value)?;
+            Ok(Some((link.id.clone(), link)))
+        })
+        .await
+    }
+
+    /// Returns the link that leads to an account or group.
+    pub async fn link_of(&self, object: Linked) -> Result<Option<Link>> {
+        Ok(self.last_link_of(object).await?.filter(|link| link.object == object))
+    }
+
+    /// Like [`Directory::link_of`], but also returns a link that has moved on to a new account while this one
+    /// was deleted.
+    pub async fn last_link_of(&self, object: Linked) -> Result<Option<Link>> {
+        last_link(&mut self.shared.database.begin(), object).await
+    }
+
+    /// Returns the id that the account's entry has in this source, if the source manages the account. While the
+    /// directory database is unavailable, the answer comes from the local replica.
+    pub async fn id_in_source(&self, account: AccountId, source: &str) -> Result<Option<String>> {
+        let reads = self.uncached_source();
+        let Some(key) = reads.value(&keys::link_of(Linked::Account(account))).await? else { return Ok(None) };
+        let link = reads.value(&key).await?.map(|value| Link::decode(&value)).transpose()?;
+        Ok(link.filter(|link| link.source == source).map(|link| link.id))
+    }
+
+    /// Returns the number of a source's links, without those of entries that are gone.
+    pub async fn count_links(&self, source: &str, kind: LinkKind) -> Result<u64> {
+        let value = self.shared.database.begin().get_snapshot(&keys::link_count(source, kind)).await?;
+        let count = value.and_then(|value| value.first_chunk().map(|octets| i64::from_le_bytes(*octets)));
+        Ok(count.unwrap_or(0).max(0).cast_unsigned())
+    }
+
+    /// Deletes the link of an account or group, which itself stays as it is.
+    pub async fn release(&self, object: Linked) -> Result<()> {
+        self.shared.database.run_idempotent(async |tx| unlink(tx, object).await).await
+    }
+
+    /// Deletes all links of a source.
+    pub async fn release_source(&self, source: &str) -> Result<()> {
+        for kind in [LinkKind::Account, LinkKind::Group] {
+            self.release_all(keys::links(source, kind, None), |key, _| key).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the links of the groups of a deleted domain.
+    pub(super) async fn release_groups_of(&self, domain: DomainId) -> Result<()> {
+        self.release_all(keys::links_of_groups(domain), |_, value| value).await?;
+        self.shared.database.clear_range_in_batches(keys::links_of_groups(domain)).await
+    }
+
+    /// Deletes the link that each pair of a range names. `link_key` selects the pair's key or its value.
+    async fn release_all(&self, mut rest: KeyRange, link_key: fn(Bytes, Bytes) -> Bytes) -> Result<()> {
+        loop {
+            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
+            if pairs.is_empty() {
+                return Ok(());
+            }
+            let links: Vec<Bytes> = pairs.into_iter().map(|(key, value)| link_key(key, value)).collect();
+            let release = self.shared.database.run_idempotent(async |tx| {
+                for value in tx.get_many(&links, false).await?.into_iter().flatten() {
+                    clear(tx, &Link::decode(&value)?);
+                }
+                Ok(())
+            });
+            release.await?;
+        }
+    }
+}
+
+async fn read(tx: &mut Transaction, key: &[u8]) -> Result<Option<Link>> {
+    tx.get(key).await?.map(|value| Link::decode(&value)).transpose()
+}
+
+async fn last_link(tx: &mut Transaction, object: Linked) -> Result<Option<Link>> {
+    match tx.get(&keys::link_of(object)).await? {
+        Some(key) => read(tx, &key).await,
+        None => Ok(None),
+    }
+}
+
+/// Replaces the link `before` by `link`. Fails with `Changed` if the stored link is not `before`, or if another
+/// entry has the account or group.
+pub(super) async fn replace(tx: &mut Transaction, before: Option<&Link>, link: &Link) -> Result<()> {
+    let key = link.key();
+    if read(tx, &key).await?.as_ref() != before
+        || last_link(tx, link.object).await?.is_some_and(|other| other.key() != key)
+    {
+        return Err(Error::Changed(format!("entry {}", link.id).into()));
+    }
+    if let Some(before) = before {
+        before.count(tx, -1);
+    }
+    link.count(tx, 1);
+    tx.set(key.clone(), encode_bounded(link)?);
+    tx.set(keys::link_of(link.object), key);
+    Ok(())
+}
+
+/// Deletes the link of an account or group, if it has one.
+pub(super) async fn unlink(tx: &mut Transaction, object: Linked) -> Result<()> {
+    match last_link(tx, object).await? {
+        Some(link) if link.object == object => clear(tx, &link),
+        _ => tx.clear(keys::link_of(object)),
+    }
+    Ok(())
+}
+
+fn clear(tx: &mut Transaction, link: &Link) {
+    link.count(tx, -1);
+    tx.clear(link.key());
+    tx.clear(keys::link_of(link.object));
+}
