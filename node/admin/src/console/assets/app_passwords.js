@@ -1,10 +1,10 @@
 // App passwords: further passwords of an account, each for one program.
 
 import { call } from './client.js';
+import { confirmationFields } from './confirmation.js';
 import { fill, h } from './dom.js';
 import { ago, date } from './format.js';
 import { t } from './i18n.js';
-import { confirmationFields } from './second_factor.js';
 import { confirm, dialog, showSecret } from './forms.js';
 import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, field, pages, table } from './ui.js';
 

@@ -1,20 +1,13 @@
 // The second factor of an account: a code of an authenticator app.
 
 import { call } from './client.js';
+import { confirmationFields } from './confirmation.js';
 import { fill, h } from './dom.js';
 import { t } from './i18n.js';
 import { confirm, dialog, showSecret } from './forms.js';
-import { button, card, changed, field, qrCode } from './ui.js';
+import { attempt, button, card, changed, field, qrCode } from './ui.js';
 
 const codeField = () => field(t('Code'), h('input', { name: 'code', required: true, autocomplete: 'one-time-code', inputmode: 'numeric' }), t('From the authenticator app'));
-
-const passwordField = () => field(t('Your password'), h('input', { name: 'password', type: 'password', required: true, autocomplete: 'current-password' }));
-
-/** The fields in which a user confirms a new credential: the password, and a code if there is a second factor. */
-export async function confirmationFields(address) {
-  const { active } = await call('GET /accounts/{address}/second-factor', { path: { address } });
-  return [passwordField(), active && codeField()];
-}
 
 /** A card that turns the second factor on and off. `done` is called after each change. */
 export function secondFactor(address, isOwn, done = () => {}, mayRemove = true) {
@@ -26,7 +19,7 @@ export function secondFactor(address, isOwn, done = () => {}, mayRemove = true) 
     const action = active ? mayRemove && button(t('Remove'), drop, 'danger') : isOwn && button(t('Set up'), create, 'primary');
     fill(content, h('p', {}, text), action && h('div', {}, action));
   };
-  const create = () => dialog({ title: t('Second factor'), content: passwordField(), submit: showNewSecret, label: t('Continue') });
+  const create = () => attempt(async () => dialog({ title: t('Second factor'), content: await confirmationFields(address, { code: false }), submit: showNewSecret, label: t('Continue') }));
   const showNewSecret = async ({ password }) => {
     const { secret, image } = await call('POST /accounts/{address}/second-factor', { path, body: { password } });
     dialog({

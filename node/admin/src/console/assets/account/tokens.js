@@ -2,7 +2,7 @@
 // The tokens with which programs use the admin API in the name of an administrator.
 
 import { all, call } from '../client.js';
-import { confirmationFields } from '../second_factor.js';
+import { confirmationFields } from '../confirmation.js';
 import { h } from '../dom.js';
 import { date } from '../format.js';
 import { confirm, dialog, showSecret, words } from '../forms.js';
