@@ -23,13 +23,14 @@ export function head(title, { crumb, below, actions } = {}) {
 /**
  * Links to the tabs of a page, and the content of the tab that the parameter `tab` names. The first is the default.
  * @param {(Tab | false | null | undefined)[]} candidates
+ * @param {object} [kept] parameters that all tabs share
  * @returns {Promise<Child>}
  */
-export async function tabs(candidates) {
+export async function tabs(candidates, kept) {
   const { name, parts, query } = place();
   const shown = candidates.filter((tab) => !!tab);
   const current = shown.find((tab) => tab.name === query.tab) ?? shown[0];
-  const links = shown.map((tab) => h('a', { href: href([name, ...parts], { tab: tab.name }), 'aria-current': tab === current && 'page' }, tab.title));
+  const links = shown.map((tab) => h('a', { href: href([name, ...parts], { ...kept, tab: tab.name }), 'aria-current': tab === current && 'page' }, tab.title));
   return [h('nav', { class: 'tabs', 'aria-label': t('Sections') }, links), await current.show()];
 }
 

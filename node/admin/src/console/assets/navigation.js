@@ -23,7 +23,7 @@ export function pageGroups() {
   return [
     {
       pages: [
-        { name: 'overview', title: t('Overview'), isFor: isServerAdmin, load: () => import('./pages/overview.js'),
+        { name: 'overview', title: t('Overview'), isFor: isAdmin, load: () => import('./pages/overview.js'),
           icon: 'M3 12l9-8 9 8M6 10v10h12V10' },
       ],
     },

@@ -11,7 +11,7 @@ import { sharing } from '../account/sharing.js';
 import { folders, storageTiles } from '../account/storage.js';
 import { tokens } from '../account/tokens.js';
 import { appPasswords } from '../app_passwords.js';
-import { changesByOthers } from '../changes.js';
+import { changesByOthers } from '../audit/changes.js';
 import { call } from '../client.js';
 import { clientSetup } from '../client_setup.js';
 import { deletedMail } from '../deleted.js';
@@ -23,7 +23,7 @@ import { href } from '../location.js';
 import { readable } from '../names.js';
 import { secondFactor } from '../second_factor.js';
 import { isAdmin } from '../session.js';
-import { messages } from '../steps.js';
+import { messages } from '../trace/messages.js';
 import { choice } from '../ui.js';
 
 /** @param {string} address */

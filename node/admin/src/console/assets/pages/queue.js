@@ -1,94 +1,159 @@
-// Queued messages: a filter, and actions for one message or for all matching messages.
+// @ts-check
+// The messages that wait for delivery.
 
-import { get, path, post, remove, work } from '../api.js';
-import { fill, h } from '../dom.js';
+import { call, unless } from '../client.js';
+import { h } from '../dom.js';
 import { ago, number, size, time } from '../format.js';
+import { dialog } from '../forms.js';
 import { t } from '../i18n.js';
-import { confirm, form } from '../forms.js';
-import { head } from '../layout.js';
-import { attempt, badge, button, card, choice, field, notice, pages } from '../ui.js';
+import { body, facts, head } from '../layout.js';
+import { list } from '../list.js';
+import { href, reloadPage } from '../location.js';
+import { actOnMatches, actions, redirection } from '../queue/actions.js';
+import { isServerAdmin } from '../session.js';
+import { meaningOf, withStatus } from '../trace/replies.js';
+import { attempt, badge, button, card, notice, table } from '../ui.js';
 
-const HOUR = 3600;
+const HOUR_SECONDS = 3600;
 
-export async function show({ query }) {
-  const results = h('div');
-  let selected = query;
-  const list = () => fill(results, card(undefined, pages({
-    load: (after) => get(path(['queue'], { ...selected, after, limit: 50 })),
-    show: (items) => items.map((item) => message(item, list)),
-    empty: Object.values(selected).some(Boolean) ? t('No message matches.') : t('The queue is empty.'),
-  })));
-  const content = h('div', { class: 'filters' },
-    field(t('Sender'), h('input', { name: 'sender', value: query.sender ?? '', placeholder: t('Address or domain') })),
-    field(t('Recipient'), h('input', { name: 'recipient', value: query.recipient ?? '', placeholder: t('Address or domain') })),
-    field(t('Server or domain'), h('input', { name: 'destination', value: query.destination ?? '', placeholder: 'google.com' })),
-    field(t('Error contains'), h('input', { name: 'error', value: query.error ?? '' })),
-    field(t('State'), choice('state', [['', t('All')], ['waiting', t('Waiting')], ['active', t('Being delivered')], ['held', t('On hold')]], query.state)),
-    field(t('Age'), choice('older_than_seconds', [['', t('All')], [HOUR, t('Over an hour')], [24 * HOUR, t('Over a day')], [72 * HOUR, t('Over three days')]], query.older_than_seconds)));
-  const submit = async (given) => {
-    selected = given;
-    history.replaceState(null, '', `#/${path(['queue'], given)}`);
-    list();
-  };
-  const filter = form({ content, submit, label: t('Filter'), kind: '', role: 'search', class: 'inline' });
-  list();
-  const all = (action, label) => button(label, () => actOnAll(action, label, selected, list));
-  const actions = [all('retry', t('Try all now')), all('hold', t('Hold all')), all('release', t('Release all')), all('cancel', t('Delete all'))];
-  actions.at(-1).classList.add('danger');
-  return [head(t('Queue'), { actions }), filter, results];
-}
+/** @typedef {Schema<'QueueView'>} Message */
 
-/** Acts on every message that matches the filter. */
-function actOnAll(action, label, selected, done) {
-  const given = Object.fromEntries(Object.entries(selected).filter(([, value]) => value));
-  const isFiltered = Object.keys(given).length > 0;
-  confirm({
-    title: label,
-    text: isFiltered ? t('This applies to all messages that match the filter, also those on further pages.') : t('No filter is set: this applies to the whole queue.'),
-    label,
-    submit: async () => {
-      const { changed } = await work('POST', path(['queue', 'actions', action], isFiltered ? given : { all: true }));
-      notice(t('{count} messages changed.', { count: number(changed) }));
-      done();
-    },
+/** @param {Visit} visit */
+export async function show({ session, parts: [id] }) {
+  const mayRedirect = isServerAdmin(session) && session.role.mail_access !== false;
+  if (id) return one(id, mayRedirect);
+  const filter = () => filterOf(messages.state);
+  const actOnAll = () => attempt(async () => {
+    const { matches, complete } = await call('GET /queue/matches', { query: filter() });
+    actOnMatches({ filter: filter(), count: number(matches) + (complete ? '' : '+'), mayRedirect, done: messages.reload });
   });
+  /** @type {ReturnType<typeof list<Message>>} */
+  const messages = list({
+    title: t('Messages'),
+    load,
+    filters: filters(),
+    columns: columns(),
+    actions: [...Object.values(actions()), mayRedirect && redirection(filter)],
+    buttons: button(t('Act on all matches'), actOnAll),
+    empty: t('The queue is empty.'),
+  });
+  return [head(t('Queue')), messages];
 }
 
-function message(item, done) {
-  const waiting = item.recipients.filter((one) => one.state === 'pending');
-  const failure = waiting.find((one) => one.last_failure)?.last_failure;
-  const states = { waiting: [t('Waiting'), ''], active: [t('Being delivered'), 'good'], held: [t('On hold'), 'warn'] };
-  const act = (label, change) => button(label, () => attempt(async () => {
-    await change();
+/** @returns {Record<string, [string, string]>} */
+function states() {
+  return { waiting: [t('Waiting'), ''], active: [t('Being delivered'), 'good'], held: [t('On hold'), 'warn'] };
+}
+
+function filters() {
+  const address = t('Address or domain');
+  const ages = [[1, t('Over an hour')], [24, t('Over a day')], [72, t('Over three days')]].map(([hours, text]) => [`${Number(hours) * HOUR_SECONDS}`, `${text}`]);
+  return [
+    { name: 'sender', label: t('Sender'), placeholder: address },
+    { name: 'recipient', label: t('Recipient'), placeholder: address },
+    { name: 'destination', label: t('Server or domain') },
+    { name: 'error', label: t('Error contains') },
+    { name: 'state', label: t('State'), options: [['', t('All')], ...Object.entries(states()).map(([name, [label]]) => [name, label])] },
+    { name: 'older_than_seconds', label: t('Age'), options: [['', t('All')], ...ages] },
+  ];
+}
+
+/** @param {import('../list_source.js').ListState} state */
+function filterOf({ sender, recipient, destination, error, state, older_than_seconds: age }) {
+  return { sender, recipient, destination, error, state, older_than_seconds: Number(age) || undefined };
+}
+
+/** @type {import('../list_source.js').Load<Message>} */
+async function load(state, page) {
+  const query = filterOf(state);
+  const found = await call('GET /queue', { query: { ...query, ...page } });
+  const count = found.next && !page.after ? await call('GET /queue/matches', { query }) : undefined;
+  return { ...found, total: count?.complete ? count.matches : undefined };
+}
+
+/** @param {Message} message */
+function pending({ recipients }) {
+  return recipients.filter((recipient) => recipient.state === 'pending');
+}
+
+/** @param {Schema<'RecipientView'> | undefined} recipient */
+function errorOf(recipient) {
+  const failure = recipient?.last_failure;
+  return failure ? withStatus(failure.status, failure.text) : '';
+}
+
+/** @returns {import('../list.js').Column<Message>[]} */
+function columns() {
+  const recipients = (/** @type {Message} */ message) => pending(message).map((recipient) => recipient.address);
+  const error = (/** @type {Message} */ message) => errorOf(pending(message).find((recipient) => recipient.last_failure));
+  const summary = (/** @type {Message} */ message) => {
+    const all = recipients(message);
+    const names = all.slice(0, 3).join(', ') + (all.length > 3 ? `, +${number(all.length - 3)}` : '');
+    return [h('a', { class: 'break', href: href(['queue', message.id]) }, names || message.id), h('span', { class: 'sub' }, t('from {sender}', { sender: message.sender ?? t('Report') }))];
+  };
+  return [
+    { title: t('Id'), value: (message) => message.id, kind: 'export' },
+    { title: t('Recipients'), cell: summary, value: (message) => recipients(message).join(', ') },
+    { title: t('Sender'), value: (message) => message.sender, kind: 'export' },
+    { title: t('State'), cell: (message) => [badge(...states()[message.state]), h('span', { class: 'sub' }, error(message))], value: (message) => message.state, kind: 'outcome' },
+    { title: t('Error'), value: error, kind: 'export' },
+    { title: t('Accepted'), cell: ({ created }) => h('span', { title: time(created) }, ago(created)), value: ({ created }) => new Date(created).toISOString(), kind: 'muted when' },
+  ];
+}
+
+/**
+ * Returns the page of one message.
+ * @param {string} id
+ * @param {boolean} mayRedirect
+ */
+async function one(id, mayRedirect) {
+  const message = await unless(call('GET /queue/{id}', { path: { id } }), 404);
+  /** @type {[string, string]} */
+  const crumb = [t('Queue'), href(['queue'])];
+  const trace = h('a', { class: 'button', href: href(['trace', id]) }, t('Trace'));
+  if (!message) return [head(id, { crumb }), card(undefined, h('div', { class: 'empty' }, t('This message is not in the queue.'), trace))];
+  const { retry, hold, release, cancel } = actions();
+  const offered = [...(message.state === 'held' ? [release] : [retry, hold]), ...(mayRedirect ? [redirection(() => ({}))] : []), cancel];
+  return [
+    head(id, { crumb, actions: [trace, offered.map((action) => actionButton(action, message))] }),
+    card(undefined, body(facts([
+      [t('State'), badge(...states()[message.state])],
+      [t('Sender'), message.sender ?? t('Report')],
+      [t('Accepted'), time(message.created)],
+      message.state === 'waiting' && [t('Next attempt'), time(message.due)],
+      [t('Size'), size(message.size_octets)],
+    ]))),
+    card(t('Recipients'), table([
+      [t('Recipient'), (/** @type {Schema<'RecipientView'>} */ { address }) => h('span', { class: 'break' }, address)],
+      [t('State'), recipientState],
+      [t('Attempts'), (/** @type {Schema<'RecipientView'>} */ { attempts }) => number(attempts), 'number right'],
+    ], message.recipients, t('Recipients'))),
+  ];
+}
+
+/** @param {Schema<'RecipientView'>} recipient */
+function recipientState(recipient) {
+  const { state, last_failure: failure } = recipient;
+  if (state !== 'pending' && state !== 'failed') return badge(t('Delivered'), 'good');
+  const error = errorOf(recipient);
+  return [
+    state === 'failed' ? badge(t('Failed'), 'bad') : badge(t('Waiting')), ' ', meaningOf(error),
+    failure && [h('span', { class: 'sub' }, error), h('span', { class: 'sub' }, [time(failure.at), failure.host].filter(Boolean).join(', '))],
+  ];
+}
+
+/**
+ * @param {import('../queue/actions.js').Action} action
+ * @param {Message} message
+ */
+function actionButton({ label, text, fields, isFinal, run }, message) {
+  const submit = async (values = {}) => {
+    await run(message, values);
     notice(t('Saved.'));
-    done();
-  }), 'plain');
-  const drop = button(t('Delete'), () => confirm({
-    title: t('Delete the message?'),
-    text: t('Its sender gets no report.'),
-    label: t('Delete'),
-    submit: async () => {
-      await remove(path(['queue', item.id]));
-      done();
-    },
-  }), 'plain danger');
-  return h('details', { class: 'message-row' },
-    h('summary', {},
-      h('span', { class: 'muted', title: time(item.created) }, ago(item.created)),
-      h('span', { class: 'break' }, `${item.sender ?? t('Report')} → ${waiting.map((one) => one.address).join(', ')}`, failure && h('span', { class: 'sub' }, `${failure.status} ${failure.text}`)),
-      badge(...states[item.state])),
-    h('div', { class: 'body stack' },
-      h('dl', { class: 'facts' },
-        h('dt', {}, t('Id')), h('dd', { class: 'code' }, item.id),
-        h('dt', {}, t('Size')), h('dd', {}, size(item.size_octets)),
-        h('dt', {}, t('Next attempt')), h('dd', {}, time(item.due)),
-        item.recipients.map(recipient)),
-      h('div', { class: 'row' },
-        item.state === 'held' ? act(t('Release'), () => post(path(['queue', item.id, 'release']))) : [act(t('Try now'), () => post(path(['queue', item.id, 'retry']))), act(t('Hold'), () => post(path(['queue', item.id, 'hold'])))],
-        h('a', { class: 'button plain', href: `#/${path(['trace', item.id])}` }, t('Trace')), drop)));
-}
-
-function recipient({ address, state, attempts, last_failure: failure }) {
-  const details = failure && h('span', { class: 'sub' }, `${time(failure.at)}: ${failure.status} ${failure.text}${failure.host ? ` (${failure.host})` : ''}`);
-  return [h('dt', {}, t('Recipient')), h('dd', {}, address, h('span', { class: 'muted' }, ` ${state}, ${t('attempts: {count}', { count: attempts })}`), details)];
+    if (isFinal) location.hash = href(['queue']);
+    else reloadPage();
+  };
+  const kind = isFinal ? 'danger' : undefined;
+  const ask = () => dialog({ title: label, content: [text && h('p', {}, text), fields?.()], submit, label, kind });
+  return button(label, text || fields ? ask : () => attempt(submit), kind);
 }

@@ -1,0 +1,63 @@
+// @ts-check
+// Entries of the audit log.
+
+import { call, unless } from '../client.js';
+import { h } from '../dom.js';
+import { size, time } from '../format.js';
+import { language, t } from '../i18n.js';
+import { facts } from '../layout.js';
+import { readable } from '../names.js';
+import { badge, card, pages } from '../ui.js';
+import { chineseActions } from '../zh_actions.js';
+
+/** @typedef {Schema<'AuditView'>} Entry */
+
+/** @param {Entry} entry */
+export function actionOf({ summary }) {
+  return (language() === 'zh' && chineseActions[summary]) || summary;
+}
+
+/**
+ * Returns what was done, and to what.
+ * @param {Entry} entry
+ */
+export function described(entry) {
+  const names = entry.objects.map(readable).join(', ');
+  return h('span', { class: 'break' }, actionOf(entry), names && [': ', h('strong', {}, names)], entry.mail_access && [' ', badge(t('Access to mail'), 'warn')]);
+}
+
+/** @param {Entry} entry */
+export function actorOf({ actor }) {
+  return actor === 'admin token' ? t('Admin token') : readable(actor);
+}
+
+/**
+ * Returns the old and new values of an entry, and its client.
+ * @param {Entry} entry
+ */
+export function details({ changes, client, program }) {
+  /** @type {(change: Entry['changes'][0]) => [string, Child]} */
+  const row = ({ field, old, new: present }) => {
+    const shown = (/** @type {string | null | undefined} */ value) => (value && /octets$/.test(field) && /^\d+$/.test(value) ? size(Number(value)) : value ?? '–');
+    // Parameters of the request, such as `?account` and `{to}`, have no old value.
+    return [field.replace(/^[?{]|}$|_octets$/g, '').replaceAll('_', ' '), /^[?{]/.test(field) ? shown(present) : `${shown(old)} → ${shown(present)}`];
+  };
+  return facts([...changes.map(row), [t('Client'), `${client} ${program}`]]);
+}
+
+/**
+ * Returns a card that shows when other people have changed an account or opened its mail.
+ * @param {string} address
+ */
+export function changesByOthers(address) {
+  const load = async (/** @type {string | undefined} */ after) => {
+    const page = await unless(call('GET /audit', { query: { object: address, kind: 'changes', after } }), 400);
+    if (!page) throw new Error(t('This server keeps no log of changes.'));
+    return { ...page, items: page.items.filter((entry) => entry.actor !== address) };
+  };
+  const row = (/** @type {Entry} */ entry) => h('details', { class: 'message-row' },
+    h('summary', {}, h('span', { class: 'muted' }, time(entry.at)), described(entry), h('span', { class: 'break small' }, actorOf(entry))),
+    h('div', { class: 'body small' }, details(entry)));
+  const show = (/** @type {Entry[]} */ items) => items.map(row);
+  return card(t('What administrators have done'), pages({ load, show, empty: t('No administrator has changed or opened this account.') }));
+}
