@@ -179,6 +179,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
         "storage/stores/src/bodies/objects/capabilities.rs",
         "age of a bucket check's leftover objects, by the bucket's timestamps; never for mail",
     ),
+    ("storage/stores/src/account_index/", "the age of the last login"),
     ("storage/stores/src/directory/deletion.rs", "store times converted for display; as in rename.rs"),
     ("storage/stores/src/directory/rename.rs", "a date that is compared with those of trace and audit log"),
     ("storage/stores/src/directory/former_places.rs", "personal aliases that expire"),

@@ -42,6 +42,17 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
     WorkSharing::among_nodes(context.stores.mail_db.clone(), node_id, &duties)
 }
 
+/// Starts the task that keeps the index of accounts current.
+pub(crate) fn spawn_account_index(
+    stores: &Stores,
+    sharing: &WorkSharing,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) {
+    let indexing = Box::pin(stores.mail.account_index().run(sharing.shards(Duty::AccountIndex)));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(indexing)));
+}
+
 /// Starts the tasks with which the spam filter learns, unless it is off.
 pub(crate) fn spawn_learning(
     context: &NodeContext,

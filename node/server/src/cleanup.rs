@@ -205,6 +205,7 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
             WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone())
                 .delete_domain(domain)
                 .await?;
+            stores.mail.account_index().forget_domain(domain).await?;
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;
             tracing::info!(%domain, "encryption key of a deleted domain destroyed");

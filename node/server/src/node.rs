@@ -404,6 +404,7 @@ impl Workers {
         tasks.spawn(sharing.clone().run(background::former_leases(stores), stop.clone()));
         stores.bodies.spawn_workers(&sharing, &tasks, stop.clone());
         stores.mail.spawn_workers(&sharing, &tasks, stop.clone());
+        background::spawn_account_index(stores, &sharing, &tasks, &stop);
         if config.search.index {
             Indexer::new(stores.mail.clone(), config.search.document_converter()).spawn(
                 context.budget.clone(),

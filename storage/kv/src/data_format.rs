@@ -65,6 +65,8 @@ impl DataFormat {
     pub const ALIAS_INDEX: Self = Self(9);
     /// Accounts and groups can have a link to an outside source, which must be deleted with them.
     pub const SOURCE_LINKS: Self = Self(10);
+    /// Every change of an account, its storage or its logins is marked for the index of accounts.
+    pub const ACCOUNT_INDEX: Self = Self(10);
     /// Logins of accounts and domains can be limited to networks.
     pub const LOGIN_NETWORKS: Self = Self(10);
     /// The message trace can contain subjects, which not every administrator may see.

@@ -79,6 +79,8 @@ pub mod subspace {
     pub const SEARCH: u8 = b'x';
     /// Index of each account's Emails and Threads.
     pub const EMAIL_INDEX: u8 = b'j';
+    /// Index of the accounts, by which they are sorted, counted and searched.
+    pub const ACCOUNT_INDEX: u8 = b'z';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
     /// Index of the access control lists by grantee. This subspace also records that a user has unsubscribed

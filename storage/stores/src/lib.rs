@@ -1,6 +1,7 @@
 //! The stores on top of the transaction interface: bodies, directory, mailboxes, queue, and the small stores
 //! of single features. Contains no mail protocol and no listeners.
 
+pub mod account_index;
 pub mod auxiliary;
 pub mod bodies;
 pub mod directory;

@@ -44,6 +44,7 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_stores::auxiliary::webhooks::CHECKS,
         directory::fuzzing::LINK_CHECKS,
         sterna_storage_stores::auxiliary::sync_status::CHECKS,
+        sterna_storage_stores::account_index::fuzzing::CHECKS,
     ]
     .concat()
 }

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use crate::key::subspace::{
-    ACCOUNT, ACCOUNT_OBJECT, ACL, BODY, BODY_PIECE, CHANGE, COUNTER, COUNTERS, DOMAIN_USAGE, DUE,
+    ACCOUNT, ACCOUNT_INDEX, ACCOUNT_OBJECT, ACL, BODY, BODY_PIECE, CHANGE, COUNTER, COUNTERS, DOMAIN_USAGE, DUE,
     EMAIL_INDEX, ENGINE, EXPUNGED, IMPORTED, KEYWORD, MAILBOX, MAILBOX_NAME, MESSAGE, OPERATION,
     OPERATION_EXPIRY, OUTLINE, QUEUE, REFERENCE, SEARCH, SEGMENT, SENT, SPAM, STATISTICS, SUMMARY, TRACE,
     UPLOAD, WEBHOOK, WITHHELD, WORK,
@@ -24,6 +24,8 @@ pub(super) fn selecting_offset(key: &[u8]) -> usize {
         [ACCOUNT | MAILBOX | MAILBOX_NAME | COUNTERS | MESSAGE | SUMMARY | CHANGE | EXPUNGED, ..]
         | [OUTLINE | IMPORTED | KEYWORD | ACL | SENT, ..] => ACCOUNT_OFFSET,
         [ACCOUNT_OBJECT | EMAIL_INDEX, ..] => ACCOUNT_OFFSET,
+        // Entries and marks by account, lists and counters by domain.
+        [ACCOUNT_INDEX, ..] => 9,
         [SEARCH, b'p', ..] | [DOMAIN_USAGE, ..] => 9,
         [SEARCH, b'n', ..] | [QUEUE, ..] => 10,
         [SEARCH, b'd', ..] | [WORK, 1, ..] => 13,

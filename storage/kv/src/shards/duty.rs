@@ -43,11 +43,13 @@ pub enum Duty {
     Webhooks = 11,
     /// Makes accounts follow LDAP directories.
     DirectorySync = 12,
+    /// Keeps the index of accounts current.
+    AccountIndex = 13,
 }
 
 impl Duty {
     /// All kinds, in the order of their numbers.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Packing,
         Self::GarbageCollection,
         Self::Indexing,
@@ -61,6 +63,7 @@ impl Duty {
         Self::DkimKeys,
         Self::Webhooks,
         Self::DirectorySync,
+        Self::AccountIndex,
     ];
 
     pub(super) fn bit(self) -> u32 {
@@ -82,6 +85,7 @@ impl Duty {
             Self::SpamLearning => "spam_learning",
             Self::Webhooks => "webhooks",
             Self::DirectorySync => "directory_sync",
+            Self::AccountIndex => "account_index",
         }
     }
 

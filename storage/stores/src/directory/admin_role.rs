@@ -8,6 +8,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::account::check_exists;
+use super::change_log::mark_changed;
 use super::keys;
 use super::store::{DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 
@@ -190,6 +191,7 @@ impl Directory {
                 }
                 false => tx.clear(keys::admin_role(account)),
             }
+            mark_changed(tx, account);
             Ok(())
         });
         write.await

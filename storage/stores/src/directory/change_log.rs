@@ -69,7 +69,17 @@ pub(super) async fn append(tx: &mut Transaction, touched: Vec<CacheKey>) -> Resu
     let (entry, offset) = keys::log_entry([0; 10]);
     tx.set_versionstamped_key(entry, offset, change.encode());
     tx.set_versionstamped_value(keys::latest(), vec![0; 10], 0);
+    for key in &change.touched {
+        if let CacheKey::Account(account) = key {
+            mark_changed(tx, *account);
+        }
+    }
     Ok(change.touched)
+}
+
+/// Marks an account for the index of accounts. The value distinguishes this change from earlier ones.
+pub(super) fn mark_changed(tx: &mut Transaction, account: AccountId) {
+    tx.set(keys::changed_account(account), rand::random::<[u8; 8]>().to_vec());
 }
 
 pub(super) fn stamp(value: Option<bytes::Bytes>) -> [u8; 10] {

@@ -48,6 +48,7 @@ const RESTORABLE_ACCOUNT: u8 = b'X';
 const ACCOUNT_EXPIRY: u8 = b'Z';
 const FORMER_PLACE: u8 = b'Q';
 const UNSETTLED: u8 = b'W';
+const CHANGED_ACCOUNT: u8 = b'J';
 const KEY_USER: u8 = b'Y';
 const PASSWORD_LINK: u8 = b'P';
 const LOGIN_LINK: u8 = b'q';
@@ -477,9 +478,7 @@ pub(super) fn all_groups() -> KeyRange {
 
 /// The members of a group whose lookup keys start with `start`.
 pub(super) fn group_members_starting(domain: DomainId, group: u64, start: &str) -> KeyRange {
-    let key = group_member(domain, group, start);
-    // Leaves out the octet that ends the text.
-    KeyRange::prefix(&key[..key.len() - 1])
+    starting(writer(GROUP_MEMBER).u64(domain.0).u64(group), start)
 }
 
 /// The record of a group member, by the member's lookup key.
@@ -589,6 +588,42 @@ pub(super) fn all_unsettled(after: Option<AccountId>) -> KeyRange {
 /// Reads the account from a key of [`all_unsettled`].
 pub(super) fn read_unsettled(key: &[u8]) -> Result<AccountId> {
     reader(key, UNSETTLED)?.u64().map(AccountId)
+}
+
+/// Marks an account whose latest change the index of accounts may not know yet.
+pub(super) fn changed_account(account: AccountId) -> Bytes {
+    writer(CHANGED_ACCOUNT).u64(account.0).finish()
+}
+
+/// The marks of [`changed_account`] for the accounts with ids after `after`.
+pub(super) fn changed_accounts(after: Option<AccountId>) -> KeyRange {
+    rest_of(writer(CHANGED_ACCOUNT).finish(), after.map(changed_account))
+}
+
+/// Reads the account from a key of [`changed_accounts`].
+pub(super) fn read_changed_account(key: &[u8]) -> Result<AccountId> {
+    reader(key, CHANGED_ACCOUNT)?.u64().map(AccountId)
+}
+
+/// The keys in which a text that begins with `start` follows the parts in `writer`.
+fn starting(writer: KeyWriter, start: &str) -> KeyRange {
+    let key = writer.text(start).finish();
+    // Leaves out the octet that ends the text.
+    KeyRange::prefix(&key[..key.len() - 1])
+}
+
+/// The domain names that begin with `start`.
+pub(super) fn names_starting(start: &str) -> KeyRange {
+    starting(writer(NAME), start)
+}
+
+/// The addresses of a domain, and its restorable accounts, whose case-folded local parts begin with `start`, or
+/// with `is_whole` equal it.
+pub(super) fn addresses_starting(domain: DomainId, start: &str, is_whole: bool) -> [KeyRange; 2] {
+    [ADDRESS, RESTORABLE_ACCOUNT].map(|kind| match is_whole {
+        true => KeyRange::prefix(&writer(kind).u64(domain.0).text(start).finish()),
+        false => starting(writer(kind).u64(domain.0), start),
+    })
 }
 
 /// Marks that accounts of `user` may have bodies that are encrypted with the key of `domain`.

@@ -68,6 +68,19 @@ pub(in crate::mailstore) fn maildrop_lock(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(8).finish()
 }
 
+/// Holds the time of the last login in a browser, in milliseconds, little-endian.
+pub(in crate::mailstore) fn browser_login(account: AccountId) -> Bytes {
+    of_account(subspace::ACCOUNT, account).u8(12).finish()
+}
+
+/// The kind of key of [`activity_mark`] in the index of accounts.
+pub(crate) const ACTIVITY_MARK: u8 = b'd';
+
+/// Marks an account whose storage or logins have changed, until the index of accounts has seen that.
+pub(in crate::mailstore) fn activity_mark(account: AccountId) -> Bytes {
+    KeyWriter::new(subspace::ACCOUNT_INDEX).u8(ACTIVITY_MARK).u64(account.0).finish()
+}
+
 pub(in crate::mailstore) fn domain_usage(domain: DomainId, shard: u8) -> Bytes {
     KeyWriter::new(subspace::DOMAIN_USAGE).u64(domain.0).u8(shard).finish()
 }

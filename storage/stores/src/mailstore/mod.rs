@@ -17,6 +17,7 @@
 //! - the index of Emails and Threads
 //! - deferred tasks, and recovery after data loss
 
+mod activity;
 mod checkpoint;
 mod checkpoint_writer;
 mod commands;
@@ -47,6 +48,7 @@ pub mod fuzzing;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use activity::Activity;
 pub use commands::acl::MailboxAcl;
 pub use commands::append::AppendUid;
 pub use commands::changes::ChangedRange;
@@ -75,6 +77,7 @@ pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use email_records::keys::{EmailKey, EmailList};
 pub use email_records::records::{DescribeEmail, EmailCounts, EmailFacts};
 pub use imported_message::{ImportOutcome, ImportedMessage};
+pub(crate) use keys::ACTIVITY_MARK;
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
 pub use message::{Arrival, Quarantine};

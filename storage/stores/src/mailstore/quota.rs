@@ -124,6 +124,7 @@ pub(in crate::mailstore) fn add_usage(
 ) {
     if octets != 0 {
         tx.add(keys::usage_octets(account), octets);
+        tx.set(keys::activity_mark(account), bytes::Bytes::new());
         add_domain_usage(tx, account, domain, octets);
     }
     if messages != 0 {

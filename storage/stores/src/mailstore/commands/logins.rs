@@ -84,6 +84,7 @@ impl MailStore {
                 let logins = RecentLogin::newest([old.logins, new.logins.clone()].concat(), now);
                 let password_hint = new.password_hint.or(old.password_hint);
                 tx.set(keys::logins(*account), LoginHistory { logins, password_hint }.encode());
+                tx.set(keys::activity_mark(*account), Bytes::new());
             }
             Ok(())
         };

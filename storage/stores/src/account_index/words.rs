@@ -1,0 +1,50 @@
+//! The terms under which an account is found, and the words of a search. A word matches the terms that begin
+//! with it.
+
+use icu_normalizer::DecomposingNormalizerBorrowed;
+
+/// Number of words of an account's local part and name that are indexed.
+const INDEXED_NAME_WORDS: usize = 24;
+/// Number of characters of such a word that are indexed.
+const INDEXED_WORD_CHARACTERS: usize = 64;
+
+/// Divides a text at white space. The words are in lower case, and have no accents and no enclosing punctuation.
+pub(super) fn words(text: &str) -> Vec<String> {
+    let is_kept = |character: &char| !matches!(character, '\0' | '\u{300}'..='\u{36f}');
+    let decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize(text);
+    // The final sigma has a lower case of its own.
+    let lower = decomposed.to_lowercase().replace('ς', "σ");
+    let simple: String = lower.chars().filter(is_kept).collect();
+    let bare = simple.split_whitespace().map(|word| word.trim_matches([',', ';', '"', '<', '>', '(', ')']));
+    bare.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+/// Returns the sorted terms of an account: its address, the words of its name, and the parts of both between
+/// punctuation. A term that begins another one is left out.
+pub(super) fn terms(address: &str, name: &str) -> Vec<String> {
+    let local_part = address.rsplit_once('@').map_or(address, |(local_part, _)| local_part);
+    let whole = [words(name), words(local_part)].concat();
+    let parts = whole.iter().flat_map(|word| word.split(|character: char| !character.is_alphanumeric()));
+    let found = whole.iter().map(String::as_str).chain(parts).filter(|word| !word.is_empty());
+    let shortened = |word: &str| word.chars().take(INDEXED_WORD_CHARACTERS).collect::<String>();
+    let mut terms: Vec<String> =
+        found.take(INDEXED_NAME_WORDS).map(shortened).chain(words(address)).collect();
+    terms.sort_unstable_by(|one, other| other.cmp(one));
+    terms.dedup_by(|term, longer| longer.starts_with(term.as_str()));
+    terms.reverse();
+    terms
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn terms_cover_address_and_parts_of_name() {
+        assert_eq!(
+            terms("ann.mueller@a.example", "Müller-O'Neil, Ann"),
+            ["ann.mueller@a.example", "mueller", "muller-o'neil", "neil", "o"]
+        );
+        assert_eq!(words(" <Ann@A.example> MÜLLER,\0 "), ["ann@a.example", "muller"]);
+    }
+}

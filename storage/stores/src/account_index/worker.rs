@@ -1,0 +1,102 @@
+//! Keeps the index current: in the background, and for a few accounts before each read.
+
+use std::time::Duration;
+
+use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::shards::{Shard, ShardSet, Shards};
+use sterna_storage_types::{Error, Result, Timestamp};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::keys::Mark;
+use super::refresh::Portion;
+use super::store::AccountIndex;
+
+/// Interval at which a node indexes the storage and logins of its accounts. All deliveries to an account within
+/// this time cost one refresh.
+const ACTIVITY_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval at which a node looks for other marks. A change of the directory makes it look earlier.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Shortest pause between two rounds, so that a series of changes is refreshed in batches.
+const LEAST_PAUSE: Duration = Duration::from_millis(500);
+/// How long a read waits for the refresh of marked accounts.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl AccountIndex {
+    /// Keeps the accounts of this node's shards current. Runs until it is dropped.
+    pub async fn run(self, shards: Shards) {
+        let Ok(mut changes) = self.directory().map(|directory| directory.subscribe()) else { return };
+        let mut activity_due = Instant::now();
+        loop {
+            let begun = Instant::now();
+            let owned = shards.owned();
+            let with_activity = begun >= activity_due;
+            changes.mark_unchanged();
+            match self.round(owned, with_activity).await {
+                Ok(()) if with_activity => {
+                    activity_due = begun + ACTIVITY_INTERVAL;
+                    shards.caught_up(begun);
+                }
+                Ok(()) => {}
+                Err(error) => tracing::warn!(%error, "cannot update the index of accounts, will retry"),
+            }
+            tokio::select! {
+                _ = changes.changed() => {}
+                () = shards.changed_from(owned) => {}
+                () = sleep(POLL_INTERVAL) => {}
+            }
+            sleep(LEAST_PAUSE).await;
+        }
+    }
+
+    /// Returns whether all nodes mark the accounts that they change.
+    fn may_write(&self) -> bool {
+        self.database.formats().includes(DataFormat::ACCOUNT_INDEX)
+    }
+
+    /// Handles the marks in these shards.
+    pub(super) async fn round(&self, shards: ShardSet, with_activity: bool) -> Result<()> {
+        if shards.is_empty() || !self.may_write() {
+            return Ok(());
+        }
+        let portion = Portion { shards, is_brief: false };
+        let has_job = shards.contains(Shard::of_job("index of accounts"));
+        self.follow_directory(portion).await?;
+        while has_job && self.build_step().await? {}
+        self.follow(Mark::Build, portion).await?;
+        if has_job {
+            self.build_step().await?;
+        }
+        if with_activity {
+            if has_job {
+                self.mark_unused(Timestamp::now()).await?;
+            }
+            self.follow(Mark::Collected, portion).await?;
+            self.follow(Mark::Active, portion).await?;
+        }
+        Ok(())
+    }
+
+    /// Refreshes a limited number of marked accounts, so that a caller sees its own latest change. Returns whether
+    /// the index is complete. The index is still read if it cannot be written, for example on a full disk.
+    pub(super) async fn catch_up(&self, with_activity: bool) -> Result<bool> {
+        let was_complete = self.is_complete().await?;
+        let refresh = async {
+            self.follow_directory(Portion::BRIEF).await?;
+            if with_activity {
+                self.follow(Mark::Active, Portion::BRIEF).await?;
+            }
+            if !was_complete {
+                self.build_step().await?;
+                self.follow(Mark::Build, Portion::BRIEF).await?;
+                self.build_step().await?;
+            }
+            Ok::<_, Error>(())
+        };
+        if self.may_write()
+            && let Ok(Err(error)) = timeout(CATCH_UP_TIMEOUT, Box::pin(refresh)).await
+        {
+            tracing::debug!(%error, "cannot update the index of accounts before a read");
+        }
+        Ok(was_complete || self.is_complete().await?)
+    }
+}
