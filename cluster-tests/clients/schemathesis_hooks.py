@@ -24,7 +24,7 @@ def form_is_accepted(ctx, response, case):
     is_valid = case.meta is not None and case.meta.generation.mode == GenerationMode.POSITIVE
     if is_valid and response.status_code == 400:
         message = response.json()["error"]["message"]
-        assert not message.startswith(("Invalid URL", "Failed to deserialize")), message
+        assert not message.endswith(("(in the path)", "(in the query)")), message
 
 
 @schemathesis.deserializer("application/x-ndjson")

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_stores::directory::{Account, RestorableAccount};
 use sterna_storage_types::{Address, DomainName, Timestamp};
 
+use super::account_filter::{AccountFilter, AccountSort};
 use super::nullable;
 use super::text_schemas::{AddressText, DomainText};
 use super::typed_address::TypedAddress;
@@ -154,14 +155,21 @@ pub struct AccountChange {
 }
 
 /// Selects accounts. An account must match all given filters.
-#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccountQuery {
     /// Domain, or a domain alias.
     #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
-    /// Part of the address or of the person's name; case is ignored.
+    /// Part of the address or of the person's name; case is ignored. In a sorted list, each word must be the
+    /// beginning of the address, of a part of it, or of a word of the name; accents are ignored too.
     pub search: Option<String>,
+    /// What to sort by. With `sort`, `descending` or `state`, the list is sorted and has a `total`. Default: `address`.
+    pub sort: Option<AccountSort>,
+    /// Whether the highest value comes first.
+    pub descending: Option<bool>,
+    /// State of the accounts.
+    pub state: Option<AccountFilter>,
     /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
     /// Maximum number of items, up to 1,000.

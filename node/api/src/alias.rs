@@ -49,12 +49,31 @@ pub struct AliasDetails {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
+    /// With `check`: the targets in local domains that do not exist; absent if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub unknown_targets: Vec<Address>,
+}
+
+/// Query of a list of aliases. A page of search results may be short or empty even if more pages follow.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct AliasQuery {
+    /// Part of the address or of a target; case is ignored.
+    pub search: Option<String>,
+    /// Whether to look for targets that do not exist.
+    pub check: bool,
+    /// Cursor: the `next` value returned with the previous page.
+    pub after: Option<String>,
+    /// Maximum number of items, up to 1,000.
+    pub limit: Option<usize>,
 }
 
 impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
     fn from((alias, personal): (Alias, Option<PersonalAlias>)) -> Self {
         let AliasView { address, targets } = alias.into();
-        Self { address, targets, personal: personal.is_some(), expires: personal.and_then(|own| own.expires) }
+        let expires = personal.as_ref().and_then(|own| own.expires);
+        Self { address, targets, personal: personal.is_some(), expires, unknown_targets: Vec::new() }
     }
 }
 

@@ -2,6 +2,8 @@
 //! just created that secret. Sizes in octets and times in milliseconds are JSON numbers.
 
 mod account;
+mod account_filter;
+mod account_list;
 mod alias;
 mod api_token;
 mod app_password;
@@ -20,6 +22,7 @@ mod file_import;
 pub mod finding;
 mod group;
 mod import;
+mod lookup;
 mod mailbox;
 mod message;
 mod moving;
@@ -56,8 +59,11 @@ pub use account::{
     AccountChange, AccountDetails, AccountQuery, AccountRename, AccountView, DeletedAccountView,
     NewAccountView, PasswordChange, PasswordLinkView,
 };
+pub use account_filter::{AccountFilter, AccountSort};
+pub use account_list::{AccountCountsView, AccountPage, AccountRow};
 pub use alias::{
-    AliasDetails, AliasView, NewPersonalAliasView, PersonalAliasView, PersonalAliasesView, ResolutionView,
+    AliasDetails, AliasQuery, AliasView, NewPersonalAliasView, PersonalAliasView, PersonalAliasesView,
+    ResolutionView,
 };
 pub use api_token::{ApiTokenView, NewApiTokenReply, NewApiTokenView};
 pub use app_password::APP_PASSWORD_MAX_DAYS;
@@ -88,6 +94,7 @@ pub use group::{
     AddressGroupView, GroupChange, GroupMemberView, MembersChange, MembersChanged, NewGroupView,
 };
 pub use import::{ImportView, ImportedAccountView, RefusedView};
+pub use lookup::{FoundKind, FoundView, LookupQuery, LookupView};
 pub use mailbox::{MailboxView, NewMailboxView};
 pub use message::{
     ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,

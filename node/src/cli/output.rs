@@ -195,6 +195,7 @@ fn is_time(name: &str) -> bool {
             | "last_used"
             | "last_success"
             | "last_failure"
+            | "last_login"
             | "due"
             | "oldest"
             | "next_attempt"

@@ -2,6 +2,7 @@
 
 use std::error::Error as StdError;
 
+use axum::extract::path::ErrorKind;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -116,7 +117,15 @@ impl From<PasswordError> for ApiError {
 impl From<JsonRejection> for ApiError {
     fn from(rejection: JsonRejection) -> Self {
         let kind = if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE { "too_large" } else { "invalid" };
-        let mut error = Self::new(rejection.status(), kind, rejection.body_text());
+        let message = match (&rejection, innermost_reason::<serde_json::Error>(&rejection)) {
+            (JsonRejection::JsonDataError(_), Some(reason)) => match reason.rsplit_once(" at line ") {
+                Some((reason, _)) => reason.to_owned(),
+                None => reason,
+            },
+            (JsonRejection::JsonSyntaxError(_), Some(reason)) => format!("the body is not JSON: {reason}"),
+            _ => rejection.body_text(),
+        };
+        let mut error = Self::new(rejection.status(), kind, message);
         if let JsonRejection::JsonDataError(_) = rejection {
             error.view.field = refused_field::<serde_json::Error>(&rejection);
         }
@@ -126,10 +135,21 @@ impl From<JsonRejection> for ApiError {
 
 impl From<QueryRejection> for ApiError {
     fn from(rejection: QueryRejection) -> Self {
-        let mut error = Self::invalid(rejection.body_text());
+        let reason = innermost_reason::<serde::de::value::Error>(&rejection);
+        let mut error =
+            Self::invalid(format!("{} (in the query)", reason.unwrap_or_else(|| rejection.body_text())));
         error.view.field = refused_field::<serde::de::value::Error>(&rejection);
         error
     }
+}
+
+/// Returns the text of the deserializer's error `E`, without what the layers above it have added.
+fn innermost_reason<E: StdError + 'static>(rejection: &(dyn StdError + 'static)) -> Option<String> {
+    let mut causes = std::iter::successors(Some(rejection), |&cause| cause.source());
+    causes.find_map(|cause| match cause.downcast_ref::<serde_path_to_error::Error<E>>() {
+        Some(located) => Some(located.inner().to_string()),
+        None => cause.downcast_ref::<E>().map(ToString::to_string),
+    })
 }
 
 /// Returns the path of the field at which a deserializer has failed with an error `E`, or `None` if the error
@@ -148,7 +168,14 @@ fn refused_field<E: StdError + 'static>(rejection: &(dyn StdError + 'static)) ->
 
 impl From<PathRejection> for ApiError {
     fn from(rejection: PathRejection) -> Self {
-        Self::invalid(rejection.body_text())
+        let reason = match &rejection {
+            PathRejection::FailedToDeserializePathParams(failure) => match failure.kind() {
+                ErrorKind::Message(message) | ErrorKind::DeserializeError { message, .. } => message.clone(),
+                other => other.to_string(),
+            },
+            other => other.body_text(),
+        };
+        Self::invalid(format!("{reason} (in the path)"))
     }
 }
 

@@ -111,6 +111,9 @@ pub(in crate::http) async fn start(
         single_sign_on,
     };
     state.directory.put_web_session(account.id, &session).await?;
+    // The login does not depend on the mail store, so a failure only leaves the time of the last login unchanged.
+    let record = state.mail.record_browser_login(account.id, created);
+    let _ = tokio::time::timeout(std::time::Duration::from_secs(1), Box::pin(record)).await;
     let proof = Proof::Password { session, csrf_token: secret.csrf_token() };
     Ok((secret, sign_in(state, account, proof).await?))
 }

@@ -108,6 +108,7 @@ requests! {
     delete_domain_alias(name: &DomainName) -> Changed<Empty> = DELETE "/alias-domains/{name}";
 
     accounts(name: &DomainName) -> Page<AccountView> = GET "/domains/{name}/accounts";
+    sorted_accounts() filter(crate::AccountQuery) -> Page<crate::AccountRow> = GET "/accounts";
     create_account() body(NewAccountView) -> Changed<WithReferences<AccountView>> = POST "/accounts";
     create_shared_mailbox() body(NewSharedMailbox<'_>) -> Changed<WithReferences<AccountView>>
         = POST "/accounts";

@@ -6,6 +6,7 @@ use sterna_node_api::TypedAddress;
 use sterna_storage_stores::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
+use super::account_list::AccountListArgs;
 use super::list_file::ListFileArgs;
 use crate::cli::moment::Moment;
 use sterna_node_api::byte_size::Quota;
@@ -39,8 +40,11 @@ pub enum AccountCommand {
         /// Domain name
         domain: Option<DomainName>,
         /// List the deleted accounts that can still be restored
-        #[arg(long)]
+        #[arg(long, conflicts_with = "AccountListArgs")]
         deleted: bool,
+        /// Order and filters.
+        #[command(flatten)]
+        selection: AccountListArgs,
     },
     /// Show an account and its storage use
     Show {

@@ -4,6 +4,7 @@
 #![allow(rustdoc::broken_intra_doc_links, rustdoc::invalid_html_tags, reason = "help texts are not Markdown")]
 
 mod account;
+mod account_list;
 mod alias;
 mod apply;
 mod audit;
@@ -35,6 +36,7 @@ pub use account::{
     AccountChanges, AccountCommand, AccountImportArgs, AppPasswordArgs, PasswordSource, RoleArguments,
     SessionsArgs, ShareArgs, TokenArgs, UndeleteArgs,
 };
+pub use account_list::AccountListArgs;
 pub use alias::AliasCommand;
 pub use apply::ApplyArgs;
 pub use audit::AuditArgs;

@@ -76,7 +76,10 @@ impl ApiCommands {
                 self.add_account(new, &password).await
             }
             AccountCommand::Import(given) => self.import(&given, config.login.password_characters).await,
-            AccountCommand::List { domain, deleted: true } => self.deleted_accounts(domain).await,
+            AccountCommand::List { domain, deleted: true, .. } => self.deleted_accounts(domain).await,
+            AccountCommand::List { domain, selection, .. } if selection != Default::default() => {
+                self.sorted_accounts(domain, selection).await
+            }
             AccountCommand::List { domain, .. } => {
                 self.list(domain, requests::accounts, ACCOUNT_COLUMNS).await
             }

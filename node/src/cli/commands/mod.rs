@@ -1,6 +1,7 @@
 //! Subcommands of the command line.
 
 pub(in crate::cli) mod account;
+mod account_list;
 pub(in crate::cli) mod alias;
 mod app_passwords;
 pub(in crate::cli) mod audit;

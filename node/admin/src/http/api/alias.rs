@@ -2,7 +2,7 @@
 
 use axum::Json;
 use sterna_node_api::{
-    AliasDetails, AliasView, Empty, Page, PageQuery, ResolutionView, SearchQuery, TypedAddress,
+    AliasDetails, AliasQuery, AliasView, Empty, Page, PageQuery, ResolutionView, TypedAddress,
     WithPropagation, into_addresses,
 };
 use sterna_storage_stores::directory::{self, Alias, Resolution, check_targets};
@@ -19,17 +19,43 @@ use crate::http::state::{ApiState, Context};
 
 pub(in crate::http) async fn list(
     state: Context,
+    caller: Caller,
     name: ApiPath<DomainName>,
-    query: ApiQuery<SearchQuery>,
+    query: ApiQuery<AliasQuery>,
 ) -> ApiResult<Json<Page<AliasDetails>>> {
-    let SearchQuery { search, after, limit } = query.0;
+    let AliasQuery { search, check, after, limit } = query.0;
     let search = SearchText::new(search.as_deref());
     let is_found =
         |alias: &Alias| search.is_in(&alias.address) || alias.targets.iter().any(|to| search.is_in(to));
     let page = selected(&state, &name.0, after, limit, is_found).await?;
     let domain = super::domain::load_or_404(&state, &name.0).await?;
     let personal = state.directory.as_personal(domain.id, &page.items).await?;
-    Ok(Json(Page { items: page.items.into_iter().zip(personal).map(Into::into).collect(), next: page.next }))
+    let mut items: Vec<AliasDetails> = page.items.into_iter().zip(personal).map(Into::into).collect();
+    if check {
+        for alias in &mut items {
+            for target in into_addresses(alias.targets.clone()) {
+                if Box::pin(is_unknown(&state, &caller, &target)).await? {
+                    alias.unknown_targets.push(target);
+                }
+            }
+        }
+    }
+    Ok(Json(Page { items, next: page.next }))
+}
+
+/// Returns whether mail to an address would be refused as unknown. Is false for the domains of other administrators.
+async fn is_unknown(state: &ApiState, caller: &Caller, address: &Address) -> ApiResult<bool> {
+    // Most targets are assigned, and need no expansion. An expansion that exceeds its limits has found something.
+    Ok(!state.directory.is_assigned(address).await?
+        && matches!(resolve_as(state, caller, address).await, Ok((Resolution::Unknown, false))))
+}
+
+/// Resolves an address within the caller's domains. Also returns whether it leads to other local domains.
+async fn resolve_as(state: &ApiState, caller: &Caller, address: &Address) -> ApiResult<(Resolution, bool)> {
+    Ok(match caller.domains() {
+        Some(domains) => state.directory.resolve_within(address, domains).await?,
+        None => (state.directory.resolve(address).await?, false),
+    })
 }
 
 /// Returns a page of the domain's aliases that `is_selected` accepts.
@@ -115,10 +141,7 @@ pub(in crate::http) async fn resolve(
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ResolutionView>> {
-    let (resolution, other_domains) = match caller.domains() {
-        Some(domains) => state.directory.resolve_within(&address.0, domains).await?,
-        None => (state.directory.resolve(&address.0).await?, false),
-    };
+    let (resolution, other_domains) = resolve_as(&state, &caller, &address.0).await?;
     let (local, accounts, forwards) = match resolution {
         Resolution::NotLocal { .. } => (false, Vec::new(), Vec::new()),
         Resolution::Unknown => (true, Vec::new(), Vec::new()),

@@ -30,6 +30,7 @@ mod list_search;
 pub(crate) mod log_page;
 pub(in crate::http) mod login_link;
 mod login_networks;
+pub(in crate::http) mod lookup;
 pub(in crate::http) mod mail_export;
 pub(crate) mod mail_import;
 pub(in crate::http) mod mailbox;

@@ -3,7 +3,7 @@
 use super::route::{Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server, Unattended};
 use crate::http::api::{
-    account, account_list, deleted_account, file_import, import, password, password_link, role, share,
+    account, account_list, deleted_account, file_import, import, lookup, password, password_link, role, share,
 };
 use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free, IfInUse};
 
@@ -13,7 +13,12 @@ pub(super) fn accounts() -> Section {
             .errors("400 for a domain alias."),
         get("/accounts", Admins, Free, "Lists or searches accounts", account_list::search)
             .details("Pages may be short or empty.")
-            .errors("404 without the domain."),
+            .errors(
+                "404 without the domain; 503 for a sorted list while the index is built after an upgrade.",
+            ),
+        get("/lookup", Admins, Free, "Finds addresses, domains and messages", lookup::find)
+            .details("Returns the first few results of each kind, within the caller's domains.")
+            .errors("413 above 400 octets."),
         post("/accounts", Admins, IfInUse, "Creates an account", account::create)
             .details("Creates its mailboxes too.")
             .errors("400 for a short password; 404 without the domain; 409 if the address is in use."),

@@ -1,5 +1,6 @@
 //! Tests of the API over a real socket.
 
+mod account_list;
 mod audit;
 mod bad_input;
 mod checks;
@@ -101,6 +102,8 @@ impl Server {
         let key = Secret::new([7; 32]);
         let settings = BodyStoreConfig::default();
         let bodies = BodyStore::open(database.clone(), objects, key, settings).await.expect("opens");
+        let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
+        mail.use_groups_of(directory.clone());
         let drain = Drain::new();
         let name_server = own_ports();
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };

@@ -63,3 +63,17 @@ async fn errors_name_their_field() {
         assert_eq!(problem["error"]["field"], problem["field"]);
     }
 }
+
+#[tokio::test]
+async fn invalid_address_gets_the_plain_reason() {
+    let server = Server::start().await;
+    let reason = "an address must have the form local-part@domain";
+    for (method, path, body, expected) in [
+        (Method::POST, "/accounts", json!({ "address": "newhire" }), format!("\"newhire\": {reason}")),
+        (Method::GET, "/accounts/newhire", Value::Null, format!("{reason} (in the path)")),
+        (Method::GET, "/accounts?domain=a..b", Value::Null, "not a valid domain name (in the query)".into()),
+    ] {
+        let (_, _, answer) = server.call_with(("Accept", "*/*"), method, path, &body).await;
+        assert_eq!(answer["error"]["message"], expected);
+    }
+}

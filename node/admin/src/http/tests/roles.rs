@@ -182,6 +182,7 @@ const DOMAIN: &[&str] = &[
     "PATCH /domains/{name}/recipients",
     "POST /accounts/{address}/search/rebuild",
     "GET /accounts",
+    "GET /lookup",
     "POST /accounts",
     "PATCH /accounts/{address}",
     "DELETE /accounts/{address}/identity",
