@@ -33,7 +33,7 @@ const fn figure(key: &'static str, title: &'static str, unit: &'static str, goal
 const RATE: &str = "messages/s";
 
 /// All figures, in the order of the report.
-pub(crate) const FIGURES: [Figure; 122] = [
+pub(crate) const FIGURES: [Figure; 125] = [
     figure("disk-1", "disk: 4 kB write and fdatasync, 1 thread", "writes/s", Goal::Stated),
     figure("disk-16", "the same, 16 threads", "writes/s", Goal::Stated),
     figure("disk-64", "the same, 64 threads", "writes/s", Goal::Stated),
@@ -154,6 +154,19 @@ pub(crate) const FIGURES: [Figure; 122] = [
     figure("directory-unknown-p50", "RCPT of an unknown address, median", "ms", Goal::Stated),
     figure("directory-unknown-p99", "the same, 99th percentile", "ms", Goal::Stated),
     figure("directory-rss-asked", "resident memory after these lookups", "MB", Goal::Stated),
+    figure(
+        "directory-indexed",
+        "from the end of the import until all accounts are indexed",
+        "s",
+        Goal::Stated,
+    ),
+    figure(
+        "directory-sorted",
+        "slowest sorted page of 50 accounts, with the total",
+        "ms",
+        Goal::AtMost(200.0),
+    ),
+    figure("directory-search", "slowest search while an address is typed", "ms", Goal::AtMost(200.0)),
     figure("directory-paint", "first paint of the console, with an empty cache", "ms", Goal::AtMost(2000.0)),
     figure("directory-page", "the console's first page of these accounts", "ms", Goal::AtMost(1000.0)),
     figure("trips-data", "round trips in a row on a frontend: DATA", "trips", Goal::AtMost(4.0)),

@@ -1,5 +1,6 @@
 //! What an administrator does: set up a server, manage it, watch it, back it up and move it.
 
+mod account_list;
 mod acme;
 mod certificates;
 mod deleted_mail;

@@ -36,6 +36,10 @@ fn five_nodes_share_work_and_cache_bodies() {
             &json!({ "address": address(&format!("user{number}")), "password": PASSWORD }),
         );
     }
+    wait_for("each node to index accounts", || {
+        let indexed = cluster.done("account_index");
+        (indexed.iter().sum::<u64>() >= ACCOUNTS && !indexed.contains(&0)).then_some(())
+    });
     let packed = deliver_and_pack(&cluster, "first");
     assert!(packed.iter().all(|bodies| (1..=ACCOUNTS * 2 / 5).contains(bodies)), "{packed:?}");
 

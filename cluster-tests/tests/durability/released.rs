@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
-use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{Options, Service, TestServer};
@@ -57,6 +57,11 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
         assert_eq!(state(&server), expected, "{} of {}", engine, version.display());
         let queue = server.cli(&["queue", "list", "--json"]).stdout;
         assert_eq!(queue.matches("\"sender\"").count(), 1, "{queue}");
+        let count = |listed: &str| serde_json::from_str::<Vec<Value>>(listed).ok().map(|all| all.len());
+        let indexed = wait_for("the index of accounts", || {
+            count(&run(&mut server.command(&["account", "list", "--sort", "storage", "--json"])).stdout)
+        });
+        assert_eq!(Some(indexed), count(&server.cli(&["account", "list", "--json"]).stdout));
         // Older versions have marked some objects for deletion. `bodies verify` also fails if the current
         // version cannot read these marks.
         server.cli(&["bodies", "verify", "--read"]);

@@ -1,5 +1,6 @@
 //! Measures a directory of a million accounts: import speed, disk space, memory, startup time, latency of
-//! RCPT for existing and unknown addresses, and how long the console takes to load in Chromium.
+//! RCPT for existing and unknown addresses, sorted lists and searches, and how long the console takes to load in
+//! Chromium.
 
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -7,7 +8,9 @@ use std::time::Instant;
 use anyhow::{Context as _, Result, bail};
 use rand::Rng as _;
 use serde_json::Value;
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::browser::Browser;
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run_with;
 use sterna_cluster_tests::server::{Service, address};
 
@@ -38,6 +41,10 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
         import(context, first, (first + IMPORTED_TOGETHER).min(accounts))?;
     }
     context.record("directory-import", accounts as f64 / began.elapsed().as_secs_f64(), meter.read());
+    let meter = context.meter();
+    let imported = Instant::now();
+    await_index(context)?;
+    context.record("directory-indexed", imported.elapsed().as_secs_f64(), meter.read());
     context.settle_fully();
     let meter = context.meter();
     let taken = taken_octets(context.server.data()).saturating_sub(before);
@@ -61,7 +68,47 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
         record(context, ["directory-unknown-p50", "directory-unknown-p99"], &mut waits, &meter)
     })?;
     record_resident(context, "directory-rss-asked");
+    context.runs(lists)?;
     context.runs(console)
+}
+
+/// Waits until the index has all accounts.
+fn await_index(context: &BenchContext<'_>) -> Result<()> {
+    let api = api(context)?;
+    let mut indexed = 0;
+    while indexed < context.options.sizes.accounts as u64 {
+        indexed = wait_for("more indexed accounts", || {
+            let total = api.call("GET", "/accounts?sort=address&limit=1", &Value::Null).1["total"].as_u64();
+            total.filter(|total| *total > indexed)
+        });
+    }
+    Ok(())
+}
+
+fn api(context: &BenchContext<'_>) -> Result<ApiCaller> {
+    Ok(ApiCaller::token(context.server.nodes().into_iter().next().context("only Sterna has this API")?))
+}
+
+/// Measures the slowest first page of all orders and directions, and the slowest search while an address is typed.
+fn lists(context: &mut BenchContext<'_>) -> Result<()> {
+    let api = api(context)?;
+    let sorted = ["address", "storage", "fullness", "last_login", "created"]
+        .map(|sort| [true, false].map(|down| format!("/accounts?limit=50&sort={sort}&descending={down}")));
+    let last = name(context.options.sizes.accounts - 1);
+    let typed = (1..=last.len()).map(|length| format!("/lookup?search={}", &last[..length])).collect();
+    for (key, paths) in [("directory-sorted", sorted.concat()), ("directory-search", typed)] {
+        let meter = context.meter();
+        let mut slowest = 0.0_f64;
+        for path in paths {
+            let asked = Instant::now();
+            if api.get(&path)["items"][0].is_null() {
+                bail!("{path} finds nothing");
+            }
+            slowest = slowest.max(asked.elapsed().as_secs_f64() * 1_000.0);
+        }
+        context.record(key, slowest, meter.read());
+    }
+    Ok(())
 }
 
 /// Opens the console in a new browser, and then its list of accounts.
