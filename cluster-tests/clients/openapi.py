@@ -51,6 +51,8 @@ ann, bob = "ann@example.test", "bob@example.test"
 check("POST", "/domains", 201, {"name": "new.test", "quota_octets": 5})
 check("PATCH", "/domains/{name}", 200, {"contact": None, "junk_score": 4.5, "dmarc_fail": "junk"}, name="new.test")
 check("POST", "/domains/{name}/dkim", 200, {"selector": "x", "algorithm": "ed25519"}, name="new.test")
+check("POST", "/domains/{name}/dkim/{selector}/activate", 200, name="new.test", selector="x")
+check("POST", "/domains/{name}/dkim-rotation", 200, name="new.test")
 check("DELETE", "/domains/{name}/dkim/{selector}", 200, name="new.test", selector="x")
 check("PUT", "/domains/{name}/scripts/{script}", 200, {"text": "keep;"}, name="new.test", script="main")
 check("PATCH", "/domains/{name}/active-scripts", 200, {"before": "main", "after": None}, name="new.test")
@@ -95,6 +97,7 @@ check("POST", "/session", 422, {"login": ann})
 samples = {"address": ann, "name": "new.test", "id": "38M3ASWA0JFQCZ25", "mailbox": "1", "nonce": "once", "script": "main"}
 missing = {"/queue/{id}": 404, "/trace/{id}": 404, "/cluster": 400, "/region/held": 400, "/session": 400}
 missing["/region/drill"] = 400
+missing["/domains/{name}/dns/changes"] = 400
 missing["/move"] = 400
 missing["/quarantine/{id}"] = 404
 missing["/backups"] = (200, 400)

@@ -13,6 +13,7 @@ use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
+use crate::console::script;
 use crate::support::incoming::json;
 use crate::support::mail;
 
@@ -92,8 +93,9 @@ fn new_key_waits_for_servers_aliases_and_caches() {
     let options = Options { name_server: Some(knots[0].address()), settings, ..Options::default() };
     let server = TestServer::start_with(&["ann", "bob"], &options);
     let publish = |name: &str, knot: &Knot| {
-        let mut command = server.command(&["domain", "publish", name, "--yes", "--name-server"]);
-        run(command.arg(knot.address().to_string()).arg("--key-file").arg(knot.key())).succeeded();
+        let mut command = server.command(&["domain", "publish", name, "--yes"]);
+        command.arg("--name-server").arg(knot.address().to_string());
+        run(command.arg("--key-file").arg(knot.key())).succeeded();
     };
     publish(DOMAIN, &knots[0]);
     assert!(signing(&server).is_empty(), "one name server lacks the keys");
@@ -141,6 +143,11 @@ fn customer_publishes_only_own_reviewed_records() {
     token.ok("PUT", &format!("/accounts/{}/role", address("ann")), &json!({ "domains": [DOMAIN] }));
     server.cli(&["domain", "add", "other.example.test"]);
     let ann = ApiCaller::log_in(&server, &address("ann"));
+    server.cli(&["domain", "add-name", ALIAS, "other.example.test"]);
+    let aliases =
+        |caller: &ApiCaller| caller.get("/alias-domains?target=other.example.test")["items"].clone();
+    assert_eq!((&aliases(&token)[0]["name"], aliases(&ann)), (&json!(ALIAS), json!([])));
+    assert!(!ann.get("/domain-summaries").to_string().contains("other"));
     let path = format!("/domains/{DOMAIN}/dns/changes");
     let added = |caller: &ApiCaller| -> Vec<Value> {
         let records = caller.get(&path)["records"].as_array().expect("a list").clone();
@@ -153,7 +160,7 @@ fn customer_publishes_only_own_reviewed_records() {
     assert_eq!(added(&token), ["mx.example.test"], "the server's own record is left out");
     assert_eq!(ann.call("POST", "/domains/other.example.test/dns/changes", &json!({})).0, 403);
     let keys = format!("/domains/{DOMAIN}/dkim");
-    for selector in ["a._domainkey.other.example.test.", "*", "a b"] {
+    for selector in ["a._domainkey.other.example.test.", "*", "a b", "ü"] {
         let key = json!({ "selector": selector, "algorithm": "ed25519" });
         assert_eq!(ann.call("POST", &keys, &key).0, 400, "{selector}");
     }
@@ -168,4 +175,11 @@ fn customer_publishes_only_own_reviewed_records() {
     server.cli(&["domain", "activate-key", DOMAIN, "ed1"]);
     let findings = ann.get(&format!("/domains/{DOMAIN}/checks")).to_string();
     assert!(findings.contains("the key is not published"), "the deleted key has left no record: {findings}");
+}
+
+#[test]
+fn console_previews_and_publishes_records() {
+    require!(needs::knot(), script::needs());
+    let (_knot, server) = start_with_zone("");
+    script::run(&server, "zone");
 }

@@ -101,6 +101,8 @@ fn doctor_names_missing_records_until_they_are_published() {
     zone.add_host_name(Ipv4Addr::LOCALHOST, HOST_NAME);
     let second = server.cli(&["doctor"]).stdout;
     assert!(second.contains("No problems") && second.contains("220 mx.example.test"), "{second}");
+    let keys = server.cli(&["domain", "keys", DOMAIN]).stdout;
+    assert_eq!(keys.matches(" active ").count(), 2, "{keys}");
 }
 
 #[test]

@@ -424,6 +424,42 @@ pub struct AliasDomainView {
     pub target: DomainName,
 }
 
+/// Query of the domain aliases.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct AliasDomainQuery {
+    /// Only the aliases of this domain.
+    #[schemars(with = "Option<DomainText>")]
+    pub target: Option<DomainName>,
+    /// Cursor: the `next` value returned with the previous page.
+    pub after: Option<String>,
+    /// Maximum number of items, up to 1,000.
+    pub limit: Option<usize>,
+}
+
+/// A domain with its figures.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct DomainSummaryView {
+    /// Its name.
+    #[schemars(with = "DomainText")]
+    pub name: DomainName,
+    /// Whether it accepts mail and logins.
+    pub enabled: bool,
+    /// Whether it relays its mail to another server.
+    pub relays: bool,
+    /// Number of its accounts; `null` while the index of accounts is built after an upgrade.
+    pub accounts: Option<u64>,
+    /// Size of the mail of all its accounts.
+    pub used_octets: u64,
+    /// Quota of all its accounts together.
+    pub quota_octets: Option<u64>,
+    /// Problems that the last stored run of the checks has found, without accepted ones; `null` if that run has
+    /// not checked the domain.
+    pub dns_problems: Option<usize>,
+    /// Number of its DKIM keys that wait for DNS.
+    pub pending_keys: usize,
+}
+
 /// Result of deleting a domain.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DeletedView {

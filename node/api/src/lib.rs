@@ -84,8 +84,8 @@ pub use deleted::{
 pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
 pub use dkim::{DkimKeyView, DkimKeysView, DkimState};
 pub use domain::{
-    AlgorithmView, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord, DomainChange, DomainView,
-    NewDkimView, NewDomainView,
+    AlgorithmView, AliasDomainQuery, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord,
+    DomainChange, DomainSummaryView, DomainView, NewDkimView, NewDomainView,
 };
 pub use file_import::{
     FileImportQuery, FileImportView, ImportColumnView, ImportEntryView, ImportKind, RefusedLineView,

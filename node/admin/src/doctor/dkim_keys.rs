@@ -20,7 +20,7 @@ pub(super) fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>], is_signed: bool) 
                 _ => text!("there are several records, so none of them is valid"),
             },
         ),
-        (DkimState::Pending, true) => (State::Ok, text!("the new key is published, and does not sign yet")),
+        (DkimState::Pending, true) => (State::Ok, published_pending_key()),
         (DkimState::Pending, false) if is_signed => {
             (State::Optional, text!("the new key waits for its record: other keys sign meanwhile"))
         }
@@ -32,6 +32,15 @@ pub(super) fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>], is_signed: bool) 
             (State::Optional, text!("the retired key is not published: mail on its way cannot be verified"))
         }
     }
+}
+
+fn published_pending_key() -> Text {
+    text!("the new key is published")
+}
+
+/// Returns whether a check has found the record of a pending key, so that the server should look at that key now.
+pub fn shows_pending_key(finding: &Finding) -> bool {
+    finding.phrases.text == published_pending_key().phrases
 }
 
 /// Reports why the server cannot publish, delete or see the records of a domain's keys.

@@ -37,7 +37,7 @@ pub use backups::check_backups;
 pub use bodies::check_bodies;
 pub use caa::DOCTOR_PARALLEL;
 pub use checker::{CheckSettings, Checker};
-pub use dkim_keys::check_key_task;
+pub use dkim_keys::{check_key_task, shows_pending_key};
 pub use history::Tally;
 pub use lookup::mail_hosts;
 pub(crate) use schedule::describe_metrics;

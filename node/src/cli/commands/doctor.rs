@@ -7,7 +7,7 @@ use futures::stream::{self, StreamExt as _};
 use serde::Deserialize as _;
 use serde_json::json;
 use sterna_node_admin::doctor::{
-    CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts,
+    CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts, shows_pending_key,
 };
 use sterna_node_api::client::{Refusal, Reply, requests};
 use sterna_node_api::{AcceptanceView, StoredFindingView, Text, field};
@@ -77,6 +77,12 @@ impl ApiCommands {
         let checks = stream::iter(&zones)
             .map(async |(name, records, relay_to)| checker.domain(name, records, relay_to.as_ref()).await);
         findings.extend(checks.buffered(DOCTOR_PARALLEL).concat().await);
+        let published: HashSet<&str> =
+            findings.iter().filter(|one| shows_pending_key(one)).map(|one| one.subject.as_str()).collect();
+        for name in published {
+            // After a failure the server finds the keys later by itself.
+            let _ = self.client.send(&requests::check_dkim_keys(&name.parse()?)).await;
+        }
         let accepted = self.accepted_ids().await?;
         findings.iter_mut().for_each(|finding| finding.accepted = accepted.contains(&finding.id));
         Ok(findings)

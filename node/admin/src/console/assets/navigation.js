@@ -38,6 +38,7 @@ export function pageGroups() {
         { name: 'groups', title: t('Groups'), isFor: isAdmin, isOpenTo: everyone, load: () => import('./pages/groups.js'),
           icon: 'M9 11a3 3 0 100-6 3 3 0 000 6zM3 19c0-4 3-5 6-5s6 1 6 5M16 5a3 3 0 010 6M18 14c2 1 3 2 3 5' },
         { name: 'domains', title: t('Domains'), isFor: isAdmin, load: () => import('./pages/domains.js'),
+          loadOne: () => import('./pages/domain.js'),
           icon: 'M12 3a9 9 0 100 18 9 9 0 000-18zM3 12h18M12 3c3 3 3 15 0 18M12 3c-3 3-3 15 0 18' },
         { name: 'directory', title: t('Directory'), isFor: isServerAdmin, load: () => import('./pages/directory.js'),
           icon: 'M4 11a8 8 0 0114-4l2 2M20 4v5h-5M20 13a8 8 0 01-14 4l-2-2M4 20v-5h5' },

@@ -177,7 +177,7 @@ export const chinesePhrases = {
   "the answer is not that of this installation": "应答不是来自本系统",
   "check public.https and the firewall, and use a certificate that is valid for {host}": "请检查 public.https 和防火墙，并使用对 {host} 有效的证书",
   "records": "记录",
-  "the new key is published, and does not sign yet": "新密钥已发布，尚未用于签名",
+  "the new key is published": "新密钥已发布",
   "the new key waits for its record: other keys sign meanwhile": "新密钥在等待其记录：期间由其他密钥签名",
   "the key is not published: your mail is not signed": "密钥未发布：您的邮件没有签名",
   "the retired key is still published": "已停用的密钥仍在发布",

@@ -14,7 +14,7 @@ use super::domain::load_or_404;
 use super::{cluster, dns_records, queue};
 use crate::doctor::{
     Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_server,
-    check_sync, check_versions,
+    check_sync, check_versions, shows_pending_key,
 };
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -87,6 +87,9 @@ async fn domain_findings(
     let relay_to = domain.relay.as_ref().map(RelayTarget::from);
     let Json(records) = dns_records::needed(Shared(state.clone()), ApiPath(name.clone())).await?;
     let mut findings = checker.domain(name.as_str(), &records, relay_to.as_ref()).await;
+    if findings.iter().any(shows_pending_key) {
+        state.directory.wake_dkim_tasks(&[domain.id]).await?;
+    }
     if domain.name == *name && !domain.inactive_dkim.is_empty() {
         let task = state.directory.dkim_work(domain.id).await?.and_then(|work| work.task);
         findings.extend(task.and_then(|task| check_key_task(&domain, task)));

@@ -72,6 +72,10 @@ pub(in crate::http) async fn check(
 /// Parses the DKIM key of a request, or generates one.
 async fn requested_key(given: NewDkimView) -> ApiResult<DkimKey> {
     let NewDkimView { selector, algorithm, private_key, .. } = given;
+    // The selector goes into names and signatures as it is typed, so it must not rely on normalization.
+    if !selector.parse::<DomainName>().is_ok_and(|name| name.as_str().eq_ignore_ascii_case(&selector)) {
+        return Err(ApiError::invalid("a selector must consist of DNS labels in ASCII").in_field("selector"));
+    }
     let algorithm = algorithm.map(DkimAlgorithm::from);
     let Some(text) = private_key else {
         return Ok(generate(selector, algorithm.unwrap_or(DkimAlgorithm::RsaSha256)).await?);

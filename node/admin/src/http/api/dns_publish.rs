@@ -29,7 +29,6 @@ async fn is_own(state: &ApiState, name: &DomainName, record: &DnsRecord) -> ApiR
     if !record.name.ends_with(&format!(".{name}")) || record.name == state.host_name.as_str() {
         return Ok(false);
     }
-    // A name with an underscore cannot be that of a domain.
     let Ok(owner) = record.name.parse::<DomainName>() else { return Ok(true) };
     Ok(state.directory.domain(&owner).await?.is_none())
 }

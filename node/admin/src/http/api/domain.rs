@@ -42,12 +42,22 @@ pub(in crate::http) async fn list(
     caller: Caller,
     query: ApiQuery<SearchQuery>,
 ) -> ApiResult<Json<Page<DomainView>>> {
-    let SearchQuery { search, after, limit } = query.0;
+    let page = page(&state, &caller, query.0).await?;
+    Ok(Json(Page { items: page.items.iter().map(Into::into).collect(), next: page.next }))
+}
+
+/// Returns a page of the domains that the caller administers.
+pub(super) async fn page(
+    state: &ApiState,
+    caller: &Caller,
+    query: SearchQuery,
+) -> ApiResult<Page<Arc<Domain>>> {
+    let SearchQuery { search, after, limit } = query;
     let search = SearchText::new(search.as_deref());
     let first = parse_after(after.as_deref())?;
     if let Some(signed_in) = caller.signed_in().filter(|_| !caller.is_server_admin()) {
         let limit = limit.unwrap_or(ADMIN_PAGE_ITEMS);
-        return Ok(Json(administered(&state, &signed_in.role, &search, first, limit).await?));
+        return administered(state, &signed_in.role, &search, first, limit).await;
     }
     let directory = &state.directory;
     let read = |after: Option<String>, limit| async move {
@@ -56,7 +66,7 @@ pub(in crate::http) async fn list(
     };
     let name = |domain: &Arc<Domain>| domain.name.to_string();
     let page = select(after, limit, read, name, |domain| search.is_in(&domain.name)).await?;
-    Ok(Json(Page { items: page.items.iter().map(Into::into).collect(), next: page.next }))
+    Ok(Page { items: page.items, next: page.next })
 }
 
 /// Returns a page of the domains that an administrator's role covers.
@@ -66,7 +76,7 @@ async fn administered(
     search: &SearchText,
     after: Option<DomainName>,
     limit: usize,
-) -> ApiResult<Page<DomainView>> {
+) -> ApiResult<Page<Arc<Domain>>> {
     let mut domains = Vec::with_capacity(role.domains.len());
     for id in &role.domains {
         domains.extend(state.directory.domain_by_id(*id).await?);
@@ -77,7 +87,7 @@ async fn administered(
     domains.sort_by(|one, other| one.name.cmp(&other.name));
     let rest = domains.split_off(limit.max(1).min(domains.len()));
     let next = domains.last().filter(|_| !rest.is_empty()).map(|last| last.name.to_string());
-    Ok(Page { items: domains.iter().map(Into::into).collect(), next })
+    Ok(Page { items: domains, next })
 }
 
 /// Parses the parameter `after` of a list of domain names.

@@ -1,7 +1,7 @@
 //! Handlers for domain aliases.
 
 use axum::Json;
-use sterna_node_api::{AliasDomainView, Empty, Page, PageQuery, WithPropagation};
+use sterna_node_api::{AliasDomainQuery, AliasDomainView, Empty, Page, WithPropagation};
 use sterna_storage_stores::directory::{self, AliasDomain, DIRECTORY_PAGE_ITEMS};
 use sterna_storage_types::DomainName;
 
@@ -16,16 +16,23 @@ use crate::http::state::Context;
 pub(in crate::http) async fn list(
     state: Context,
     caller: Caller,
-    query: ApiQuery<PageQuery>,
+    query: ApiQuery<AliasDomainQuery>,
 ) -> ApiResult<Json<Page<AliasDomainView>>> {
     let after = parse_after(query.0.after.as_deref())?;
     let limit = query.0.limit.unwrap_or(ADMIN_PAGE_ITEMS);
-    let page = match caller.domains() {
+    let domains = match &query.0.target {
+        Some(target) => {
+            let id = state.directory.domain(target).await?.map(|domain| domain.id);
+            Some(id.into_iter().filter(|id| caller.administers(*id)).collect())
+        }
+        None => caller.domains().cloned(),
+    };
+    let page = match domains {
         None => state.directory.alias_domains(after.as_ref(), limit).await?,
         Some(domains) => {
             let mut items = Vec::new();
             let limit = limit.clamp(1, DIRECTORY_PAGE_ITEMS);
-            for &target in domains {
+            for target in domains {
                 let names = state.directory.alias_domains_of(target).await?.into_iter();
                 let names = names.filter(|name| after.as_ref().is_none_or(|after| name > after));
                 items.extend(names.map(|name| AliasDomain { name, target }));

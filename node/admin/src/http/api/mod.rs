@@ -21,6 +21,7 @@ pub(in crate::http) mod dns_publish;
 pub(in crate::http) mod dns_records;
 pub(in crate::http) mod domain;
 pub(in crate::http) mod domain_alias;
+pub(in crate::http) mod domain_summary;
 pub(in crate::http) mod file_import;
 pub(in crate::http) mod filter;
 pub(in crate::http) mod group;

@@ -2,7 +2,9 @@
 
 use super::route::{Section, delete, get, patch, post};
 use crate::http::access::Access::{Admins, Domain, Server};
-use crate::http::api::{checks, dkim, dns_publish, dns_records, domain, domain_alias, relay_recipients};
+use crate::http::api::{
+    checks, dkim, dns_publish, dns_records, domain, domain_alias, domain_summary, relay_recipients,
+};
 use crate::http::mail_access::MailAccess::{Always, Except, Free};
 
 /// Fields of a domain that do not decide who gets its mail.
@@ -30,6 +32,8 @@ const DOMAIN_POLICY: &[&str] = &[
 pub(super) fn domains() -> Section {
     let routes = vec![
         get("/domains", Admins, Free, "Lists domains", domain::list),
+        get("/domain-summaries", Admins, Free, "Lists domains with their figures", domain_summary::list)
+            .details("A page has at most 200 domains."),
         post(
             "/domains",
             Server,

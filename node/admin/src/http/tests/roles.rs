@@ -146,6 +146,7 @@ const DOMAIN: &[&str] = &[
     "DELETE /webhooks/{id}",
     "POST /webhooks/{id}/test",
     "GET /domains",
+    "GET /domain-summaries",
     "GET /domains/{name}",
     "PATCH /domains/{name}",
     "GET /domains/{name}/dns",

@@ -1,46 +1,137 @@
-// Domains: the list, and one domain with its DNS records, aliases and settings.
+// @ts-check
+// The list of domains, and the form that creates a domain with its first administrator.
 
-import { get, path, post } from '../api.js';
-import { fill, h } from '../dom.js';
-import { readQuota, size } from '../format.js';
+import { ApiError, call } from '../client.js';
+import { h } from '../dom.js';
+import { number, size } from '../format.js';
+import { dialog, fieldError, showSecret, sizeField } from '../forms.js';
 import { t } from '../i18n.js';
-import { readable } from '../names.js';
-import { dialog } from '../forms.js';
 import { head } from '../layout.js';
-import { badge, button, card, changed, field, pages, searchInput, table } from '../ui.js';
-import { showDomain } from './domain.js';
+import { list } from '../list.js';
+import { href, remember } from '../location.js';
+import { readable } from '../names.js';
+import { generatePassword } from '../password.js';
+import { isServerAdmin } from '../session.js';
+import { badge, button, changed, field } from '../ui.js';
 
-export async function show({ session, parts, query }) {
-  if (parts[0]) return showDomain(parts[0], session);
-  const actions = session.role.server ? [button(t('Create a domain'), create, 'primary')] : [];
-  if (query.new && session.role.server) queueMicrotask(create);
-  const results = h('div');
-  const list = (search) => fill(results, pages({
-    load: (after) => get(path(['domains'], { search, after, limit: 100 })),
-    show: (items) => table(COLUMNS(), items, t('Domains')),
-    empty: search ? t('Nothing matches.') : t('There is no domain yet.'),
-  }));
-  const filters = h('div', { class: 'filters', role: 'search' }, field(t('Search'), searchInput(list)));
-  return [head(t('Domains'), { actions }), filters, card(undefined, list())];
+/** @typedef {Schema<'DomainSummaryView'>} Summary */
+
+/** Up to this many domains are read at once, so that the browser can sort them. More are searched by the server. */
+const SORTED_DOMAINS = 1000;
+
+/** @param {Visit} visit */
+export async function show({ session, query }) {
+  const mayCreate = isServerAdmin(session);
+  if (query.new && mayCreate) {
+    remember({ new: '' });
+    queueMicrotask(() => create(session));
+  }
+  const domains = await readAll();
+  /** @type {Record<string, (domain: Summary) => boolean>} */
+  const states = {
+    problems: (domain) => Boolean(domain.dns_problems),
+    waiting: (domain) => domain.pending_keys > 0,
+    relay: (domain) => domain.relays,
+    disabled: (domain) => !domain.enabled,
+  };
+  const options = [
+    ['', t('All')], ['problems', t('Problems in DNS')], ['waiting', t('Keys that wait')], ['relay', t('Relay domain')], ['disabled', t('Disabled')],
+  ];
+  return [
+    head(t('Domains'), { actions: mayCreate && button(t('Create a domain'), () => create(session), 'primary') }),
+    list({
+      title: t('All domains'),
+      columns: columns().map((column) => (domains ? column : { ...column, sort: undefined })),
+      items: async () => domains ?? [],
+      load: domains ? undefined : ({ search }, page) => call('GET /domain-summaries', { query: { search, ...page } }),
+      filters: [
+        { name: 'search', label: t('Search') },
+        domains && { name: 'state', label: t('State'), options, matches: (domain, state) => states[state](domain) },
+      ],
+      sort: 'name',
+      empty: t('There is no domain yet.'),
+    }),
+  ];
 }
 
-const COLUMNS = () => [
-  [t('Domain'), (domain) => h('a', { href: `#/${path(['domains', domain.name])}` }, readable(domain.name))],
-  [t('State'), (domain) => (domain.enabled ? badge(t('Active'), 'good') : badge(t('Disabled'), 'warn'))],
-  [t('Unknown addresses'), (domain) => domain.catch_all ?? h('span', { class: 'muted' }, t('refused'))],
-  [t('Quota'), (domain) => (domain.quota_octets === null ? h('span', { class: 'muted' }, t('none')) : size(domain.quota_octets)), 'number'],
-  ['', (domain) => h('a', { class: 'button plain', href: `#/${path(['accounts'], { domain: domain.name })}` }, t('Accounts')), 'actions'],
-];
+/** Returns all domains, or `undefined` if there are too many. */
+async function readAll() {
+  /** @type {Summary[]} */
+  const domains = [];
+  for (let after; domains.length < SORTED_DOMAINS;) {
+    /** @type {Reply<'GET /domain-summaries'>} */
+    const page = await call('GET /domain-summaries', { query: { after } });
+    domains.push(...page.items);
+    if (!page.next) return domains;
+    after = page.next;
+  }
+  return undefined;
+}
 
-function create() {
+/** @returns {import('../list.js').Column<Summary>[]} */
+function columns() {
+  return [
+    { title: t('Domain'), sort: 'name', value: (domain) => readable(domain.name), cell: (domain) => [
+      h('a', { class: 'break', href: href(['domains', domain.name]) }, readable(domain.name)), ' ',
+      !domain.enabled && badge(t('Disabled'), 'warn'), ' ', domain.relays && badge(t('Relay domain')),
+    ] },
+    { title: t('Accounts'), sort: 'accounts', isDescending: true, kind: 'number right', value: (domain) => domain.accounts,
+      cell: ({ name, accounts }) => typeof accounts === 'number' && h('a', { href: href(['accounts'], { domain: name }) }, number(accounts)) },
+    { title: t('Storage'), sort: 'storage', isDescending: true, kind: 'number right', value: (domain) => domain.used_octets,
+      cell: (domain) => [size(domain.used_octets), !!domain.quota_octets && h('span', { class: 'muted' }, ` / ${size(domain.quota_octets)}`)] },
+    { title: t('Quota'), kind: 'export', value: (domain) => domain.quota_octets },
+    { title: t('DNS at the last check'), sort: 'dns', isDescending: true, value: (domain) => domain.dns_problems, cell: (domain) => [
+      dnsState(domain.dns_problems), ' ', domain.pending_keys > 0 && !domain.relays && badge(t('Keys that wait'), 'warn'),
+    ] },
+  ];
+}
+
+/** @param {Summary['dns_problems']} problems */
+function dnsState(problems) {
+  if (typeof problems !== 'number') return badge(t('Not checked yet'));
+  return problems ? badge(t('Problems: {count}', { count: number(problems) }), 'bad') : badge(t('OK'), 'good');
+}
+
+/** @param {Visit['session']} session */
+function create(session) {
   const content = [
     field(t('Name'), h('input', { name: 'name', required: true, placeholder: 'example.org', autocapitalize: 'none' })),
-    field(t('Quota'), h('input', { name: 'quota', placeholder: '50 GB' }), t('For all accounts together. Empty: no limit')),
+    sizeField({ label: t('Quota'), name: 'quota_octets', hint: t('For all accounts together. Empty: no limit') }),
+    session.role.mail_access !== false && field(t('First administrator'),
+      h('input', { name: 'address', placeholder: 'admin', autocapitalize: 'none', autocomplete: 'off' }),
+      t('The part before the @ of a new account that administers this domain. Empty: none')),
   ];
-  const submit = async ({ name, quota }) => {
-    const domain = await post('domains', { name, quota_octets: readQuota(quota) });
+  /**
+   * The domain, once it exists, so that a second attempt only creates the administrator.
+   * @type {Reply<'POST /domains'> | undefined}
+   */
+  let domain;
+  const submit = async (/** @type {FormValues} */ { name, quota_octets, address }) => {
+    domain ??= await call('POST /domains', { body: { name, quota_octets } });
+    element.querySelectorAll('[name=name], .joined > *').forEach((input) => input.setAttribute('disabled', ''));
+    const login = address && await createAdministrator(address, domain.name);
     changed(t('{name} is created. Publish its DNS records next.', { name: readable(domain.name) }), domain);
-    location.hash = `#/${path(['domains', domain.name])}`;
+    if (!login) location.hash = href(['domains', domain.name]);
+    else {
+      const target = href(['domains', domain.name]);
+      showSecret(t('Password of {name}', { name: readable(login.address) }), t('It is shown only now.'), login.password)
+        .addEventListener('close', () => location.assign(target));
+    }
   };
-  dialog({ title: t('Create a domain'), content, submit, label: t('Create') });
+  const element = dialog({ title: t('Create a domain'), content, submit, label: t('Create') });
+}
+
+/**
+ * @param {string} typed
+ * @param {string} domain
+ */
+async function createAdministrator(typed, domain) {
+  if (typed.includes('@')) throw fieldError('address', t('Enter only the part before the @.'));
+  const address = `${typed}@${domain}`;
+  const password = generatePassword();
+  await call('POST /accounts', { body: { address, password } }).catch((error) => {
+    throw error instanceof ApiError ? fieldError('address', error.message) : error;
+  });
+  await call('PUT /accounts/{address}/role', { path: { address }, body: { domains: [domain] } });
+  return { address, password };
 }

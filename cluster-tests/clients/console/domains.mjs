@@ -1,0 +1,150 @@
+// The pages Domains, Domain and Doctor.
+
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+
+import { inspect, logIn, settled, visit, withBrowser } from './browser.mjs';
+import { DOMAIN, OTHER_DOMAIN, ann, bob, createPeople, dan, hal } from './company.mjs';
+import { api, imap, send, waitFor } from './server.mjs';
+
+await createPeople({ staff: 3 });
+await send({ from: 'orders@partner.test', to: hal, subject: 'Large', text: `${'x'.repeat(70)}\r\n`.repeat(300) });
+await api('POST', '/domains', { name: 'bücher.test' });
+await api('POST', '/checks/runs');
+
+await withBrowser(async (page) => {
+  const dialog = page.locator('dialog');
+  const press = (name, within = page.locator('#content')) => within.getByRole('button', { name, exact: true }).click();
+  const row = (text) => page.locator('#content tbody tr', { hasText: text });
+  const tab = (name, domain = DOMAIN) => visit(page, `#/domains/${domain}?tab=${name}`);
+  const stored = (domain = DOMAIN) => api('GET', `/domains/${domain}`);
+  /** Presses a button that saves, and waits until the page is shown anew. */
+  const save = async (name, within) => {
+    const heading = await page.locator('h1').elementHandle();
+    await press(name, within);
+    await heading.waitForElementState('hidden');
+    await settled(page);
+  };
+
+  await logIn(page, ann);
+  await visit(page, '#/domains');
+  await row('bücher.test').waitFor();
+  assert.match(await row(DOMAIN).innerText(), /\b9\b[^]*Problems: \d/);
+  await press('Storage');
+  await page.locator('tbody tr:first-child', { hasText: OTHER_DOMAIN }).waitFor();
+  await page.getByLabel('Search', { exact: true }).fill('büch');
+  await page.locator('.count', { hasText: /^1$/ }).waitFor();
+
+  await press('Create a domain');
+  await dialog.getByLabel('Name').fill('new.test');
+  await dialog.getByLabel('First administrator').fill('a@b');
+  await press('Create', dialog);
+  await dialog.locator('.error').waitFor();
+  await dialog.getByLabel('First administrator').fill('boss');
+  await press('Create', dialog);
+  await imap('boss@new.test', () => {}, await page.locator('dialog output').innerText());
+  assert.deepEqual((await api('GET', '/accounts/boss@new.test/role')).domains, ['new.test']);
+  await press('Done', dialog);
+  await page.locator('h1', { hasText: 'new.test' }).waitFor();
+
+  await tab('dns');
+  assert.match(await row('Priority 10').innerText(), /OK/);
+  assert.match(await row('rsa1._domainkey').innerText(), /Problem[^]*your mail is not signed/);
+  await tab('names');
+  await page.getByRole('link', { name: 'example-mail.test' }).click();
+  await row('_dmarc.example-mail.test').getByText('Problem').waitFor();
+  await tab('names');
+  await press('Delete', row('example-mail.test'));
+  await dialog.waitFor();
+  await stored('example-mail.test');
+  await press('Delete', dialog);
+  await row('example-mail.test').waitFor({ state: 'detached' });
+  await assert.rejects(stored('example-mail.test'), { status: 404 });
+
+  await tab('keys');
+  const { privateKey } = generateKeyPairSync('ed25519');
+  await press('Import a key');
+  await dialog.getByLabel('Selector').fill('former');
+  await dialog.getByLabel('Private key').fill('v=DKIM1; p=AAAA');
+  await press('Add', dialog);
+  await dialog.locator('.error', { hasText: 'public key' }).waitFor();
+  const buffer = Buffer.from(privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  await dialog.getByLabel('Key file').setInputFiles({ name: 'former.private', mimeType: 'text/plain', buffer });
+  await waitFor('the key file', async () => (await dialog.getByLabel('Private key').inputValue()).includes('PRIVATE'));
+  await save('Add', dialog);
+  await press('Activate', row('former'));
+  await save('Activate', dialog);
+  await press('Rotate');
+  await save('Rotate', dialog);
+  const next = (await api('GET', `/domains/${DOMAIN}/dkim`)).keys.find((key) => key.replaces.includes('former'));
+  await page.getByText(next.record_value).waitFor();
+  await inspect(page, 'domain-rotation');
+  await send({ from: bob, to: bob, subject: 'Signed', isSubmitted: true });
+  const { source } = await waitFor('the message', () => imap(bob, async (client) => (await client.mailboxOpen('INBOX')).exists && client.fetchOne('*', { source: true })));
+  assert.deepEqual(source.toString().match(/\bs=[\w-]+/g), ['s=former']);
+
+  await tab('settings');
+  await page.getByLabel('Mail to unknown addresses goes to').fill(bob);
+  await page.getByLabel('Quota', { exact: true }).fill('5');
+  await page.getByLabel('Footer of outgoing mail').fill('One\nTwo');
+  await page.getByLabel('Logins only from these networks').fill('no network');
+  await press('Save');
+  await page.locator('[name=login_networks][aria-invalid]').waitFor();
+  await page.getByLabel('Logins only from these networks').fill('127.0.0.0/8\n::1/128');
+  await save('Save');
+  await tab('retention');
+  await page.getByLabel('Days in Junk and Trash').fill('');
+  await page.getByLabel('Address of the archive').fill(ann);
+  await save('Save');
+  await tab('spam');
+  await page.getByLabel('Rules for incoming mail').fill('refuse header Subject: casino');
+  await save('Save');
+  await save('Learn from the mailboxes');
+  const { catch_all, quota_octets, footer, login_networks, trash_days, journal, rules } = await stored();
+  assert.deepEqual([catch_all, quota_octets, footer, login_networks.length, trash_days, journal, rules.length], [bob, 5e9, 'One\nTwo', 2, null, ann, 1]);
+
+  await tab('scripts');
+  await press('Create a script');
+  await dialog.getByLabel('Name').fill('first');
+  await dialog.getByLabel('Sieve script').fill('keep;');
+  await dialog.getByLabel('Before the scripts of accounts').check();
+  await save('Save', dialog);
+  assert.equal((await api('GET', `/domains/${DOMAIN}/scripts`))[0].active, true);
+  await press('Delete', row('first'));
+  await save('Delete', dialog);
+  assert.deepEqual(await api('GET', `/domains/${DOMAIN}/scripts`), []);
+
+  await tab('relay', 'new.test');
+  await page.getByLabel('Relay the mail to').fill('mail.elsewhere.test');
+  await save('Save');
+  await press('Add recipients');
+  await dialog.getByLabel('Addresses').fill('eve\nfay@new.test');
+  await press('Add', dialog);
+  await row('fay@new.test').waitFor();
+  assert.deepEqual((await api('GET', '/domains/new.test/recipients')).items, ['eve@new.test', 'fay@new.test']);
+  await press('Delete', page.locator('.head'));
+  await dialog.getByRole('textbox').fill('new.test');
+  await save('Delete the domain', dialog);
+  await assert.rejects(stored('new.test'), { status: 404 });
+
+  await visit(page, '#/doctor');
+  await page.getByRole('button', { name: 'Accept finding' }).first().click();
+  await dialog.getByLabel('Reason').fill('known');
+  await save('Save', dialog);
+  assert.equal((await api('GET', '/checks/accepted')).items[0].note, 'known');
+  await save('Reopen');
+  assert.deepEqual((await api('GET', '/checks/accepted')).items, []);
+  await page.evaluate(() => localStorage.setItem('sterna-language', 'zh'));
+  await page.reload();
+  await page.getByText('密钥未发布：您的邮件没有签名').first().waitFor();
+  await page.evaluate(() => localStorage.clear());
+
+  await logIn(page, dan);
+  await visit(page, '#/domains');
+  assert.equal(await page.locator('#content tbody tr').count(), 1);
+  await tab('settings');
+  assert.ok(await page.getByLabel('Quota', { exact: true }).isDisabled());
+  await page.getByLabel('Aliases that each user may create').fill('2');
+  await save('Save');
+  assert.equal((await stored()).personal_aliases, 2);
+});
