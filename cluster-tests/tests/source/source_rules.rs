@@ -150,6 +150,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/directory/account.rs", "when an account was created, for display"),
     ("storage/stores/src/directory/personal_alias.rs", "converts an expiry to the store's clock"),
     ("node/admin/src/http/api/personal_alias.rs", "when an alias expires, for display"),
+    ("storage/stores/src/directory/scim/model.rs", "when a resource was created and changed, for display"),
     ("storage/stores/src/directory/group.rs", "when a group was created, for display"),
     ("storage/stores/src/directory/group_members.rs", "when a member was added, for display"),
     ("gateway/smtp/src/driver.rs", "the latest time of release that a client may name"),

@@ -28,6 +28,7 @@ mod proxy_protocol;
 mod public;
 mod push;
 mod reports;
+mod scim;
 mod search;
 mod sections;
 mod settings;
@@ -65,6 +66,7 @@ pub use proxy_protocol::ProxyProtocolSection;
 pub use public::PublicSection;
 pub use push::PushSection;
 pub use reports::ReportsSection;
+pub use scim::ScimSection;
 pub use search::SearchSection;
 pub use sections::{
     ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogFormat, LogSection, LoginSection,

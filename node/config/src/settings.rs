@@ -22,6 +22,7 @@ use super::proxy_protocol::ProxyProtocolSection;
 use super::public::PublicSection;
 use super::push::PushSection;
 use super::reports::ReportsSection;
+use super::scim::ScimSection;
 use super::search::SearchSection;
 use super::sections::{
     ClusterSection, DnsSection, HttpSection, ImapSection, LimitsSection, LogSection, LoginSection,
@@ -59,6 +60,8 @@ pub struct Config {
     pub managesieve: ManageSieveSection,
     /// Public HTTP and HTTPS ports.
     pub public: PublicSection,
+    /// The SCIM service for identity providers.
+    pub scim: ScimSection,
     /// Push notifications for JMAP clients.
     pub push: PushSection,
     /// Receivers of webhooks.

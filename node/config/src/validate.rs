@@ -73,6 +73,7 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
         ("dkim.rotation_seconds", config.dkim.rotation_seconds, 0..=3650 * DAY_SECONDS),
         ("dkim.retired_seconds", config.dkim.retired_seconds, 1..=365 * DAY_SECONDS),
         ("dkim.name_server_port", config.dkim.name_server_port.into(), 1..=65_535),
+        ("scim.max_suspensions_percent", config.scim.max_suspensions_percent.into(), 0..=100),
         ("doctor.hour", config.doctor.hour.into(), 0..=23),
         ("server.closing_delay_seconds", config.server.closing_delay_seconds, 0..=3600),
         ("smtp.message_octets", smtp.message_octets, 64 * KIB..=GIB),

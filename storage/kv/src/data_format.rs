@@ -73,6 +73,8 @@ impl DataFormat {
     pub const TRACED_SUBJECTS: Self = Self(10);
     /// DKIM keys can be pending or retired, and domains have tasks for them.
     pub const DKIM_STATES: Self = Self(10);
+    /// Domains can have SCIM resources, which must be deleted with them.
+    pub const SCIM: Self = Self(10);
     /// Every node passes new entries of the trace and the audit log on to webhooks.
     pub const WEBHOOKS: Self = Self(10);
     /// The console's mail filters have all kinds of rules, and domains can forbid forwarding by filters.

@@ -39,6 +39,7 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::EMAIL_CHECKS,
         sterna_storage_stores::spam::fuzzing::CHECKS,
         mailstore::fuzzing::SHARE_CHECKS,
+        directory::fuzzing::SCIM_CHECKS,
         sterna_storage_stores::auxiliary::statistics::CHECKS,
         directory::fuzzing::DKIM_CHECKS,
         sterna_storage_stores::auxiliary::webhooks::CHECKS,

@@ -267,6 +267,7 @@ async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Acco
 /// Deletes what a closed account still has in the directory, and lists the account for the removal of its mail.
 async fn erase(tx: &mut Transaction, account: Account) -> Result<()> {
     let Account { id, domain, address, .. } = account;
+    super::scim::erase_user_of(tx, id).await?;
     tx.clear_range(keys::scripts(id.into()));
     tx.clear(keys::active_script(id));
     tx.clear(keys::second_factor(id));

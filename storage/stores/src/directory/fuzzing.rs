@@ -21,6 +21,7 @@ use super::personal_alias::PersonalAliasRecord;
 use super::records::{
     AccountRecord, AddressRecord, DeletedAccountRecord, DomainRecord, NameRecord, SettingsRecord,
 };
+use super::scim::{Endpoint, ScimResource};
 use super::scripts::{ActiveScriptRecord, ScriptRecord};
 use super::second_factor::SecondFactorRecord;
 use super::web_session::WebSessionRecord;
@@ -47,6 +48,9 @@ pub const CHECKS: &[Check] = &[
 
 /// Fuzz check for the stored form of admin API tokens.
 pub const TOKEN_CHECKS: &[Check] = &[record::<ApiToken>];
+
+/// Fuzz checks for the stored forms of SCIM.
+pub const SCIM_CHECKS: &[Check] = &[record::<ScimResource>, record::<Endpoint>];
 
 /// Fuzz check for the stored form of personal aliases.
 pub const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];

@@ -23,6 +23,8 @@ const NEXT_ID: u8 = b'i';
 const LOG: u8 = b'l';
 const LOG_START: u8 = b't';
 const LATEST: u8 = b'v';
+const SCIM: u8 = b'd';
+const SCIM_USER: u8 = b'j';
 const SCRIPT: u8 = b'f';
 const ACTIVE_SCRIPT: u8 = b'F';
 const DOMAIN_SCRIPT: u8 = b'e';
@@ -258,6 +260,16 @@ pub(super) fn read_member(key: &[u8]) -> Result<AccountId> {
     let mut reader = reader(key, MEMBER)?;
     reader.u64()?;
     reader.u64().map(AccountId)
+}
+
+/// Starts the keys of a domain's SCIM resources.
+pub(super) fn scim(domain: DomainId) -> KeyWriter {
+    writer(SCIM).u64(domain.0)
+}
+
+/// Maps an account to the domain and the id of its SCIM user.
+pub(super) fn scim_user_of(account: AccountId) -> Bytes {
+    writer(SCIM_USER).u64(account.0).finish()
 }
 
 /// A mail filter script.

@@ -11,6 +11,7 @@
 //! - mail filter scripts, and the secret for tokens in mail
 //! - links to the entries of outside sources, and the changes that such a source makes
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
+//! - the users and groups that providers send by SCIM
 //! - the new encryption of all secrets after a rotation of the cluster key
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
 
@@ -61,6 +62,7 @@ mod reseal;
 mod resolve;
 mod revision;
 mod revocation;
+mod scim;
 mod scram;
 mod script_set;
 mod scripts;
@@ -109,6 +111,7 @@ pub use references::{Reference, ReferenceKind};
 pub use relay_recipients::RELAY_RECIPIENTS_BATCH;
 pub use resolve::{ExternalForwards, Resolution, is_role};
 pub use revision::{Precondition, Revised};
+pub use scim::{HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore};
 pub use script_set::{ScriptId, ScriptSet, StoredScript};
 pub use scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
 pub use second_factor::{CodeMatch, CodeResult, SecondFactor};

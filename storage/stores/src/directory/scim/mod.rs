@@ -1,0 +1,18 @@
+//! The users and groups that an identity provider has sent by SCIM. Each domain has its own, and they are
+//! deleted with it. Their attributes are opaque here.
+//!
+//! Reading order: `model`, `layout` (keys), `store` (resources), `members`, `suspensions`.
+
+mod layout;
+mod members;
+mod model;
+mod store;
+mod suspensions;
+
+pub(super) use layout::all_of_domain;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub(super) use model::Endpoint;
+pub use model::{ScimId, ScimKind, ScimResource};
+pub use store::ScimStore;
+pub(super) use store::erase_user_of;
+pub use suspensions::HeldSuspensions;
