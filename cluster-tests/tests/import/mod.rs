@@ -8,3 +8,4 @@ mod hmailserver;
 mod mail;
 mod mail_files;
 mod sql;
+mod uploads;
