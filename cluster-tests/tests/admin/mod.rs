@@ -17,6 +17,7 @@ mod openapi;
 mod quarantine;
 mod readme;
 mod recall;
+mod scim;
 mod set_up;
 mod statistics;
 mod webhooks;

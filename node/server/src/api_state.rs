@@ -79,6 +79,7 @@ pub(super) fn api_state(
         dkim: KeyManager::new(config, context.stores.directory.clone()),
         doctor: doctor(config, context),
         trusted_networks: config.login.trusted_networks.clone(),
+        scim_suspensions_percent: config.scim.max_suspensions_percent,
         password_characters: config.login.password_characters,
         console_passwords: config.login.console_passwords,
         webhooks: context.webhooks.clone(),

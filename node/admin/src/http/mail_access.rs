@@ -99,7 +99,7 @@ fn other_change(body: &Value, free: &[&str], present: Option<&Map<String, Value>
 
 /// Returns whether a new account at this address would get mail that is meant for others. The answer is
 /// `false` for an address that the handler refuses.
-async fn is_in_use(state: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
+pub(super) async fn is_in_use(state: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
     let (Ok(address), directory) = (TypedAddress::deserialize(address), &state.directory) else {
         return Ok(false);
     };

@@ -56,11 +56,11 @@ async fn run(budget: Budget, kind: BodyKind, request: Request, next: Next) -> Ap
     let mut memory = budget.empty_reservation();
     let body = match kind {
         // A connection that is closed with unread data is reset, and the client may miss the response.
-        BodyKind::None => receive(body, &mut memory).await.map(|_| Body::empty())?,
+        BodyKind::None => receive(body, ADMIN_REQUEST_OCTETS, &mut memory).await.map(|_| Body::empty())?,
         BodyKind::Messages => body,
         BodyKind::Json => {
-            let octets = receive(body, &mut memory).await?;
-            grow(&mut memory, parsed_octets(&octets)?).await?;
+            let octets = receive(body, ADMIN_REQUEST_OCTETS, &mut memory).await?;
+            grow(&mut memory, parsed_octets(&octets, JSON_CONTAINERS)?).await?;
             parts.extensions.insert(JsonBody(Arc::new(serde_json::from_slice(&octets).unwrap_or_default())));
             Body::from(octets)
         }
@@ -78,7 +78,8 @@ pub(super) async fn reserve_page(budget: &Budget) -> ApiResult<Reservation> {
     budget.reserve(octets, MEMORY_TIMEOUT).await.map_err(exhausted)
 }
 
-async fn grow(memory: &mut Reservation, octets: usize) -> ApiResult<()> {
+/// Grows the reservation of a request that holds `octets`.
+pub(super) async fn grow(memory: &mut Reservation, octets: usize) -> ApiResult<()> {
     memory.grow_to(octets.saturating_sub(UNRESERVED_OCTETS), MEMORY_TIMEOUT).await.map_err(exhausted)
 }
 
@@ -90,14 +91,13 @@ fn too_large(text: String) -> ApiError {
     ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", text)
 }
 
-/// Reads a body, and reserves memory for each part that has arrived.
-async fn receive(mut body: Body, memory: &mut Reservation) -> ApiResult<Vec<u8>> {
+/// Reads a body of at most `most` octets, and reserves memory for each part that has arrived.
+pub(super) async fn receive(mut body: Body, most: usize, memory: &mut Reservation) -> ApiResult<Vec<u8>> {
     let mut octets = Vec::new();
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| ApiError::invalid(format!("the request ended early: {error}")))?;
         let Ok(part) = frame.into_data() else { continue };
         let length = octets.len() + part.len();
-        let most = ADMIN_REQUEST_OCTETS;
         if length > most {
             return Err(too_large(format!("a request may have at most {most} octets")));
         }
@@ -109,7 +109,7 @@ async fn receive(mut body: Body, memory: &mut Reservation) -> ApiResult<Vec<u8>>
 }
 
 /// Estimates the memory of a JSON text together with its tree and the handler's copy of its values.
-fn parsed_octets(text: &[u8]) -> ApiResult<usize> {
+pub(super) fn parsed_octets(text: &[u8], most_containers: usize) -> ApiResult<usize> {
     const CONTAINER_OCTETS: usize = 768;
     const VALUE_OCTETS: usize = 192;
     /// `serde_json` refuses a text at this depth, and parses no further.
@@ -129,8 +129,8 @@ fn parsed_octets(text: &[u8]) -> ApiResult<usize> {
             _ => {}
         }
     }
-    match containers > JSON_CONTAINERS {
-        true => Err(too_large(format!("a request may have at most {JSON_CONTAINERS} objects and arrays"))),
+    match containers > most_containers {
+        true => Err(too_large(format!("a request may have at most {most_containers} objects and arrays"))),
         false => Ok(5 * text.len() + containers * CONTAINER_OCTETS + values * VALUE_OCTETS),
     }
 }
@@ -168,8 +168,8 @@ mod tests {
     #[test]
     fn brackets_count_only_outside_strings() {
         let brackets = "[],".repeat(JSON_CONTAINERS + 1);
-        assert!(parsed_octets(brackets.as_bytes()).is_err());
-        assert!(parsed_octets(format!(r#"["\"{brackets}"]"#).as_bytes()).is_ok());
-        assert!(parsed_octets(format!(r#"["\\",{brackets}"#).as_bytes()).is_err());
+        assert!(parsed_octets(brackets.as_bytes(), JSON_CONTAINERS).is_err());
+        assert!(parsed_octets(format!(r#"["\"{brackets}"]"#).as_bytes(), JSON_CONTAINERS).is_ok());
+        assert!(parsed_octets(format!(r#"["\\",{brackets}"#).as_bytes(), JSON_CONTAINERS).is_err());
     }
 }

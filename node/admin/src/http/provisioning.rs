@@ -44,7 +44,7 @@ impl AuditLog for SourceAudit {
     }
 }
 
-fn recorded(actor: &str, step: &Step) -> RecordedChange {
+pub(super) fn recorded(actor: &str, step: &Step) -> RecordedChange {
     let text = |value: &Value| match value {
         Value::Null => None,
         Value::String(text) => Some(text.clone()),

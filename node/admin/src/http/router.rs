@@ -21,7 +21,7 @@ use super::metering::{self, ADMIN_REQUEST_OCTETS};
 use super::recorded_changes::{self, RecordedRoute};
 use super::state::{AdminToken, ApiState, Entrance, RegionState};
 use super::views::ObjectView;
-use super::{access, auth, health, metrics, openapi, password_page, problem, routes};
+use super::{access, auth, health, metrics, openapi, password_page, problem, routes, scim};
 use crate::console;
 use crate::metrics::MetricsExporter;
 
@@ -39,6 +39,7 @@ pub(super) fn router(state: Arc<ApiState>) -> Router {
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
         .merge(jmap(&state, Entrance::Private))
+        .merge(scim(&state, Entrance::Private))
 }
 
 /// Returns the routes for the public HTTPS port. That port accepts sessions and API tokens of accounts, but
@@ -54,6 +55,16 @@ pub fn public_routes(state: &Arc<ApiState>) -> Router {
 /// Returns only JMAP, for a public HTTPS port without the console and the admin API.
 pub fn jmap_routes(state: &ApiState) -> Router {
     jmap(state, Entrance::Public)
+}
+
+/// Returns SCIM, for the public HTTPS port.
+pub fn scim_routes(state: &Arc<ApiState>) -> Router {
+    scim(state, Entrance::Public)
+}
+
+fn scim(state: &Arc<ApiState>, entrance: Entrance) -> Router {
+    let routes = scim::routes(state, entrance).route_layer(middleware::from_fn(request_timeout));
+    routes.route_layer(middleware::from_fn(scim::translate_errors))
 }
 
 /// Returns the page behind password links, for the public HTTPS port.

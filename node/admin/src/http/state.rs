@@ -112,6 +112,8 @@ pub struct ApiServices {
     pub doctor: Arc<Doctor>,
     /// Networks from which accounts may log in without TLS. Logins from this machine never need TLS.
     pub trusted_networks: Vec<Network>,
+    /// Share of its users that a SCIM provider may suspend within an hour without approval.
+    pub scim_suspensions_percent: u8,
     /// Shortest password that may be set, in characters.
     pub password_characters: usize,
     /// Whether accounts may log in with a password.

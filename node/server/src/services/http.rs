@@ -51,6 +51,9 @@ pub(super) fn bind_public(
     } else if public.jmap {
         secure_routes = secure_routes.merge(http::jmap_routes(state));
     }
+    if public.console || config.scim.public {
+        secure_routes = secure_routes.merge(http::scim_routes(state));
+    }
     for (name, addresses, mode, routes) in [
         ("https", &public.https, tls, secure_routes),
         ("public http", &public.http, TlsMode::Plain, plain_routes),

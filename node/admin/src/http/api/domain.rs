@@ -304,6 +304,7 @@ async fn delete_empty(
 ) -> ApiResult<WithPropagation<DeletedView>> {
     directory.delete_domain(name).await?;
     state.doctor.forget(name).await;
+    crate::http::scim::forget_domain(state, name).await;
     tracing::info!(domain = %name, accounts, "domain deleted");
     Ok(WithPropagation { what: DeletedView { deleted_accounts: accounts }, in_force: state.in_force().await })
 }

@@ -3,7 +3,6 @@
 use axum::body::Body;
 use axum::http::StatusCode;
 use encoding_rs::Encoding;
-use http_body_util::BodyExt as _;
 use sterna_gateway_net::budget::{self, Reservation};
 use sterna_node_api::{FileImportQuery, FileImportView, ImportColumnView, ImportKind};
 use sterna_node_import::directory_files::account_line::AccountLine;
@@ -11,8 +10,8 @@ use sterna_node_import::directory_files::aliases::AliasLine;
 use sterna_node_import::directory_files::{accounts, aliases};
 
 use super::job::reason;
-use crate::http::api::mail_import::IMPORT_MEMORY_TIMEOUT;
 use crate::http::error::{ApiError, ApiResult};
+use crate::http::metering;
 use crate::http::state::ApiState;
 
 /// Largest uploaded file, in octets: about 10,000 users as Microsoft 365 exports them.
@@ -35,41 +34,34 @@ pub(super) struct Upload {
     pub(super) memory: Reservation,
 }
 
-pub(super) async fn receive(state: &ApiState, query: &FileImportQuery, mut body: Body) -> ApiResult<Upload> {
+pub(super) async fn receive(state: &ApiState, query: &FileImportQuery, body: Body) -> ApiResult<Upload> {
     let encoding = |name: &String| {
         Encoding::for_label_no_replacement(name.as_bytes()).ok_or_else(|| {
             ApiError::invalid("expected a name such as windows-1252, macintosh or gbk").in_field("encoding")
         })
     };
     let mut memory = state.budget.empty_reservation();
-    let mut octets = Vec::new();
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| ApiError::invalid(format!("the request ended early: {error}")))?;
-        let Ok(part) = frame.into_data() else { continue };
-        if octets.len() + part.len() > UPLOADED_FILE_OCTETS {
-            return Err(too_large(&format!("has more than {} MiB", UPLOADED_FILE_OCTETS >> 20)));
-        }
-        // A vector doubles its capacity.
-        grow(&mut memory, 2 * (octets.len() + part.len())).await?;
-        octets.extend_from_slice(&part);
-    }
+    let octets =
+        metering::receive(body, UPLOADED_FILE_OCTETS, &mut memory).await.map_err(|error| {
+            match error.status() {
+                StatusCode::PAYLOAD_TOO_LARGE => {
+                    too_large(&format!("has more than {} MiB", UPLOADED_FILE_OCTETS >> 20))
+                }
+                _ => error,
+            }
+        })?;
     let encoding = query.encoding.as_ref().map(encoding).transpose()?;
     let needed = budget::compute(|| parsed_octets(&octets, query)).await;
     if needed > state.budget.max_reservation_octets() {
         return Err(too_large("needs more memory than one account may use"));
     }
-    grow(&mut memory, needed).await?;
+    metering::grow(&mut memory, needed).await?;
     let read = budget::compute(|| read(&octets, query, encoding)).await;
     let (entries, view) = read.map_err(|error| ApiError::invalid(reason(&format!("{error:#}"))))?;
     if view.total > UPLOADED_FILE_ENTRIES as u64 {
         return Err(too_large(&format!("has more than {UPLOADED_FILE_ENTRIES} entries")));
     }
     Ok(Upload { entries, view, memory })
-}
-
-async fn grow(memory: &mut Reservation, octets: usize) -> ApiResult<()> {
-    let grown = memory.grow_to(octets, IMPORT_MEMORY_TIMEOUT).await;
-    grown.map_err(|error| ApiError::unavailable(error.to_string()))
 }
 
 fn too_large(what: &str) -> ApiError {

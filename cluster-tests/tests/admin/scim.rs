@@ -1,0 +1,87 @@
+//! Accounts and groups follow an identity provider by SCIM. The dialogues are in `clients/scim_*.py`.
+
+use std::fs;
+
+use serde_json::json;
+use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::programs::{python, run};
+use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer};
+use sterna_cluster_tests::test_env::print_uncaptured;
+use sterna_cluster_tests::{needs, require};
+
+/// Starts a server with further settings of `[scim]`. Returns it with its HTTPS port.
+fn start(scim: &str) -> (TestServer, u16) {
+    let https = free_port();
+    let settings = format!("[public]\nhttps = [\"127.0.0.1:{https}\"]\n[scim]\npublic = true\n{scim}");
+    (TestServer::start_with(&[], &Options { settings, ..Options::default() }), https)
+}
+
+/// Runs these scenarios of a script against a new server, and returns what it prints.
+fn run_script(scim: &str, script: &str, scenarios: &[&str]) -> String {
+    let (server, https) = start(scim);
+    let setup = json!({
+        "http": server.port(Service::Http),
+        "https": https,
+        "imaps": server.port(Service::Imaps),
+        "authority": server.authority(),
+        "token": fs::read_to_string(server.data().join("admin.token")).expect("a token").trim(),
+    });
+    let printed = run(python(script).arg(setup.to_string()).args(scenarios)).succeeded().stdout;
+    assert_eq!(printed.matches(": passed").count(), scenarios.len(), "{printed}");
+    printed
+}
+
+#[test]
+fn scim2_tester_passes_every_check() {
+    require!(needs::python_module("scim2_tester"));
+    // The tester deletes every user that it creates.
+    let printed = run_script("max_suspensions_percent = 100\n", "scim_conformance.py", &[]);
+    assert!(printed.contains("SUCCESS"), "{printed}");
+    print_uncaptured(printed.trim());
+}
+
+#[test]
+fn scim_follows_four_providers() {
+    require!(needs::program("python3"));
+    run_script("", "scim_providers.py", &["entra_users", "entra_groups", "okta", "keycloak", "authentik"]);
+}
+
+#[test]
+fn scim_leavers_lose_access_and_keep_mail() {
+    require!(needs::program("python3"));
+    run_script("", "scim_safety.py", &["leavers", "concurrent_requests"]);
+}
+
+#[test]
+fn scim_stays_within_rights_and_limits() {
+    require!(needs::program("python3"));
+    run_script("", "scim_safety.py", &["rights", "limits"]);
+}
+
+#[test]
+fn scim_pages_and_filters_many_resources() {
+    require!(needs::program("python3"));
+    run_script("", "scim_safety.py", &["many_resources"]);
+}
+
+#[test]
+fn scim_mass_suspension_waits_for_approval() {
+    require!(needs::program("python3"));
+    run_script("", "scim_safety.py", &["mass_suspension"]);
+}
+
+#[test]
+fn public_scim_opens_no_console_or_api() {
+    let (mut server, https) = start("");
+    let statuses = |server: &TestServer| {
+        [&format!("/scim/v2/{DOMAIN}/Users"), "/", "/v1/domains"].map(|path| {
+            let mut wire = LineClient::connect_tls(https, server.authority());
+            wire.send_line(&format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n"));
+            wire.expect("HTTP/1.1 ")[9..12].to_owned()
+        })
+    };
+    assert_eq!(statuses(&server), ["401", "404", "404"]);
+    server.restart_with("public = true", "public = false");
+    assert_eq!(statuses(&server), ["404"; 3]);
+}

@@ -1,0 +1,192 @@
+//! Makes mail groups follow SCIM groups. A group without an address is only stored.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use sterna_node_provision::plan::{Action, Difference, Kind, Step};
+use sterna_node_provision::{AuditLog as _, Entry, Wanted};
+use sterna_node_scim::document::Document;
+use sterna_node_scim::error::ScimError;
+use sterna_node_scim::members::MemberChanges;
+use sterna_node_scim::schema::GROUP_EXTENSION;
+use sterna_storage_stores::directory::{
+    GROUP_MEMBERS_BATCH, Holder, LinkKind, Linked, ScimId, ScimKind, ScimResource,
+};
+use sterna_storage_types::{AccountId, Address};
+
+use super::endpoint::{Endpoint, document};
+use super::failure::Outcome;
+
+const GROUP: ScimKind = ScimKind::Group;
+
+/// The users that join and leave a group.
+#[derive(Default)]
+struct Moves {
+    joining: Vec<ScimId>,
+    leaving: Vec<ScimId>,
+}
+
+impl Endpoint {
+    /// Stores a new or changed group.
+    pub(super) async fn save_group(
+        &self,
+        mut group: ScimResource,
+        new: &Document,
+        members: &MemberChanges,
+    ) -> Outcome<ScimResource> {
+        let address = self.group_address(new).await?;
+        if let Some(address) = address.as_ref().filter(|_| group.is_new())
+            && let Some((id, _)) = self.orphan_at(GROUP, address).await?
+        {
+            group.id = id;
+        }
+        let (_, holder) = self.linked(GROUP, group.id).await?;
+        let (moves, unknown) = self.moves(group.id, members).await?;
+        let has_moves = !moves.joining.is_empty() || !moves.leaving.is_empty();
+        if let Some(address) = address.as_ref().filter(|_| has_moves) {
+            self.check_mail_access(&format!("change the members of {address}"))?;
+        }
+        let mut changes = self.follow_group(group.id, new, address.clone(), holder.as_ref()).await?;
+        if let Some(address) = &address {
+            let had_address =
+                self.group_address(&document(GROUP, &group)?).await.is_ok_and(|old| old.is_some());
+            let mut joining = moves.joining.clone();
+            if holder.is_none() || !had_address {
+                let leaving: BTreeSet<&ScimId> = moves.leaving.iter().collect();
+                joining.extend(
+                    self.store.members(group.id).await?.into_iter().filter(|id| !leaving.contains(id)),
+                );
+            }
+            changes += self.move_members(address, &Moves { joining, leaving: moves.leaving.clone() }).await?;
+        }
+        // A request that gives the group an address must see these members, or conflict with this request.
+        if group.is_new() {
+            group = self.put(GROUP, group, new).await?;
+            self.store.add_members(group.id, &moves.joining).await?;
+        } else if has_moves || group.attributes != new.to_stored() {
+            self.store.remove_members(group.id, &moves.leaving).await?;
+            self.store.add_members(group.id, &moves.joining).await?;
+            group = self.put(GROUP, group, new).await?;
+        }
+        let problem = unknown
+            .first()
+            .map(|id| format!("{} members such as {id} are no users, and are left out", unknown.len()));
+        self.note(new.unique_name(), changes, problem.as_deref()).await;
+        Ok(group)
+    }
+
+    /// Deletes a group, with its mail group.
+    pub(super) async fn delete_group(&self, group: &ScimResource) -> Outcome<()> {
+        let old = document(GROUP, group)?;
+        let (_, holder) = self.linked(GROUP, group.id).await?;
+        let changes = self.follow_group(group.id, &old, None, holder.as_ref()).await?;
+        self.store.remove_members(group.id, &self.store.members(group.id).await?).await?;
+        self.store.delete(GROUP, group.id).await?;
+        self.note(old.unique_name(), changes, None).await;
+        Ok(())
+    }
+
+    /// Removes a user from the mail groups of its groups.
+    pub(super) async fn leave_mail_groups(&self, user: ScimId) -> Outcome<()> {
+        for group in self.store.groups_of(user).await? {
+            if let (_, Some(holder)) = self.linked(GROUP, group).await? {
+                self.move_members(&holder.address, &Moves { leaving: vec![user], ..Moves::default() })
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn group_address(&self, group: &Document) -> Outcome<Option<Address>> {
+        let Some(given) = group.part(GROUP_EXTENSION, "email") else {
+            return self.own_address(group.unique_name()).await;
+        };
+        match self.own_address(given).await?.or_else(|| self.home_address(given)) {
+            None => {
+                Err(ScimError::invalid_value(format!("{given} is no address in the domains of this token"))
+                    .into())
+            }
+            address => Ok(address),
+        }
+    }
+
+    /// Creates, changes or deletes the mail group. Returns the number of changes.
+    async fn follow_group(
+        &self,
+        id: ScimId,
+        group: &Document,
+        address: Option<Address>,
+        holder: Option<&Holder>,
+    ) -> Outcome<usize> {
+        let id = id.to_string();
+        let label = group.unique_name().to_owned();
+        let wanted = match address {
+            None if holder.is_none() => return Ok(0),
+            None => Wanted { gone: vec![(LinkKind::Group, id)], ..Wanted::default() },
+            Some(_) => {
+                let name = (!label.contains('@')).then(|| label.clone());
+                Wanted {
+                    groups: vec![Entry { id, label, address, name, ..Entry::default() }],
+                    ..Wanted::default()
+                }
+            }
+        };
+        self.execute(self.plan(wanted, holder).await?).await
+    }
+
+    /// Returns the users that join and leave, and the added ids that are no users. Such an id belongs to a
+    /// deleted user, and must not keep the others out.
+    async fn moves<'a>(
+        &self,
+        group: ScimId,
+        changes: &'a MemberChanges,
+    ) -> Outcome<(Moves, Vec<&'a String>)> {
+        let parse =
+            |ids: &BTreeSet<String>| ids.iter().filter_map(|id| ScimId::parse(id)).collect::<Vec<_>>();
+        let mut known = BTreeSet::new();
+        for ids in parse(&changes.added).chunks(GROUP_MEMBERS_BATCH) {
+            known.extend(self.store.get(ScimKind::User, ids).await?.iter().map(|user| user.id));
+        }
+        let is_unknown = |id: &&String| ScimId::parse(id).is_none_or(|id| !known.contains(&id));
+        let unknown = changes.added.iter().filter(is_unknown).collect();
+        let mut leaving = parse(&changes.removed);
+        if changes.replaces {
+            leaving = self.store.members(group).await?.into_iter().filter(|id| !known.remove(id)).collect();
+        }
+        Ok((Moves { joining: known.into_iter().collect(), leaving }, unknown))
+    }
+
+    /// Changes the members of a mail group. Returns the number of changes.
+    async fn move_members(&self, group: &Address, moves: &Moves) -> Outcome<usize> {
+        let directory = &self.state.directory;
+        let mut changes = 0;
+        for (users, joins) in [(&moves.leaving, false), (&moves.joining, true)] {
+            for users in users.chunks(GROUP_MEMBERS_BATCH) {
+                let addresses = self.addresses(users).await?;
+                let changed = match joins {
+                    true => directory.add_group_members(group, &addresses).await?,
+                    false => directory.remove_group_members(group, &addresses).await?,
+                };
+                if changed > 0 {
+                    let listed: Value = addresses.iter().map(ToString::to_string).collect();
+                    let [old, new] = if joins { [Value::Null, listed] } else { [listed, Value::Null] };
+                    let fields = vec![Difference { name: "members".into(), old, new }];
+                    let step = Step { fields, ..Step::plain(Action::Change, Kind::Group, group) };
+                    self.audit(true).record(&self.source.name, &[step]).await;
+                }
+                changes += changed;
+            }
+        }
+        Ok(changes)
+    }
+
+    /// Returns the addresses of the users' accounts, if they are still in the provider's domains.
+    async fn addresses(&self, users: &[ScimId]) -> Outcome<Vec<Address>> {
+        let users = self.store.get(ScimKind::User, users).await?;
+        let accounts: Vec<Linked> =
+            users.iter().filter_map(|user| Some(Linked::Account(AccountId(user.account?)))).collect();
+        let addresses =
+            self.state.directory.holders(&accounts).await?.into_iter().map(|holder| holder.address);
+        Ok(addresses.filter(|address| self.source.domains.contains(address.domain())).collect())
+    }
+}

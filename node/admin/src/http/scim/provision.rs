@@ -1,0 +1,162 @@
+//! Plans a change, checks it against the caller's rights as the admin API would, and makes it.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use sterna_node_provision::plan::{Action, Kind, Step};
+use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
+use sterna_node_scim::error::ScimError;
+use sterna_storage_stores::directory::Holder;
+use sterna_storage_types::Address;
+
+use super::endpoint::Endpoint;
+use super::failure::{Failure, Outcome};
+use crate::http::audit_log::RecordedChange;
+use crate::http::author::Author;
+use crate::http::mail_access::is_in_use;
+use crate::http::provisioning::recorded;
+use crate::http::state::ApiState;
+
+/// A plan that the caller may carry out.
+pub(super) struct CheckedPlan {
+    source: Source,
+    plan: Plan,
+    uses_mail_access: bool,
+}
+
+impl CheckedPlan {
+    pub(super) fn suspends(&self) -> bool {
+        self.plan.steps().iter().any(|step| step.action == Action::Suspend)
+    }
+}
+
+impl Endpoint {
+    /// Plans the change of one user or group. `holder` is its present account or mail group.
+    pub(super) async fn plan(&self, wanted: Wanted, holder: Option<&Holder>) -> Outcome<CheckedPlan> {
+        let mut source = self.source.clone();
+        let entries = wanted.users.iter().chain(&wanted.groups);
+        let addresses = entries.flat_map(|entry| entry.address.iter().chain(&entry.aliases));
+        for domain in addresses.chain(holder.map(|holder| &holder.address)).map(Address::domain) {
+            if !source.domains.contains(domain) {
+                source.domains.push(domain.clone());
+            }
+        }
+        let plan = Box::pin(self.state.provisioner().plan(&source, wanted)).await?;
+        check(&plan.problems)?;
+        let steps = plan.steps();
+        self.check_accounts(&plan, &steps).await?;
+        let mut uses_mail_access = false;
+        for step in &steps {
+            if self.needs_mail_access(step).await? {
+                self.check_mail_access(&format!(
+                    "{} the {} {}",
+                    step.action.as_str(),
+                    step.kind.as_str(),
+                    step.name
+                ))?;
+                uses_mail_access = true;
+            }
+        }
+        Ok(CheckedPlan { source, plan, uses_mail_access })
+    }
+
+    /// Fails unless the caller may change the existing accounts of a plan in this way.
+    async fn check_accounts(&self, plan: &Plan, steps: &[Step]) -> Outcome<()> {
+        let caller = &self.author.caller;
+        let has = |action| steps.iter().any(|step| step.kind == Kind::Account && step.action == action);
+        for id in plan.accounts() {
+            let Some(account) = self.state.directory.account(id).await? else { continue };
+            let address = &account.address;
+            if !caller.covers(&self.state.directory.effective_admin_role(id).await?) {
+                return Err(Failure::new(403, format!("{address} has more rights than this token")));
+            }
+            if has(Action::Rename) {
+                caller.check_login_change(&self.state, &account).await?;
+            }
+            if has(Action::Suspend) && caller.signed_in().is_some_and(|own| own.account.id == id) {
+                let text = format!(
+                    "the token belongs to {address}: give the provider a token of another account first"
+                );
+                return Err(Failure::new(403, text));
+            }
+        }
+        Ok(())
+    }
+
+    async fn needs_mail_access(&self, step: &Step) -> Outcome<bool> {
+        Ok(match (step.kind, step.action) {
+            (Kind::Account, Action::Create) => match step.name.parse::<Address>() {
+                // An assigned address is the former address of another account.
+                Ok(address) if !self.state.directory.is_assigned(&address).await? => {
+                    is_in_use(&self.state, &self.author.caller, &step.name.as_str().into()).await?
+                }
+                _ => true,
+            },
+            (Kind::Account, Action::Adopt | Action::Suspend | Action::Resume) => false,
+            (Kind::Account | Kind::Group, Action::Change) => {
+                step.fields.iter().any(|field| field.name != "name")
+            }
+            _ => true,
+        })
+    }
+
+    /// Fails unless the caller has the right that it needs to do `what`.
+    pub(super) fn check_mail_access(&self, what: &str) -> Outcome<()> {
+        match self.author.caller.has_mail_access() {
+            true => Ok(()),
+            false => Err(Failure::new(403, format!("the token needs mail_access to {what}"))),
+        }
+    }
+
+    /// Carries out a plan. Returns the number of its steps.
+    pub(super) async fn execute(&self, checked: CheckedPlan) -> Outcome<usize> {
+        let CheckedPlan { source, plan, uses_mail_access } = checked;
+        if plan.is_empty() {
+            return Ok(0);
+        }
+        let directory = &self.state.directory;
+        for name in &source.domains[self.source.domains.len()..] {
+            if let Some(domain) = directory.domain(name).await? {
+                self.store.add_domain(domain.id).await?;
+            }
+        }
+        let audit: Arc<dyn AuditLog> = Arc::new(self.audit(uses_mail_access));
+        let provisioner = Provisioner::new(directory.clone(), self.state.mail.clone(), Some(audit));
+        let outcome = Box::pin(provisioner.execute(&source, plan)).await?;
+        check(&outcome.failed)?;
+        Ok(outcome.done.len())
+    }
+
+    /// Returns the audit log for the changes of this request.
+    pub(super) fn audit(&self, uses_mail_access: bool) -> Audit {
+        Audit { state: self.state.clone(), author: self.author.clone(), uses_mail_access }
+    }
+}
+
+fn check(problems: &[Problem]) -> Outcome<()> {
+    let Some(problem) = problems.first() else { return Ok(()) };
+    Err(match problem.kind {
+        ProblemKind::Invalid => ScimError::invalid_value(&problem.text).into(),
+        ProblemKind::Taken => ScimError::in_use(&problem.text).into(),
+        ProblemKind::Changed => Failure::Conflict,
+    })
+}
+
+/// Records changes in the name of the token's account.
+pub(super) struct Audit {
+    state: Arc<ApiState>,
+    author: Author,
+    uses_mail_access: bool,
+}
+
+#[async_trait]
+impl AuditLog for Audit {
+    async fn record(&self, source: &str, steps: &[Step]) {
+        for step in steps {
+            let change = recorded(source, step);
+            let action = format!("SCIM {}", change.action);
+            let change = RecordedChange { action, mail_access: self.uses_mail_access, ..change };
+            self.author.record(&self.state, change).await;
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Makes accounts follow SCIM users. A user that leaves is suspended, and no other person gets its account.
+
+use sterna_node_provision::{Entry, Wanted};
+use sterna_node_scim::document::Document;
+use sterna_node_scim::error::ScimError;
+use sterna_storage_stores::directory::{Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource};
+use sterna_storage_types::Address;
+
+use super::endpoint::{Endpoint, document};
+use super::failure::{Failure, Outcome};
+
+const USER: ScimKind = ScimKind::User;
+
+impl Endpoint {
+    /// Stores a new user, and creates or adopts its account.
+    pub(super) async fn create_user(&self, mut user: ScimResource, new: &Document) -> Outcome<ScimResource> {
+        let is_active = new.active().unwrap_or(true);
+        let mut entry = self.entry(user.id, new).await?;
+        entry.address = entry.address.or_else(|| self.home_address(new.unique_name()));
+        entry.is_disabled = !is_active;
+        let address = entry.address.clone().ok_or_else(|| no_address(new))?;
+        let mut changes = 0;
+        // The link is left from an interrupted request, or from a deleted user that returns.
+        if let Some((id, link)) = self.orphan_at(USER, &address).await?
+            && link.data == entry.data
+            && (!link.is_gone || new.text("externalId").is_some_and(is_generated))
+        {
+            if link.is_gone && is_active {
+                // With a new id, a late request for the deleted user does not reach the account.
+                changes += self.follow_user(Entry { id: link.id, ..entry.clone() }, None).await?;
+                self.state.directory.release(link.object).await?;
+            } else {
+                user.id = id;
+                entry.id = link.id;
+            }
+        }
+        changes += self.follow_user(entry, None).await?;
+        self.store_user(user, new, changes).await
+    }
+
+    /// Stores a changed user, and changes its account.
+    pub(super) async fn change_user(&self, user: ScimResource, new: &Document) -> Outcome<ScimResource> {
+        let id = user.id;
+        let old = document(USER, &user)?;
+        let (link, holder) = self.linked(USER, id).await?;
+        let was_active = link.as_ref().map_or(old.active() != Some(false), |link| link.is_active);
+        let mut entry = self.entry(id, new).await?;
+        let changes = match (new.active().unwrap_or(was_active), &link, &holder) {
+            (true, ..) => {
+                check_same_person(link.as_ref().filter(|_| holder.is_some()), &entry)?;
+                let is_renamed =
+                    old.unique_name() != new.unique_name() && self.entry(id, &old).await?.address.is_none();
+                let named = self.home_address(new.unique_name()).filter(|_| is_renamed || holder.is_none());
+                let present = holder.as_ref().map(|holder| holder.address.clone());
+                entry.address = Some(entry.address.or(named).or(present).ok_or_else(|| no_address(new))?);
+                self.follow_user(entry, holder.as_ref()).await?
+            }
+            // Nothing else changes, so nothing keeps the account from being suspended. Entra ID also gives a
+            // user in its recycle bin another name.
+            (false, Some(link), Some(holder)) => {
+                let address = Some(holder.address.clone());
+                let kept = Entry {
+                    address,
+                    name: None,
+                    aliases: link.aliases.clone(),
+                    data: link.data.clone(),
+                    ..entry
+                };
+                self.leave(users(Entry { is_disabled: true, ..kept }), holder).await?
+            }
+            // An administrator has deleted or released the account.
+            (false, ..) => 0,
+        };
+        match self.store_user(user, new, changes).await {
+            // This request may have resumed the account of a user that was deleted meanwhile.
+            Err(Failure::Conflict) if self.find(USER, id).await?.is_none() => {
+                self.execute(self.plan(gone(id), holder.as_ref()).await?).await?;
+                Err(Failure::Conflict)
+            }
+            stored => stored,
+        }
+    }
+
+    /// Deletes a user, and suspends its account.
+    pub(super) async fn delete_user(&self, user: &ScimResource) -> Outcome<()> {
+        let changes = match self.linked(USER, user.id).await? {
+            (_, Some(holder)) => self.leave(gone(user.id), &holder).await?,
+            _ => 0,
+        };
+        if self.author.caller.has_mail_access() {
+            self.leave_mail_groups(user.id).await?;
+        }
+        self.store.delete(USER, user.id).await?;
+        self.note(document(USER, user)?.unique_name(), changes, None).await;
+        Ok(())
+    }
+
+    /// Returns the entry of an active user. Its address is the first one in the caller's domains: among `emails`,
+    /// or else `userName`.
+    async fn entry(&self, id: ScimId, user: &Document) -> Outcome<Entry> {
+        let mut aliases: Vec<Address> = Vec::new();
+        for email in user.emails() {
+            aliases.extend(self.own_address(email).await?);
+        }
+        let address = match aliases.is_empty() {
+            true => self.own_address(user.unique_name()).await?,
+            false => Some(aliases.remove(0)),
+        };
+        let data = user.text("externalId").unwrap_or_default().as_bytes().to_vec();
+        let label = user.unique_name().to_owned();
+        Ok(Entry {
+            id: id.to_string(),
+            label,
+            address,
+            name: user.person_name(),
+            aliases,
+            data,
+            ..Entry::default()
+        })
+    }
+
+    async fn follow_user(&self, entry: Entry, holder: Option<&Holder>) -> Outcome<usize> {
+        // A new user that is inactive suspends the account that it adopts.
+        let adopted = match &entry.address {
+            Some(address) if entry.is_disabled => self.state.directory.account_by_address(address).await?,
+            _ => None,
+        };
+        let plan = self.plan(users(entry), holder).await?;
+        if let Some(account) = adopted.filter(|account| account.enabled && plan.suspends()) {
+            self.admit_suspension(account.id).await?;
+        }
+        self.execute(plan).await
+    }
+
+    /// Suspends an account, unless too many have been suspended.
+    async fn leave(&self, wanted: Wanted, holder: &Holder) -> Outcome<usize> {
+        let plan = self.plan(wanted, Some(holder)).await?;
+        if let Linked::Account(account) = holder.object
+            && holder.is_enabled
+            && plan.suspends()
+        {
+            self.admit_suspension(account).await?;
+        }
+        self.execute(plan).await
+    }
+
+    async fn store_user(
+        &self,
+        mut user: ScimResource,
+        new: &Document,
+        changes: usize,
+    ) -> Outcome<ScimResource> {
+        if let (Some(Link { object: Linked::Account(account), .. }), _) = self.linked(USER, user.id).await? {
+            user.account = Some(account.0);
+        }
+        let stored = self.put(USER, user, new).await?;
+        self.note(new.unique_name(), changes, None).await;
+        Ok(stored)
+    }
+}
+
+fn users(entry: Entry) -> Wanted {
+    Wanted { users: vec![entry], ..Wanted::default() }
+}
+
+fn gone(id: ScimId) -> Wanted {
+    Wanted { gone: vec![(LinkKind::Account, id.to_string())], ..Wanted::default() }
+}
+
+fn no_address(user: &Document) -> ScimError {
+    ScimError::invalid_value(format!("{} has no address in the domains of this token", user.unique_name()))
+}
+
+/// Fails if a suspended user comes back with another `externalId`. Providers match users by `userName`, so a new
+/// person with a leaver's name arrives as a change of the leaver.
+fn check_same_person(link: Option<&Link>, entry: &Entry) -> Result<(), ScimError> {
+    match link {
+        Some(link)
+            if !link.is_active
+                && !link.data.is_empty()
+                && !entry.data.is_empty()
+                && link.data != entry.data =>
+        {
+            Err(ScimError::in_use(format!(
+                "{} has left, and had another externalId. For a new person, delete the old account, or rename and \
+                 release it. For the same person, release the account and resume it",
+                entry.label
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns whether an `externalId` looks generated, like a UUID. Entra ID may send the mail nickname instead, which
+/// the next person with the address has too.
+fn is_generated(id: &str) -> bool {
+    id.len() >= 20
+        && id.bytes().all(|octet| octet.is_ascii_alphanumeric() || octet == b'-')
+        && id.bytes().filter(u8::is_ascii_digit).count() >= 5
+}
