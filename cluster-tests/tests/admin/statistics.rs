@@ -64,7 +64,9 @@ fn counts_of_three_nodes_equal_sent_mail() {
     let options = Options {
         name_server: Some(names.address()),
         outbound_port: Some(free_port()),
-        settings: "[trace]\ndays = 0\n[queue]\nfirst_retry_seconds = 3600\n".into(),
+        settings: "[trace]\ndays = 0\n[queue]\nfirst_retry_seconds = 3600\n\
+                   [policy]\nunchecked_networks = []\n"
+            .into(),
         ..Options::default()
     };
     let mut cluster = TestCluster::start_with(&["ann", "boss"], &options);
@@ -97,8 +99,8 @@ fn counts_of_three_nodes_equal_sent_mail() {
     };
     wait_within(SAMPLE_TIMEOUT, "a sample of the queue", || has_waited(&boss, "").then_some(()));
     assert!(has_waited(&token, "") && !has_waited(&token, "domain=other.test"));
-    //ACC wait_for("the accounts", || (token.get("/statistics")["accounts"] == 3).then_some(()));
-    //ACC assert_eq!(boss.get("/statistics")["accounts"], 2);
+    wait_for("the accounts", || (token.get("/statistics")["accounts"] == 3).then_some(()));
+    assert_eq!(boss.get("/statistics")["accounts"], 2);
 
     let table = cluster.nodes[1].cli(&["statistics", "other.test", "--period", "month"]).stdout;
     assert!(table.contains("5 received, 0 sent, 0 junk, 4 refused"), "{table}");

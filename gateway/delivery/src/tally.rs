@@ -174,7 +174,33 @@ async fn by_subject(sums: &Sums, directory: &Directory) -> Vec<Observation> {
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
+    use sterna_storage_kv::{Database, MemoryEngine};
+
     use super::*;
+
+    #[tokio::test]
+    async fn commit_with_unknown_result_counts_once() {
+        let engine = FaultyEngine::new(1);
+        let database = Database::new(engine.clone()).with_commit_unknown_timeout(Duration::from_millis(10));
+        let store = StatisticsStore::new(database);
+        let tally = Tally::default();
+        let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
+        tally.connect(store.clone(), directory);
+        let mut unstored = Unstored::default();
+        tally.count(Party::Server, Measure::Sent, 1);
+        tally.store(&mut unstored).await.expect("stored");
+        for done in [true, false] {
+            tally.count(Party::Server, Measure::Sent, 10);
+            engine.script_commits([CommitFault::Unknown { done }], u32::MAX);
+            tally.store(&mut unstored).await.expect_err("the store is unavailable");
+            tally.count(Party::Server, Measure::Sent, 100);
+            engine.script_commits([], 0);
+            tally.store(&mut unstored).await.expect("stored");
+        }
+        let rows = store.series(&[Subject::Server], Resolution::Hour, Timestamp::now()).await.expect("reads");
+        assert_eq!(rows.iter().filter_map(|row| row.value(Measure::Sent)).sum::<u64>(), 221);
+    }
 
     #[test]
     fn made_up_names_take_limited_memory() {

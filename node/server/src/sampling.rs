@@ -85,5 +85,9 @@ async fn sample_storage(
         let Some(next) = page.next else { break };
         after = Some(next.parse().map_err(|_| Error::Corrupt("the name of a domain".into()))?);
     }
+    if owned.contains(Shard::of_job(JOB)) {
+        let Some(counts) = stores.mail.account_index().counts(None).await? else { return Ok(false) };
+        store.record_storage(at, &[(Subject::Server, counts.octets)]).await?;
+    }
     Ok(true)
 }

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::server::{DOMAIN, Options, Service, address};
 
 use super::customers::{self, ANN, BOSS, EVE, NONE, items, traced};
@@ -42,7 +43,10 @@ fn subjects_need_mail_access() {
 
 #[test]
 fn trace_is_searched_by_text_and_outcome() {
-    let (server, token) = customers::start();
+    let names = NameServer::start();
+    let settings = "[policy]\nunchecked_networks = []\n".to_owned();
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    let (server, token) = customers::start_with(&options);
     server.cli(&["domain", "set", DOMAIN, "--rule", "junk header Subject: offer"]);
     let port = server.port(Service::Mx);
     mail::send_text(port, &address("unknown"), "one", "Hello.").expect_err("refused");

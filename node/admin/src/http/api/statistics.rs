@@ -38,9 +38,10 @@ pub(in crate::http) async fn show(
         StatisticsPeriod::Month => Resolution::Day,
     };
     let stored = state.statistics.series(&subjects, resolution, Timestamp::now()).await?;
+    let counts = state.mail.account_index().counts(domains.as_deref()).await?;
     let storage_octets = match &domains {
         Some(domains) => Some(used_octets(&state, domains).await?),
-        None => None,
+        None => counts.map(|counts| counts.octets),
     };
     let mut rows: Vec<_> = stored.iter().map(row).collect();
     if let Some(present) = rows.last_mut() {
@@ -50,7 +51,7 @@ pub(in crate::http) async fn show(
         Some(backups) => Some(last_backup(backups).await?),
         None => None,
     };
-    let accounts = None;
+    let accounts = counts.map(|counts| counts.all);
     Ok(Json(StatisticsView { rows, total: mail(&stored), accounts, storage_octets, backup }))
 }
 
