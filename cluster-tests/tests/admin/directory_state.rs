@@ -14,6 +14,7 @@ postmaster = "ann@example.test"
 contact = "ann@example.test"
 trash_days = 7
 personal_aliases = 3
+login_networks = ["192.0.2.0/24"]
 
 [domains."relayed.test"]
 relay_to = "192.0.2.1:25"
@@ -25,6 +26,7 @@ recipients = ["cid@relayed.test"]
 [accounts."ann@example.test"]
 name = "Ann Müller"
 quota_octets = "5GB"
+login_networks = ["127.0.0.1"]
 role = { domains = ["example.test"], mail_access = false }
 
 [accounts."support@example.test"]
@@ -59,6 +61,7 @@ fn directory_follows_its_file() {
 
     let exported = server.cli(&["export", "--directory"]).stdout;
     assert!(exported.contains("Ann Müller") && exported.contains("dora@elsewhere.test"), "{exported}");
+    assert!(exported.contains("192.0.2.0/24") && exported.contains("127.0.0.1/32"), "{exported}");
     assert_eq!(count(&apply(&exported, &["--prune", "--prune-accounts"])), 0, "{exported}");
 
     // The account `bob` and the alias `old` are not in the file. `--prune` deletes only the alias.

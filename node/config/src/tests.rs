@@ -474,6 +474,12 @@ fn incomplete_login_tables_are_refused() {
     for (table, setting, message) in [
         (provider, "client_id = \"sterna\"", "set both client_id and"),
         (provider, "introspection_url = \"http://a.example\"", "must begin with https"),
+        (provider, "console_client_id = \"console\"", "set both console_url and"),
+        (
+            provider,
+            "console_client_id = \"console\"\nconsole_url = \"http://a.example/\"",
+            "is not a console_url",
+        ),
         (ldap, "hash_attribute = \"userPassword\"", "needs search_base"),
         (ldap, "sync = {}", "needs user_base"),
         (ldap, "sync.user_base = \"o=a\"", "needs domains"),

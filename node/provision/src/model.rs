@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
+use sterna_gateway_login::login_networks;
 use sterna_node_api::byte_size::Octets;
 use sterna_node_api::{RelayTarget, RoleView, TypedAddress};
 use sterna_storage_stores::directory::{
@@ -62,6 +63,8 @@ pub struct DomainState {
     pub mark_external: bool,
     pub external_forwarding: bool,
     pub footer: Option<String>,
+    #[serde(deserialize_with = "stored_networks")]
+    pub login_networks: Vec<String>,
     pub relay_to: Option<RelayTarget>,
     pub any_recipient: bool,
     /// Recipients of a domain that relays its mail.
@@ -93,11 +96,17 @@ impl Default for DomainState {
             mark_external: false,
             external_forwarding: true,
             footer: None,
+            login_networks: Vec::new(),
             relay_to: None,
             any_recipient: false,
             recipients: BTreeSet::new(),
         }
     }
+}
+
+/// Reads networks in the form in which the server returns them, so that an unchanged file changes nothing.
+fn stored_networks<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    login_networks::normalize(&Vec::<String>::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }
 
 fn zero_is_never<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::Error> {
@@ -113,6 +122,8 @@ pub struct AccountState {
     pub forward: BTreeSet<TypedAddress>,
     pub keep_copy: bool,
     pub recipients_per_day: Option<u32>,
+    #[serde(deserialize_with = "stored_networks")]
+    pub login_networks: Vec<String>,
     pub shared: bool,
     pub role: Role,
     /// The hash of the initial password. It is used only when the account is created. After that, the user
@@ -129,6 +140,7 @@ impl Default for AccountState {
             forward: BTreeSet::new(),
             keep_copy: true,
             recipients_per_day: None,
+            login_networks: Vec::new(),
             shared: false,
             role: Role::default(),
             password_hash: None,

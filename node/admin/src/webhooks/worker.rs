@@ -43,11 +43,13 @@ impl Webhooks {
     pub async fn run(self, shards: Shards) {
         let mut tasks = Tasks::default();
         loop {
-            if let Err(error) = self.start_due(&shards, &mut tasks).await {
+            // Other parts of the node report an unavailable store.
+            if let Err(error) = self.start_due(&shards, &mut tasks).await
+                && !error.is_temporary()
+            {
                 tracing::warn!(%error, "cannot read the events of webhooks, retrying");
             }
             let _ = timeout(SEND_INTERVAL, self.due.notified()).await;
-            // The next round reports an unavailable store.
             let _ = self.store.wait_for_any().await;
         }
     }

@@ -5,6 +5,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use serde_json::json;
 use sterna_gateway_delivery::trace::steps::SUBJECT;
 use sterna_storage_kv::Database;
@@ -66,6 +67,8 @@ impl WebhookEvents {
             let audit = Box::pin(self.read_feed(Log::Audit, shards.owned())).await;
             match audit.and(Box::pin(self.read_feed(Log::Trace, shards.owned())).await) {
                 Ok(()) => shards.caught_up(begun),
+                // Other parts of the node report an unavailable store.
+                Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => {}
                 Err(error) => {
                     tracing::warn!(
                         error = error.into_view().message,
@@ -74,7 +77,6 @@ impl WebhookEvents {
                 }
             }
             tokio::time::sleep(FEED_INTERVAL).await;
-            // The next round reports an unavailable store.
             let _ = self.webhooks.store.wait_for_any().await;
         }
     }
