@@ -107,12 +107,13 @@ function details(source) {
   return [
     head(name, { crumb: [t('Directory'), href(['directory'])], below: h('p', {}, stateBadge(source)), actions: [previewLink, runButton(source)] }),
     run?.failure && h('p', { class: 'message bad break' }, t('The last run has failed: {reason}', { reason: run.failure })),
-    waiting && [approval(source, waiting), stepList(waiting)],
+    waiting && approval(source, waiting),
     h('div', { class: 'tiles' },
       tile({ label: t('Accounts'), value: number(source.accounts) }),
       tile({ label: t('Groups'), value: number(source.groups) }),
       tile({ label: t('Last run'), value: run ? ago(run.at) : t('Never'), below: run && t('Changes made: {count}', { count: number(run.changes) }) })),
     run && run.problems.length > 0 && problemList(run.problems, run.problem_count),
+    waiting && stepList(waiting),
     settings(source),
   ];
 }
@@ -121,8 +122,19 @@ function details(source) {
  * @param {Source} source
  * @param {Schema<'SyncPlanView'>} plan
  */
-function approval(source, plan) {
+function approvalText(source, plan) {
   const counts = { changed: number(plan.changed_accounts), managed: number(plan.managed_accounts) };
+  if (source.kind === 'scim') return t('The provider may repeat these suspensions after your approval. Its other changes go on.');
+  return plan.managed_accounts
+    ? t('Accounts that would change: {changed}, while the source manages {managed}. Until you approve, nothing from this source applies.', counts)
+    : t('Accounts that the first run would create or adopt: {changed}. Until you approve, nothing from this source applies.', counts);
+}
+
+/**
+ * @param {Source} source
+ * @param {Schema<'SyncPlanView'>} plan
+ */
+function approval(source, plan) {
   const approve = async () => {
     const approved = await unless(call('POST /sync/sources/{source}/approval', { path: { source: source.name }, body: { plan: plan.id } }), 412);
     if (approved) return awaitRun(approved);
@@ -130,9 +142,7 @@ function approval(source, plan) {
     return reloadPage();
   };
   return card(t('These changes wait for your approval'), body(
-    h('p', {}, plan.managed_accounts
-      ? t('Accounts that would change: {changed}, while the source manages {managed}. Until you approve, nothing from this source applies.', counts)
-      : t('Accounts that the first run would create or adopt: {changed}. Until you approve, nothing from this source applies.', counts)),
+    h('p', {}, approvalText(source, plan)),
     totals(plan),
     h('div', { class: 'row' }, button(t('Approve'), () => attempt(approve), 'primary'),
       h('span', { class: 'small muted' }, t('If they are a mistake, correct the source.')))));
@@ -141,6 +151,8 @@ function approval(source, plan) {
 /** @param {Source} source */
 function settings(source) {
   const seconds = source.interval_seconds;
+  // The actor of a SCIM request is the account of its token. Its source is named after the domain.
+  const changes = source.kind === 'scim' ? { object: source.name.replace('scim:', '') } : { actor: `sync ${source.name}` };
   return card(t('Source'), body(
     facts([
       [t('Kind'), source.kind.toUpperCase()],
@@ -149,7 +161,7 @@ function settings(source) {
       source.last_success && [t('Last in sync'), time(source.last_success)],
     ]),
     h('div', { class: 'row' },
-      h('a', { class: 'button', href: href(['audit'], { actor: `sync ${source.name}` }) }, t('Show its changes')),
+      h('a', { class: 'button', href: href(['audit'], changes) }, t('Show its changes')),
       button(t('Release an account'), release),
       source.kind === 'ldap' && button(t('Release all accounts'), () => forget(source), 'danger'))));
 }
