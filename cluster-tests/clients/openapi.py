@@ -90,6 +90,8 @@ check("POST", "/checks/runs", 200)
 check("POST", "/checks/accepted", 200, {"id": "0" * 12, "subject": "new.test", "check": "MX"})
 check("DELETE", "/checks/accepted/{id}", 200, id="0" * 12)
 check("POST", "/bodies/verify", 200)
+check("POST", "/accounts/{address}/login-link", 201, address=ann)
+check("POST", "/login/link", 401, {"token": "1.wrong"})
 check("POST", "/session", 401, {"login": ann, "password": "wrong"})
 check("POST", "/session", 422, {"login": ann})
 
@@ -100,6 +102,7 @@ missing["/region/drill"] = 400
 missing["/domains/{name}/dns/changes"] = 400
 missing["/move"] = 400
 missing["/quarantine/{id}"] = 404
+missing["/webhooks/{id}"] = 404
 missing["/backups"] = (200, 400)
 for route, path in document["paths"].items():
     if "get" not in path or route == "/openapi.json" or route.endswith("/{mailbox}/messages"):

@@ -62,6 +62,7 @@ async function confirmation(page) {
   await page.locator('dialog [name=name]').press('Enter');
   const secret = await page.locator('dialog .secret output').first().innerText();
   assert.ok(await imap(ANN, (client) => client.authenticated, secret));
+  assert.deepEqual((await api('GET', `/accounts/${ANN}/sessions`)).items.map((one) => one.credential), ['token']);
   await page.keyboard.press('Escape');
 }
 

@@ -21,7 +21,6 @@ use sterna_storage_stores::directory::{Account, Directory};
 use sterna_storage_types::{Credential, Secret, Timestamp};
 use tokio::time::timeout;
 
-pub use self::console_login::SignedOn;
 use super::app_password;
 use super::error::LoginError;
 use super::external::ExternalDirectories;

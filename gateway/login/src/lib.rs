@@ -42,7 +42,7 @@ mod token_claims;
 pub mod totp;
 mod yescrypt_hash;
 
-pub use authenticator::{Authenticator, LoginConfig, SignedOn};
+pub use authenticator::{Authenticator, LoginConfig};
 pub use console_config::{ConsoleConfig, GroupRole};
 pub use error::LoginError;
 pub use identity_provider::IdentityProviderConfig;

@@ -13,6 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use moka::future::Cache;
 use serde::Deserialize;
+use sterna_storage_stores::directory::{Account, AdminRole};
 use sterna_storage_types::{Secret, Timestamp};
 use tokio::sync::Semaphore;
 use url::Url;
@@ -89,6 +90,16 @@ pub struct AuthorizationResponse {
     pub iss: Option<String>,
     /// The provider's error, instead of a code.
     pub error: Option<String>,
+}
+
+/// A successful login at a provider.
+pub struct SignedOn {
+    /// The user's account.
+    pub account: Arc<Account>,
+    /// The role that the user's groups grant, or the reason why the groups are not known.
+    pub role: Result<AdminRole, String>,
+    /// When the user last authenticated at the provider, if that is known.
+    pub authenticated: Option<Timestamp>,
 }
 
 /// What a provider has confirmed.

@@ -21,6 +21,8 @@ pub struct BrowserSessionView {
     pub client: String,
     /// Whether the current request was made in this session.
     pub current: bool,
+    /// How the account has logged in. `token` stands for an identity provider or a login link.
+    pub credential: CredentialView,
 }
 
 /// The most recent login of a mail program for one combination of protocol, IP address and credential.
@@ -41,7 +43,7 @@ pub struct RecentLoginView {
     pub app_password_name: Option<String>,
 }
 
-/// Kind of credential with which a mail program has logged in.
+/// Kind of credential with which a mail program or a browser has logged in.
 #[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CredentialView {

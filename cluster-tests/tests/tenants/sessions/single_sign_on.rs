@@ -117,7 +117,7 @@ fn account_is_bound_to_first_subject() {
     setup.assert_logins(&[(other.clone(), false), (json!({}), true)]);
     let identity = |flag: &str| setup.server.cli(&["account", "identity", &address("ann"), flag]).stdout;
     let shown: Value = serde_json::from_str(&identity("--json")).expect("JSON");
-    assert_eq!(shown, json!({ "issuer": setup.provider.issuer(), "subject": "1" }));
+    assert_eq!(shown, json!({ "issuer": setup.provider.issuer(), "subject": "1", "role": null }));
     identity("--reset");
     setup.assert_logins(&[(other, true), (json!({}), false)]);
 }

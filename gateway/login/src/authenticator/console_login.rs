@@ -2,24 +2,14 @@
 //! the user's groups grant.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
-use sterna_storage_stores::directory::{Account, AdminRole};
-use sterna_storage_types::Timestamp;
+use sterna_storage_stores::directory::AdminRole;
 
 use super::{Authenticator, LoginError};
 use crate::console_config::GroupRole;
-use crate::single_sign_on::{AuthorizationResponse, ConsoleProvider, ProviderUser, SignOnError, SignOnFlow};
-
-/// A successful login at a provider.
-pub struct SignedOn {
-    /// The user's account.
-    pub account: Arc<Account>,
-    /// The role that the user's groups grant, or the reason why the groups are not known.
-    pub role: Result<AdminRole, String>,
-    /// When the user last authenticated at the provider, if that is known.
-    pub authenticated: Option<Timestamp>,
-}
+use crate::single_sign_on::{
+    AuthorizationResponse, ConsoleProvider, ProviderUser, SignOnError, SignOnFlow, SignedOn,
+};
 
 impl Authenticator {
     /// Returns the providers at which users of the console can log in.

@@ -118,6 +118,12 @@ pub(in crate::http) async fn start(
     Ok((secret, sign_in(state, account, proof).await?))
 }
 
+/// Ends the session whose cookie a new login is about to replace, for example to confirm a new credential.
+pub(in crate::http) async fn end_replaced(state: &ApiState, headers: &HeaderMap) -> ApiResult<()> {
+    let Some(secret) = SessionSecret::of(headers) else { return Ok(()) };
+    Ok(state.directory.delete_web_session(secret.account, secret.id()).await?)
+}
+
 /// Returns the account that has sent the request; `None` without a valid session. Fails if a request other
 /// than GET or HEAD lacks the CSRF token.
 pub(super) async fn find(

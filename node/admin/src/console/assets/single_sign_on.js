@@ -12,11 +12,11 @@ const POPUP_KEY = 'sterna.popup';
 export const logins = new BroadcastChannel('sterna.logins');
 
 /**
- * Sends the browser to a provider. From another host it first goes to the one that the provider returns to.
+ * Sends the browser to a provider. From another origin it first goes to the one that the provider returns to.
  * @param {Schema<'LoginProviderView'>} provider
  */
 export async function beginLogin(provider) {
-  if (new URL(provider.console_url).hostname !== location.hostname) {
+  if (new URL(provider.console_url).origin !== location.origin) {
     location.assign(provider.console_url + location.hash);
     return;
   }

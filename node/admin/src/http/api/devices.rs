@@ -23,13 +23,18 @@ pub(in crate::http) async fn sessions(
 ) -> ApiResult<Json<Page<BrowserSessionView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let own = caller.session().map(|session| session.id);
-    let view = |WebSession { id, created, expires, source, client, .. }| BrowserSessionView {
+    let view = |WebSession { id, created, expires, source, client, login, .. }| BrowserSessionView {
         id: shown_id::format(id),
         created,
         expires,
         source: source.map(|source| source.to_string()),
         client,
         current: own == Some(id),
+        credential: match login.map(|login| login.credential) {
+            Some(Credential::Token) => CredentialView::Token,
+            Some(Credential::TemporaryPassword) => CredentialView::TemporaryPassword,
+            _ => CredentialView::Password,
+        },
     };
     let sessions = state.directory.web_sessions(account.id).await?;
     let domain = state.directory.domain_by_id(account.domain).await?;

@@ -43,6 +43,9 @@ impl Browser<'_> {
         change: RecordedChange,
     ) -> ApiResult<Opened> {
         let Self { entrance, peer, headers } = *self;
+        if matches!(entry, Entry::SingleSignOn(_)) {
+            session::end_replaced(state, headers).await?;
+        }
         let (secret, signed_in) = session::start(state, account, entry, peer, client_name(headers)).await?;
         tracing::info!(%peer, account = %signed_in.account.address, "http login");
         if let Some(audit) = &state.audit {

@@ -7,8 +7,8 @@ use std::net::IpAddr;
 use axum::Json;
 use axum::extract::Extension;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use sterna_gateway_login::single_sign_on::{AuthorizationResponse, SignOnError, SignOnFlow};
-use sterna_gateway_login::{SignedOn, metrics};
+use sterna_gateway_login::metrics;
+use sterna_gateway_login::single_sign_on::{AuthorizationResponse, SignOnError, SignOnFlow, SignedOn};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{
     LoginOptionsView, LoginProviderView, RoleView, SignOnResponse, SignOnStart, SignOnStarted,

@@ -57,7 +57,7 @@ const stateBadge = (/** @type {Webhook} */ one) => badge(stateOf(one)[0], stateO
 function edit({ title, label, old, scope }, save) {
   const chosen = old?.events ?? ['audit', 'trace'];
   const kinds = [...new Set([...Object.keys(eventNames()), ...chosen])];
-  const boxes = h('div', { class: 'field', role: 'group', 'aria-label': t('Events') }, h('strong', {}, t('Events')),
+  const boxes = h('div', { class: 'field events', role: 'group', 'aria-label': t('Events') }, h('strong', {}, t('Events')),
     kinds.map((kind) => checkbox(eventNames()[kind] ?? kind, kind, chosen.includes(kind))));
   const hideSteps = () => {
     const hasAll = boxes.querySelector('[name=trace]').checked;
