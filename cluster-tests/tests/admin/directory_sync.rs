@@ -177,13 +177,19 @@ fn thousands_are_created_renamed_and_suspended() {
 
     server.restart_with("interval_seconds = 0", "interval_seconds = 2");
     let mut session = mail::log_in(&server, "new0");
+    let mut idling = mail::log_in(&server, "new0");
+    mail::command(&mut idling, "SELECT INBOX");
+    idling.send_line("t IDLE");
+    idling.expect("+ ");
     ldap.kill();
     wait_for("a failed run", || status(&server)["last_run"]["failure"].as_str().map(drop));
     mail::command(&mut session, "NOOP");
     ldap.replace_entries(&staff("new", 1, ""));
     wait_for("the first run with an answer", || status(&server)["last_run"]["failure"].as_null());
     assert_eq!(account(&server, "new0")["enabled"], false, "one run must be enough");
-    assert!(session.until_closed().contains("* BYE"));
+    assert!(idling.until_closed().contains("* BYE"));
+    session.send_line("t SELECT INBOX");
+    session.expect("* BYE");
     assert_eq!(account(&server, "new0")["messages"], 1);
 
     server.restart_with("interval_seconds = 2", "interval_seconds = 0");
@@ -222,6 +228,8 @@ fn sync_keeps_what_only_sterna_knows() {
     assert_eq!(account(&server, "printer")["enabled"], true);
     let audit = server.cli(&["audit"]).stdout;
     assert!(audit.contains("sync ldap"), "{audit}");
+    let (_, metrics) = server.get(Service::Monitoring, "/metrics").expect("the port is open");
+    assert!(metrics.contains("sterna_sync_changes_total{source=\"ldap\"} 5\n"), "{metrics}");
 }
 
 #[test]
@@ -419,7 +427,10 @@ fn approval_applies_only_the_plan_shown() {
 fn another_node_takes_over_the_sync() {
     require!(needs::program("slapd"));
     let mut ldap = OpenLdap::with_entries(&user(1, "ann", ""));
-    let mut cluster = TestCluster::start_with(&[], &options(&ldap, "interval_seconds = 0"));
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let mut options = options(&ldap, "interval_seconds = 0");
+    options.settings += &format!("[bodies]\nfolder = {:?}\n", bodies.path());
+    let mut cluster = TestCluster::start_with(&[], &options);
     // The first run may come before the nodes know that all of them have this release.
     wait_for("a run", || run(&mut cluster.nodes[1].command(&["sync", "run"])).status.success().then_some(()));
     let has_run = |node: &TestServer| node.log().contains("directory sync complete");

@@ -185,6 +185,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/directory/rename.rs", "a date that is compared with those of trace and audit log"),
     ("storage/stores/src/directory/former_places.rs", "personal aliases that expire"),
     ("storage/stores/src/bodies/disk_cache.rs", "file times, for the order of eviction"),
+    ("node/provision/src/status.rs", "when a sync has ended, for display"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/transfer/src/backup/state.rs", "when a backup failed, for display"),
     ("node/admin/src/backups/service.rs", "the age of the last backup, by the wall clock"),
