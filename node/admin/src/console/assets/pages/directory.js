@@ -11,6 +11,7 @@ import { list } from '../list.js';
 import { href, reloadPage } from '../location.js';
 import { attempt, badge, button, card, field, notice } from '../ui.js';
 import { problemList, stepList, totals } from './directory/plan.js';
+import { scimSetup } from './directory/scim.js';
 
 /** @typedef {Schema<'SyncSourceView'>} Source */
 
@@ -58,6 +59,7 @@ async function overview() {
     !sources.some(canRun) && card(t('Connect LDAP or Active Directory'), body(
       h('p', {}, t('Add this to the configuration file, and restart the server. You will see the first changes here before they apply.')),
       h('pre', { class: 'code settings-example' }, EXAMPLE))),
+    await scimSetup(),
   ];
 }
 
