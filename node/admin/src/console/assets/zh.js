@@ -1039,6 +1039,7 @@ export const chinese = {
   'of {size}': '共 {size}',
   'No quota': '无配额',
   'Folders': '文件夹',
+  'Logins at your identity provider use its password and second factor, not those below.': '通过身份提供商登录时，使用的是其密码和第二因素，而不是下面这些。',
   'All folders are empty.': '所有文件夹都是空的。',
   'One address on each line. The user cannot change this. Forwarding that the user has set is in the tab Filters.': '每行一个地址。用户无法更改此项。用户自己设置的转发在“过滤器”标签页中。',
   'Legal hold': '法律保留',

@@ -78,6 +78,7 @@ async function overview(account) {
 function security(account, session) {
   const { address } = account;
   return [
+    !!session.provider && h('p', { class: 'message' }, t('Logins at your identity provider use its password and second factor, not those below.')),
     h('div', { class: 'columns' }, ownPassword(account), h('div', { class: 'stack' }, secondFactor(address, true), appPasswords(address, true))),
     isAdmin(session) && tokens(address, session),
     devices(address),
