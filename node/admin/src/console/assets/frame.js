@@ -57,7 +57,7 @@ export function frame(session, { restart, logOut }) {
     content.querySelector('h1')?.focus();
   };
   const search = h('div', { class: 'search' });
-  if (isAdmin(session)) import('./search_box.js').then(({ searchBox }) => search.append(searchBox(session)), () => {});
+  if (isAdmin(session)) import('./search_box.js').then(({ searchBox }) => search.append(searchBox()), () => {});
   const element = h('div', { class: 'frame' },
     h('header', { class: 'top' },
       h('a', { class: 'skip', href: '#content', onclick: skip }, t('Skip to the content')),

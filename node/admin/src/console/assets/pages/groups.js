@@ -1,83 +1,67 @@
-// One group: who may write to it, and its members.
+// @ts-check
+// The groups and mailing lists of a domain.
 
-import { get, patch, path, remove } from '../api.js';
-import { fill, h } from '../dom.js';
-import { date } from '../format.js';
+import { addressField, addressOf, pageDomain } from '../address_fields.js';
+import { call } from '../client.js';
+import { h } from '../dom.js';
+import { number } from '../format.js';
+import { dialog, words } from '../forms.js';
 import { t } from '../i18n.js';
-import { readable } from '../names.js';
-import { confirm, dialog, form } from '../forms.js';
 import { head } from '../layout.js';
-import { attempt, badge, button, card, cardTitle, changed, choice, field, pages, table } from '../ui.js';
+import { href } from '../location.js';
+import { readable } from '../names.js';
+import { pagedList } from '../paged_list.js';
+import { attempt, button, changed, checkbox, field } from '../ui.js';
+import { kindOf, senderChoices, showGroup } from './groups/group.js';
 
-const addresses = (text) => text.split(/[\s,]+/).filter(Boolean);
-
-export async function show({ session, parts }) {
-  const [address] = parts;
-  const group = await get(path(['groups', address]));
-  const isAdmin = session.role.server || session.role.domains.length > 0;
-  const domain = address.split('@').at(-1);
-  const crumb = isAdmin ? [domain, `#/${path(['domains', domain])}`] : [t('My account'), '#/mine'];
-  const below = h('p', { class: 'muted' }, group.list ? t('Mailing list') : t('Group'));
-  return [
-    head(readable(address), { crumb, below, actions: [button(t('Delete'), () => drop(address, crumb[1]), 'danger')] }),
-    h('div', { class: 'columns' }, settings(group), members(group)),
-  ];
+/** @param {Visit} visit */
+export async function show(visit) {
+  const { session, parts } = visit;
+  if (parts[0]) return showGroup(parts[0], session);
+  const { domain, chooser } = await pageDomain(visit);
+  const mayChange = Boolean(session.role.mail_access);
+  const senders = Object.fromEntries(senderChoices());
+  const kinds = [['', t('All kinds')], ['group', t('Group')], ['list', t('Mailing list')]];
+  const groups = await pagedList((query) => call('GET /domains/{name}/groups', { path: { name: domain }, query }), {
+    title: t('Groups'),
+    columns: [
+      { title: t('Address'), sort: 'address', value: (group) => group.address,
+        cell: ({ address, name }) => [h('a', { class: 'break', href: href(['groups', address]) }, readable(address)), name && h('span', { class: 'sub' }, name)] },
+      { title: t('Name'), kind: 'export', value: (group) => group.name },
+      { title: t('Kind'), sort: 'kind', value: kindOf },
+      { title: t('Members'), sort: 'members', isDescending: true, kind: 'number', value: (group) => group.members, cell: (group) => number(group.members) },
+      { title: t('Owners'), value: (group) => group.owners.join(', ') },
+      { title: t('Senders'), value: (group) => senders[group.senders] },
+    ],
+    sort: 'address',
+    canSearch: true,
+    filters: [{ name: 'kind', label: t('Kind'), options: kinds, matches: (group, kind) => group.list === (kind === 'list') }],
+    actions: [mayChange && {
+      label: t('Delete'),
+      text: t('Mail to this address is refused from now on.'),
+      isFinal: true,
+      run: ({ address }) => call('DELETE /groups/{address}', { path: { address } }),
+    }],
+    empty: t('No groups yet. A group is an address with members, who can be local or external.'),
+  });
+  const actions = mayChange && button(t('Create a group'), () => attempt(() => create(domain, session.address)), 'primary');
+  return [head(t('Groups'), { actions }), chooser, groups];
 }
 
-function settings(group) {
-  const lines = (name, list) => h('textarea', { name, rows: 3, value: list.join('\n') });
-  const senders = [['anyone', t('Everybody')], ['domain', t('Addresses of the domain')], ['members', t('Members')], ['named', t('Only these')]];
+/**
+ * @param {string} domain
+ * @param {string} owner
+ */
+async function create(domain, owner) {
   const content = [
-    field(t('Name'), h('input', { name: 'name', value: group.name })),
-    field(t('Owners'), lines('owners', group.owners), t('Owners manage the group and receive its bounces')),
-    field(t('Who may send to the group'), choice('senders', senders, group.senders)),
-    field(t('Further senders'), lines('named_senders', group.named_senders), t('One address on each line')),
-    field(t('Who may send as the group'), choice('send_as', [['none', t('Nobody')], ['owners', t('Owners')], ['members', t('Members')]], group.send_as)),
+    await addressField(domain, 'team'),
+    field(t('Owners'), h('textarea', { name: 'owners', required: true, rows: 2, value: owner }), t('Owners manage the group and receive its bounces')),
+    checkbox(t('Mailing list: members can unsubscribe'), 'list', false),
   ];
-  const submit = async (given) => {
-    const change = { ...given, owners: addresses(given.owners), named_senders: addresses(given.named_senders) };
-    changed(t('Saved.'), await patch(path(['groups', group.address]), change));
+  const submit = async (/** @type {FormValues} */ given) => {
+    const made = await call('POST /groups', { body: { address: addressOf(given), list: given.list, owners: words(given.owners) } });
+    changed(t('{name} is created.', { name: made.address }), made);
+    location.hash = href(['groups', made.address]);
   };
-  return card(t('Settings'), form({ content, submit, label: t('Save'), class: 'body' }));
-}
-
-function members({ address }) {
-  const where = path(['groups', address, 'members']);
-  const list = () => pages({
-    load: (after) => get(path(['groups', address, 'members'], { after })),
-    show: (items) => table([
-      [t('Address'), (one) => [h('span', { class: 'break' }, one.address), h('span', { class: 'sub' }, t('added {date}', { date: date(one.added) }))]],
-      [t('State'), (one) => (one.suspended ? badge(t('Suspended'), 'bad') : badge(t('Active'), 'good'))],
-      ['', (one) => [one.suspended && button(t('Enable'), () => change({ add: [one.address] }), 'plain'), button(t('Remove'), () => change({ remove: [one.address] }), 'plain danger')], 'actions'],
-    ], items, t('Members')),
-    empty: t('No members yet.'),
-  });
-  const content = h('div', {}, list());
-  const change = (change) => attempt(async () => {
-    await patch(where, change);
-    fill(content, list());
-  });
-  const add = () => dialog({
-    title: t('Add members'),
-    content: field(t('Addresses'), h('textarea', { name: 'add', required: true, rows: 6 }), t('One address on each line')),
-    submit: async (given) => {
-      const all = addresses(given.add);
-      for (let from = 0; from < all.length; from += 500) await patch(where, { add: all.slice(from, from + 500) });
-      fill(content, list());
-    },
-    label: t('Add'),
-  });
-  return card(cardTitle(t('Members'), button(t('Add members'), add, 'plain')), content);
-}
-
-function drop(address, back) {
-  confirm({
-    title: t('Delete {name}?', { name: address }),
-    text: t('Mail to this address is refused from now on.'),
-    label: t('Delete the group'),
-    submit: async () => {
-      changed(t('{name} is deleted.', { name: address }), await remove(path(['groups', address])));
-      location.hash = back;
-    },
-  });
+  dialog({ title: t('Create a group'), content, submit, label: t('Create') });
 }

@@ -1,0 +1,100 @@
+// The pages of aliases and groups, for an administrator and for the owner of a group.
+
+import assert from 'node:assert/strict';
+
+import { inspect, logIn, settled, visit, withBrowser } from './browser.mjs';
+import { DOMAIN, OTHER_DOMAIN, ann, bob, carol, createPeople, dan, hal, person } from './company.mjs';
+import { api, waitFor } from './server.mjs';
+
+const team = `team@${DOMAIN}`;
+
+const press = (scope, name) => scope.getByRole('button', { name, exact: true }).click();
+const row = (page, text) => page.locator('tbody tr', { hasText: text });
+const members = async (group) => (await api('GET', `/groups/${group}/members`)).items.map((member) => member.address);
+
+/** Fills the fields of the open dialog, and sends it. */
+async function answer(page, label, values = {}) {
+  const dialog = page.locator('dialog');
+  for (const [name, value] of Object.entries(values)) await dialog.locator(`[name=${name}]`).fill(value);
+  await press(dialog, label);
+}
+
+async function answered(page, label, values) {
+  await answer(page, label, values);
+  await page.locator('dialog').waitFor({ state: 'detached' });
+  await settled(page);
+}
+
+async function checkAliases(page) {
+  await visit(page, '#/aliases');
+  assert.deepEqual(await row(page, 'Does not exist').locator('td:nth-child(2)').allInnerTexts(), [`jobs@${DOMAIN}`]);
+  await press(row(page, 'jobs@'), 'Change');
+  await answered(page, 'Save', { targets: `${carol}\neve@elsewhere.test` });
+  assert.deepEqual((await api('GET', `/aliases/jobs@${DOMAIN}`)).targets, [carol, 'eve@elsewhere.test']);
+  assert.equal(await row(page, 'Does not exist').count(), 0);
+
+  await press(page, 'Create an alias');
+  await answer(page, 'Create', { address: 'all', targets: `${team}\njobs` });
+  await page.locator('.field:has([name=targets]) .error', { hasText: '"jobs": an address must have the form' }).waitFor();
+  await answered(page, 'Create', { targets: `${team}\njobs@${DOMAIN}` });
+  await row(page, `all@${DOMAIN}`).waitFor();
+
+  await press(page, 'Where does an address lead?');
+  await answer(page, 'Look up', { address: 'missing' });
+  await page.getByText('The address does not exist.').waitFor();
+  await answer(page, 'Look up', { address: `all@${DOMAIN}` });
+  await page.locator('dialog').getByText('eve@elsewhere.test').waitFor();
+  assert.deepEqual(await page.locator('dialog dd > div').allInnerTexts(), [carol, team, 'eve@elsewhere.test']);
+  await inspect(page, 'resolve');
+  await answered(page, 'Close');
+
+  await press(row(page, `all@${DOMAIN}`), 'Delete');
+  await answered(page, 'Delete the alias');
+  await assert.rejects(api('GET', `/aliases/all@${DOMAIN}`), { status: 404 });
+  await page.locator('[name=domain]').selectOption(OTHER_DOMAIN);
+  await page.getByText('No aliases yet.').waitFor();
+}
+
+async function checkGroups(page) {
+  await visit(page, `#/groups?domain=${OTHER_DOMAIN}`);
+  await press(page, 'Create a group');
+  await page.getByLabel('Mailing list: members can unsubscribe').check();
+  await answered(page, 'Create', { address: 'news', owners: hal });
+  await page.locator('h1', { hasText: `news@${OTHER_DOMAIN}` }).waitFor();
+  const { list, owners } = await api('GET', `/groups/news@${OTHER_DOMAIN}`);
+  assert.deepEqual([list, owners], [true, [hal]]);
+
+  // More members than one request adds, and than the browser sorts.
+  await press(page, 'Add members');
+  await answered(page, 'Add', { add: Array.from({ length: 1001 }, (_, n) => `reader${n}@elsewhere.test`).join('\n') });
+  assert.equal((await api('GET', `/groups/news@${OTHER_DOMAIN}`)).members, 1001);
+  await visit(page, `#/groups/news@${OTHER_DOMAIN}`);
+  await press(page, 'Show more');
+  await waitFor('the second page', async () => await page.locator('tbody tr').count() === 100);
+  await press(page, 'Delete');
+  await answered(page, 'Delete the group');
+  await page.getByText('No groups yet.').waitFor();
+}
+
+async function checkOwner(page) {
+  await logIn(page, bob);
+  await visit(page, `#/groups/${team}`);
+  await press(page, 'Add members');
+  await answered(page, 'Add', { add: `${dan}, eve@elsewhere.test` });
+  await press(row(page, carol), 'Remove');
+  await answered(page, 'Remove');
+  assert.deepEqual(await members(team), [person(0).address, bob, dan, 'eve@elsewhere.test']);
+  await inspect(page, 'group');
+  await page.getByRole('link', { name: 'Settings' }).click();
+  await page.getByLabel('Who may send to the group').selectOption('members');
+  await press(page, 'Save');
+  await waitFor('the new setting', async () => (await api('GET', `/groups/${team}`)).senders === 'members');
+}
+
+await createPeople({ staff: 3 });
+await withBrowser(async (page) => {
+  await logIn(page, ann);
+  await checkAliases(page);
+  await checkGroups(page);
+  await checkOwner(page);
+});

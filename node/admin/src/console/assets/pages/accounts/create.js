@@ -1,0 +1,83 @@
+// @ts-check
+// The dialog that creates an account or a shared mailbox.
+
+import { addMembers, membersField } from '../../account/members.js';
+import { addressField, addressOf } from '../../address_fields.js';
+import { call } from '../../client.js';
+import { h } from '../../dom.js';
+import { date } from '../../format.js';
+import { dialog, showSecret, sizeField } from '../../forms.js';
+import { t } from '../../i18n.js';
+import { href, reloadPage } from '../../location.js';
+import { generatePassword } from '../../password.js';
+import { attempt, changed, choice, field, notice } from '../../ui.js';
+
+/**
+ * @param {Visit['session']} session
+ * @param {string} domain the domain that is chosen at first
+ */
+export async function createAccount(session, domain) {
+  /** @type {Reply<'POST /accounts'> | undefined} */
+  let made;
+  const submit = async (/** @type {FormValues} */ given) => {
+    const address = addressOf(given);
+    const shared = given.kind === 'shared';
+    const login = shared ? 'none' : given.login;
+    const password = login === 'random' ? generatePassword() : login === 'typed' ? given.password : undefined;
+    // If a member is refused, the mailbox exists already when the form is sent again.
+    if (!shared || made?.address.toLowerCase() !== address.toLowerCase()) {
+      made = await call('POST /accounts', { body: { address, name: given.name, password, quota_octets: given.quota_octets, shared } });
+      announce(made);
+      reloadPage();
+    }
+    if (shared) {
+      await addMembers(made.address, given.members ?? '');
+      location.hash = href(['accounts', made.address]);
+    }
+    if (login === 'random') showSecret(made.address, t('This is the password. It is not shown again.'), password);
+    if (login === 'link') await attempt(() => showLink(address));
+  };
+  dialog({ title: t('Create an account'), content: await fields(Boolean(session.role.mail_access), domain), submit, label: t('Create') });
+}
+
+/**
+ * @param {boolean} hasMailAccess whether the role may create password links and add members
+ * @param {string} domain
+ */
+async function fields(hasMailAccess, domain) {
+  const radio = (/** @type {string} */ value, /** @type {string} */ text) =>
+    h('label', { class: 'check' }, h('input', { type: 'radio', name: 'kind', value, checked: value === 'person', onchange: update }), text);
+  const logins = [['link', t('A link with which the user chooses one')], ['random', t('A random password')], ['typed', t('Type a password')], ['none', t('None, or that of the directory')]];
+  const login = choice('login', logins.slice(hasMailAccess ? 0 : 1));
+  const password = h('input', { name: 'password', type: 'password', autocomplete: 'new-password' });
+  const kinds = h('div', { class: 'row kinds', role: 'radiogroup', 'aria-label': t('Kind') }, radio('person', t('Person')), radio('shared', t('Shared mailbox')));
+  const loginField = field(t('First password'), login);
+  const passwordField = field(t('Password'), password);
+  const members = h('div', {}, hasMailAccess && membersField());
+  function update() {
+    const isShared = kinds.querySelector(':checked').value === 'shared';
+    loginField.hidden = isShared;
+    password.required = !isShared && login.value === 'typed';
+    passwordField.hidden = !password.required;
+    members.hidden = !isShared;
+  }
+  login.addEventListener('change', update);
+  update();
+  return [
+    kinds, await addressField(domain, 'ann'), field(t('Name'), h('input', { name: 'name', autocomplete: 'off' })),
+    loginField, passwordField, members, sizeField({ label: t('Quota'), name: 'quota_octets', hint: t('Empty: no limit') }),
+  ];
+}
+
+/** @param {Reply<'POST /accounts'>} account */
+function announce(account) {
+  changed(t('{name} is created.', { name: account.address }), account);
+  const names = (account.references ?? []).map((reference) => reference.object).filter(Boolean);
+  if (names.length) notice(t('These already lead to the address: {names}', { names: names.slice(0, 5).join(', ') }));
+}
+
+/** @param {string} address */
+async function showLink(address) {
+  const { url, path, expires } = await call('POST /accounts/{address}/password-link', { path: { address } });
+  showSecret(address, t('Give this link to the user. It works once, until {date}.', { date: date(expires) }), url ?? location.origin + path);
+}

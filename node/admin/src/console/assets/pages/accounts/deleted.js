@@ -1,0 +1,63 @@
+// @ts-check
+// The deleted accounts of a domain that can still be restored.
+
+import { pageDomain } from '../../address_fields.js';
+import { call } from '../../client.js';
+import { h } from '../../dom.js';
+import { time } from '../../format.js';
+import { confirm } from '../../forms.js';
+import { t } from '../../i18n.js';
+import { href } from '../../location.js';
+import { readable } from '../../names.js';
+import { pagedList } from '../../paged_list.js';
+import { attempt, button, changed, notice } from '../../ui.js';
+
+/** @typedef {Schema<'DeletedAccountView'>} Deleted */
+
+/** @param {Deleted} account */
+function restore({ address, id }) {
+  return call('POST /deleted-accounts/{address}/restore', { path: { address }, query: { id } });
+}
+
+/** @param {Deleted} account */
+function purge({ address, id }) {
+  return call('DELETE /deleted-accounts/{address}', { path: { address }, query: { id } });
+}
+
+/** @param {Visit} visit */
+export async function deletedAccounts(visit) {
+  const { domain, chooser } = await pageDomain(visit);
+  const mayChange = Boolean(visit.session.role.mail_access);
+  const warning = t('The mail is erased. Only a backup can bring it back.');
+  const restoreOne = (/** @type {Deleted} */ account) => attempt(async () => {
+    changed(t('{name} is restored.', { name: account.address }), await restore(account));
+    accounts.reload();
+  });
+  const purgeOne = (/** @type {Deleted} */ account) => confirm({
+    title: t('Remove {name} for good?', { name: account.address }),
+    text: warning,
+    label: t('Remove for good'),
+    submit: async () => {
+      await purge(account);
+      notice(t('{name} is deleted.', { name: account.address }));
+      accounts.reload();
+    },
+  });
+  /** @type {(import('../../list.js').Column<Deleted> | false)[]} */
+  const columns = [
+    { title: t('Address'), sort: 'address', value: (account) => account.address,
+      cell: ({ address, id }) => h('a', { class: 'break', href: href(['accounts', address], { id }) }, readable(address)) },
+    { title: t('Name'), sort: 'name', value: (account) => account.name },
+    { title: t('Kept until'), sort: 'expires', value: ({ expires }) => new Date(expires).toISOString(), cell: ({ expires }) => time(expires) },
+    mayChange && { title: '', kind: 'actions',
+      cell: (account) => [button(t('Restore'), () => restoreOne(account), 'plain'), button(t('Remove for good'), () => purgeOne(account), 'plain danger')] },
+  ];
+  const accounts = await pagedList((query) => call('GET /domains/{name}/deleted-accounts', { path: { name: domain }, query }), {
+    title: t('Deleted accounts'),
+    columns,
+    sort: 'address',
+    actions: mayChange ? [{ label: t('Restore'), run: restore }, { label: t('Remove for good'), text: warning, isFinal: true, run: purge }] : [],
+    empty: t('No account of this domain was deleted in the last 14 days.'),
+  });
+  return [chooser, accounts];
+}

@@ -1,0 +1,136 @@
+// @ts-check
+// The aliases of a domain, and where mail to an address goes.
+
+import { addressField, addressOf, pageDomain } from '../address_fields.js';
+import { call } from '../client.js';
+import { fill, h } from '../dom.js';
+import { date } from '../format.js';
+import { confirm, dialog, form, words } from '../forms.js';
+import { t } from '../i18n.js';
+import { facts, head } from '../layout.js';
+import { href, reloadPage } from '../location.js';
+import { readable } from '../names.js';
+import { pagedList } from '../paged_list.js';
+import { attempt, badge, button, changed, field } from '../ui.js';
+
+/** @typedef {Schema<'AliasDetails'>} Alias */
+
+/** Number of an alias's targets that its row shows, besides those that do not exist. */
+const SHOWN_TARGETS = 5;
+
+/** @param {Visit} visit */
+export async function show(visit) {
+  const { domain, chooser } = await pageDomain(visit);
+  const mayChange = Boolean(visit.session.role.mail_access);
+  const drop = (/** @type {Alias} */ { address }) => call('DELETE /aliases/{address}', { path: { address } });
+  const warning = t('Mail to this address is refused from now on.');
+  const dropOne = (/** @type {Alias} */ alias) => confirm({
+    title: t('Delete {name}?', { name: alias.address }),
+    text: warning,
+    label: t('Delete the alias'),
+    submit: async () => {
+      changed(t('{name} is deleted.', { name: alias.address }), await drop(alias));
+      aliases.reload();
+    },
+  });
+  const buttons = (/** @type {Alias} */ alias) => [
+    !alias.personal && button(t('Change'), () => attempt(() => edit(alias.address, aliases.reload)), 'plain'),
+    button(t('Delete'), () => dropOne(alias), 'plain danger'),
+  ];
+  const kinds = [['', t('All aliases')], ['unknown', t('With a target that does not exist')], ['personal', t('Personal aliases')]];
+  const aliases = await pagedList((query) => call('GET /domains/{name}/aliases', { path: { name: domain }, query: { ...query, check: true } }), {
+    title: t('Aliases'),
+    columns: [
+      { title: t('Address'), sort: 'address', value: (alias) => alias.address, cell: addressCell },
+      { title: t('Mail goes to'), sort: 'targets', value: (alias) => alias.targets.join(', '), cell: targetsCell },
+      mayChange && { title: '', kind: 'actions', cell: buttons },
+    ],
+    sort: 'address',
+    canSearch: true,
+    filters: [{ name: 'kind', label: t('Show'), options: kinds, matches: (alias, kind) => Boolean(kind === 'personal' ? alias.personal : alias.unknown_targets) }],
+    actions: [mayChange && { label: t('Delete'), text: warning, isFinal: true, run: drop }],
+    empty: t('No aliases yet. An alias is a further address for one or more people.'),
+  });
+  const actions = [
+    button(t('Where does an address lead?'), () => resolver(domain)),
+    mayChange && button(t('Create an alias'), () => attempt(() => create(domain)), 'primary'),
+  ];
+  return [head(t('Aliases'), { actions }), chooser, aliases];
+}
+
+/** @param {Alias} alias */
+function addressCell({ address, personal, expires }) {
+  const life = expires ? t('Personal, until {date}', { date: date(expires) }) : t('Personal');
+  return [h('span', { class: 'break' }, readable(address)), personal && h('span', { class: 'sub' }, life)];
+}
+
+/** @param {Alias} alias */
+function targetsCell({ targets, unknown_targets: unknown = [] }) {
+  const known = targets.filter((target) => !unknown.includes(target));
+  const hidden = known.length - SHOWN_TARGETS;
+  return [
+    unknown.map((target) => h('div', { class: 'row' }, h('span', { class: 'break' }, target), badge(t('Does not exist'), 'bad'))),
+    h('span', { class: 'break' }, known.slice(0, SHOWN_TARGETS).join(', ')),
+    hidden > 0 && h('span', { class: 'sub' }, t('and {count} more', { count: hidden })),
+  ];
+}
+
+/** @param {string[]} targets */
+function targetsField(targets) {
+  return field(t('Mail goes to'), h('textarea', { name: 'targets', required: true, value: targets.join('\n') }), t('One address on each line'));
+}
+
+/** @param {string} domain */
+async function create(domain) {
+  const submit = async (/** @type {FormValues} */ given) => {
+    const made = await call('POST /aliases', { body: { address: addressOf(given), targets: words(given.targets) } });
+    changed(t('{name} is created.', { name: made.address }), made);
+    reloadPage();
+  };
+  dialog({ title: t('Create an alias'), content: [await addressField(domain, 'sales'), targetsField([])], submit, label: t('Create') });
+}
+
+/**
+ * @param {string} address
+ * @param {() => void} done
+ */
+async function edit(address, done) {
+  const alias = await call('GET /aliases/{address}', { path: { address } });
+  const submit = async (/** @type {FormValues} */ given) => {
+    changed(t('Saved.'), await call('PUT /aliases/{address}', { path: { address }, body: words(given.targets), unchanged: alias }));
+    done();
+  };
+  dialog({ title: readable(address), content: targetsField(alias.targets), submit, label: t('Save') });
+}
+
+/**
+ * Opens a dialog that follows an address through aliases, groups and forwarding.
+ * @param {string} domain
+ */
+function resolver(domain) {
+  const result = h('div', { role: 'status' });
+  const input = h('input', { name: 'address', required: true, placeholder: `info@${domain}`, autocapitalize: 'none' });
+  const submit = async (/** @type {FormValues} */ given) => {
+    fill(result);
+    fill(result, resolution(await call('GET /resolve/{address}', { path: { address: addressOf({ ...given, domain }) } })));
+  };
+  const title = t('Where does an address lead?');
+  const element = dialog({ title, content: null });
+  const content = [h('h2', {}, title), field(t('Address'), input), result];
+  fill(element, form({ content, submit, label: t('Look up'), others: button(t('Close'), () => element.close()) }));
+  result.addEventListener('click', (/** @type {Event} */ event) => event.target instanceof HTMLAnchorElement && element.close());
+  input.focus();
+}
+
+/** @param {Schema<'ResolutionView'>} found */
+function resolution({ local, accounts, forwards, other_domains: isElsewhere }) {
+  if (!local) return h('p', { class: 'message' }, t('The domain is on another server.'));
+  if (!accounts.length && !forwards.length && !isElsewhere) return h('p', { class: 'message bad' }, t('The address does not exist. Mail to it is refused.'));
+  return [
+    facts([
+      accounts.length && [t('Accounts'), accounts.map((address) => h('div', {}, h('a', { href: href(['accounts', address]) }, readable(address))))],
+      forwards.length && [t('Groups and other addresses'), forwards.map((address) => h('div', {}, address))],
+    ]),
+    isElsewhere && h('p', { class: 'muted' }, t('The mail goes to domains of other administrators too.')),
+  ];
+}
