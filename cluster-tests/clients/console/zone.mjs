@@ -4,9 +4,11 @@ import assert from 'node:assert/strict';
 
 import { inspect, logIn, visit, withBrowser } from './browser.mjs';
 import { DOMAIN, ann } from './company.mjs';
-import { api } from './server.mjs';
+import { api, waitFor } from './server.mjs';
 
 await api('PUT', `/accounts/${ann}/role`, { domains: [DOMAIN] });
+// The server publishes the keys itself, which would outdate the preview.
+await waitFor('the keys', async () => (await api('GET', `/domains/${DOMAIN}`)).dkim.every((key) => key.state === 'active'));
 await withBrowser(async (page) => {
   const dmarc = (within) => page.locator(`${within} tr`, { hasText: '_dmarc' });
   await logIn(page, ann);

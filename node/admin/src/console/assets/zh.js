@@ -208,6 +208,7 @@ export const chinese = {
   'Rotate the keys?': '轮换密钥？',
   'The present keys sign until DNS shows the new ones.': '在 DNS 中出现新密钥之前，仍由现有密钥签名。',
   'The name under which the former server has published the key': '原服务器发布该密钥时使用的名称',
+  'No other key is active, so new mail is no longer signed.': '没有其他启用的密钥，因此新邮件将不再签名。',
   'Key file': '密钥文件',
   'Private key': '私钥',
   'RSA of 2048 to 4096 bits or Ed25519, as PEM, without a passphrase': '2048 至 4096 位的 RSA 或 Ed25519，PEM 格式，不带口令',

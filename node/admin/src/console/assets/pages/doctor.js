@@ -47,7 +47,7 @@ function subjects() {
 }
 
 /** @param {Schema<'Finding'>} finding */
-function accept({ id, subject, check, text, phrases }) {
+function accept({ id = '', subject, check, text, phrases }) {
   dialog({
     title: `${readable(subject)}: ${translate(check, phrases?.check)}`,
     content: [

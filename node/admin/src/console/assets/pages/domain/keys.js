@@ -6,7 +6,7 @@ import { h } from '../../dom.js';
 import { date, time } from '../../format.js';
 import { confirm, dialog } from '../../forms.js';
 import { t } from '../../i18n.js';
-import { body, facts } from '../../layout.js';
+import { body } from '../../layout.js';
 import { reloadPage } from '../../location.js';
 import { attempt, badge, button, card, cardTitle, changed, choice, copy, field, table } from '../../ui.js';
 
@@ -33,7 +33,7 @@ export async function keys(name) {
     ['', (key) => [
       key.state !== 'active' && button(t('Activate'), () => activate(name, key), 'plain'),
       key.state === 'active' && active.length > 1 && button(t('Retire'), () => retire(name, key), 'plain'),
-      button(t('Delete'), () => remove(name, key), 'plain danger'),
+      button(t('Delete'), () => remove(name, key, active.length === 1 && key === active[0]), 'plain danger'),
     ], 'actions'],
   ];
   const title = cardTitle(t('DKIM keys'), [
@@ -75,10 +75,16 @@ function waiting(name, { keys: all, missing, lookup_error }) {
     await call('POST /domains/{name}/dkim-check', { path: { name } });
     reloadPage();
   });
-  const copyable = (/** @type {string} */ text) => [h('span', { class: 'code break' }, text), ' ', button(t('Copy'), () => copy(text), 'plain')];
-  return card(cardTitle(t('Records to publish'), button(t('Check now'), check, 'plain')), body(
+  /** @type {[string, (key: Key) => Child, string?][]} */
+  const columns = [
+    [t('Name'), (key) => h('span', { class: 'code break' }, key.record_name), 'wide'],
+    [t('Type'), () => 'TXT'],
+    [t('Value'), (key) => h('span', { class: 'code break record-value' }, key.record_value)],
+    ['', (key) => button(t('Copy'), () => copy(key.record_value), 'plain'), 'actions'],
+  ];
+  const title = cardTitle(t('Records to publish'), button(t('Check now'), check, 'plain'));
+  return card(title, unseen.length > 0 && table(columns, unseen, t('Records to publish')), body(
     lookup_error && h('p', { class: 'message warn' }, t('DNS gave no answer: {error}', { error: lookup_error })),
-    unseen.map((key) => facts([[t('Name'), copyable(key.record_name)], [t('Type'), 'TXT'], [t('Value'), copyable(key.record_value)]])),
     missing.length > 0 && h('p', { class: 'small break' }, t('Missing at the last check: {names}', { names: missing.join(', ') })),
     h('p', { class: 'small muted' }, unseen.length ? t('Each further name of the domain needs the same records.')
       : t('All records are published. The keys wait until resolvers have forgotten their absence.'))));
@@ -150,11 +156,14 @@ function retire(name, { selector }) {
 /**
  * @param {string} name
  * @param {Key} key
+ * @param {boolean} isLastActive
  */
-function remove(name, { selector, state: current }) {
+function remove(name, { selector, state: current }, isLastActive) {
+  const harm = current === 'pending' ? t('The key has not signed any mail.')
+    : t('Mail in transit that was signed with this key may be treated as forged.');
   confirm({
     title: t('Delete the key {name}?', { name: selector }),
-    text: current === 'pending' ? t('The key has not signed any mail.') : t('Mail in transit that was signed with this key may be treated as forged.'),
+    text: [harm, ' ', isLastActive && t('No other key is active, so new mail is no longer signed.')],
     label: t('Delete'),
     submit: async () => saved(await call('DELETE /domains/{name}/dkim/{selector}', { path: { name, selector } })),
   });
