@@ -34,3 +34,17 @@ fn account_list_sorts_and_filters_after_kill() {
         server.cli(&["account", "list", "--sort", "last-login", "--descending", "--limit", "1"]).stdout;
     assert!(table.contains("LAST LOGIN") && table.contains(&address("cai")), "{table}");
 }
+
+#[test]
+fn search_finds_unspaced_names_and_domains() {
+    let server = TestServer::start(&["ann", "bob"]);
+    server.cli(&["account", "set", &address("ann"), "--name", "王小明 김민준"]);
+    for text in ["小明", "민준", &format!("an @{DOMAIN}")] {
+        assert_eq!(listed(&server, &["--search", text]), [address("ann")], "{text}");
+    }
+}
+
+#[test]
+fn search_for_punctuation_finds_nothing() {
+    assert_eq!(listed(&TestServer::start(&["ann"]), &["--search", "<"]), [""; 0]);
+}

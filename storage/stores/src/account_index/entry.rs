@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Timestamp};
 
 use super::model::{AccountOrder, AccountState, Class};
 use super::{keys, words};
@@ -63,6 +63,10 @@ impl IndexedAccount {
     /// Returns the id of the account.
     pub fn id(&self) -> AccountId {
         AccountId(self.id)
+    }
+
+    pub(super) fn domain(&self) -> DomainId {
+        DomainId(self.domain)
     }
 
     /// Returns the time of the last login, by the wall clock.

@@ -30,8 +30,8 @@ pub struct AccountSelection<'a> {
     pub domains: Option<&'a [DomainId]>,
     /// Their state; `None`: any.
     pub state: Option<AccountState>,
-    /// Each word of this text must begin the address, a part of it, or a word of the name. Case and accents are
-    /// ignored.
+    /// Each word of this text must begin the address, a part of its local part, `@` with its domain, or a word of the
+    /// name. Case and accents are ignored.
     pub search: &'a str,
     /// What the list is sorted by.
     pub order: AccountOrder,
@@ -73,7 +73,7 @@ struct PageRead<'a> {
 impl AccountIndex {
     /// Counts the accounts of some domains, or of all. Returns `None` until the index is built.
     pub async fn counts(&self, domains: Option<&[DomainId]>) -> Result<Option<AccountCounts>> {
-        if !Box::pin(self.catch_up(false)).await? {
+        if !Box::pin(self.catch_up(domains, false)).await? {
             return Ok(None);
         }
         Ok(Some(read_counts(&mut self.database.begin(), domains).await?.0))
@@ -93,7 +93,9 @@ impl AccountIndex {
             ));
         }
         let after = after.map(|cursor| parse_cursor(cursor).ok_or_else(wrong_cursor)).transpose()?;
-        if !Box::pin(self.catch_up(after.is_none())).await? {
+        let needs_activity = selection.state == Some(AccountState::Unused)
+            || !matches!(selection.order, AccountOrder::Address | AccountOrder::Created);
+        if !Box::pin(self.catch_up(selection.domains, needs_activity && after.is_none())).await? {
             return Ok(None);
         }
         let mut tx = self.database.begin();
@@ -102,7 +104,9 @@ impl AccountIndex {
         let mut read = Box::new(PageRead { tx, selection, parts, after, limit: limit.max(1) });
         let words = words::words(selection.search);
         let page = match words.is_empty() {
-            true => Box::pin(read.sorted()).await?,
+            true if selection.search.trim().is_empty() => Box::pin(read.sorted()).await?,
+            // The text has only punctuation.
+            true => IndexPage { total: Some(0), ..IndexPage::default() },
             false => Box::pin(read.search(words)).await?,
         };
         Ok(Some(IndexPage { counts, ..page }))

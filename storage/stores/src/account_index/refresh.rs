@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Duty, ShardSet};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Result, Timestamp};
 
 use super::entry::{IndexedAccount, UNUSED_AFTER};
 use super::keys::{self, Mark};
@@ -14,22 +14,24 @@ use super::model::{AccountOrder, AccountState, Class};
 use super::store::{AccountIndex, read_entries};
 use crate::mailstore::Activity;
 
-/// Number of accounts that one transaction refreshes. Each has about 15 keys.
+/// Number of accounts that one transaction refreshes. Each has about 17 keys.
 pub(super) const REFRESHED_ACCOUNTS: usize = 100;
 /// Number of marks that a worker reads at once.
 pub(super) const MARKS_READ: usize = 1000;
 
 /// The marks that one run handles.
 #[derive(Clone, Copy)]
-pub(super) struct Portion {
+pub(super) struct Portion<'a> {
     pub(super) shards: ShardSet,
+    /// The domains whose accounts are refreshed; `None`: all.
+    pub(super) domains: Option<&'a [DomainId]>,
     /// Whether the run ends after one transaction's accounts.
     pub(super) is_brief: bool,
 }
 
-impl Portion {
+impl Portion<'_> {
     /// As much as a request may do before it reads the index.
-    pub(super) const BRIEF: Self = Self { shards: ShardSet::ALL, is_brief: true };
+    pub(super) const BRIEF: Self = Self { shards: ShardSet::ALL, domains: None, is_brief: true };
 
     fn marks(self) -> usize {
         if self.is_brief { REFRESHED_ACCOUNTS } else { MARKS_READ }
@@ -38,14 +40,15 @@ impl Portion {
 
 impl AccountIndex {
     /// Refreshes the accounts that the directory has marked.
-    pub(super) async fn follow_directory(&self, portion: Portion) -> Result<()> {
+    pub(super) async fn follow_directory(&self, portion: Portion<'_>) -> Result<()> {
         let directory = self.directory()?;
         let mut after = None;
         loop {
             let mut marks = directory.changed_accounts(after, portion.marks()).await?;
             let is_last = portion.is_brief || marks.len() < portion.marks();
             after = marks.last().map(|(account, _)| *account);
-            marks.retain(|(account, _)| portion.shards.has_account(*account));
+            let own = self.select(marks.iter().map(|(account, _)| *account).collect(), portion).await?;
+            marks.retain(|(account, _)| own.contains(account));
             for batch in marks.chunks(REFRESHED_ACCOUNTS) {
                 let accounts: Vec<_> = batch.iter().map(|(account, _)| *account).collect();
                 self.refresh(&accounts, None).await?;
@@ -58,14 +61,18 @@ impl AccountIndex {
     }
 
     /// Refreshes the accounts that have this mark.
-    pub(super) async fn follow(&self, mark: Mark, portion: Portion) -> Result<()> {
+    pub(super) async fn follow(&self, mark: Mark, portion: Portion<'_>) -> Result<()> {
         let mut after = None;
         loop {
-            let mut accounts =
+            let accounts =
                 read_accounts(&mut self.database.begin(), mark.after(after), portion.marks()).await?;
             let is_last = portion.is_brief || accounts.len() < portion.marks();
             after = accounts.last().copied();
-            accounts.retain(|account| portion.shards.has_account(*account));
+            // On a busy server, one batch would not make an order current.
+            if portion.is_brief && matches!(mark, Mark::Active) && accounts.len() == portion.marks() {
+                return Ok(());
+            }
+            let accounts = self.select(accounts, portion).await?;
             for batch in accounts.chunks(REFRESHED_ACCOUNTS) {
                 let cleared = match mark {
                     Mark::Active => self.collect(batch).await.map(|()| Mark::Collected)?,
@@ -77,6 +84,19 @@ impl AccountIndex {
                 return Ok(());
             }
         }
+    }
+
+    /// Returns the accounts that belong to a portion, by their present domain or the indexed one.
+    async fn select(&self, mut accounts: Vec<AccountId>, portion: Portion<'_>) -> Result<Vec<AccountId>> {
+        accounts.retain(|account| portion.shards.has_account(*account));
+        let Some(domains) = portion.domains else { return Ok(accounts) };
+        let entries = self.entries(&accounts).await?;
+        let current = self.directory()?.accounts_with_roles(&accounts).await?;
+        let is_selected = |at: &usize| {
+            entries[*at].as_ref().is_some_and(|entry| domains.contains(&entry.domain()))
+                || current[*at].as_ref().is_some_and(|(account, _)| domains.contains(&account.domain))
+        };
+        Ok((0..accounts.len()).filter(is_selected).map(|at| accounts[at]).collect())
     }
 
     /// Replaces the marks that the mail store writes. This transaction reads nothing, so deliveries cannot make it

@@ -210,7 +210,8 @@ impl Fixture {
         }
     }
 
-    async fn compare_at_random(&self, random: &mut StdRng, mut known: Vec<Known>) {
+    async fn compare_at_random(&self, random: &mut StdRng, seed: u64) {
+        let mut known = self.known().await;
         let first = random.random_range(0..3);
         let scopes = [None, Some(&self.domains[first..]), Some(&self.domains[..first])];
         for _ in 0..12 {
@@ -231,7 +232,7 @@ impl Fixture {
             assert_eq!(
                 self.listed(selection, random.random_range(1..9)).await,
                 (ids, total),
-                "{selection:?}"
+                "PROPTEST_RNG_SEED={seed}: {selection:?}"
             );
         }
         let [active, suspended, shared, administrators, unused] =
@@ -239,7 +240,7 @@ impl Fixture {
         let octets = known.iter().map(|one| one.octets).sum();
         let all = known.len() as u64;
         let expected = AccountCounts { all, active, suspended, shared, administrators, unused, octets };
-        assert_eq!(self.index.counts(None).await.unwrap(), Some(expected));
+        assert_eq!(self.index.counts(None).await.unwrap(), Some(expected), "PROPTEST_RNG_SEED={seed}");
     }
 
     /// Runs the workers of two nodes. One has the shards of even accounts, the other has all.
@@ -261,7 +262,6 @@ async fn pairs(database: &Database, prefix: &[u8]) -> Vec<(Bytes, Bytes)> {
 async fn lists_equal_those_of_all_accounts() {
     let first: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(45, |seed| seed.parse().expect("a number"));
     for seed in first..first + 3 {
-        eprintln!("PROPTEST_RNG_SEED={seed}");
         let mut random = StdRng::seed_from_u64(seed);
         let fixture = Fixture::new(in_memory(), in_memory()).await;
         for step in 0..240 {
@@ -270,8 +270,10 @@ async fn lists_equal_those_of_all_accounts() {
                 // Without the workers, the read itself refreshes the few marked accounts.
                 if random.random() {
                     fixture.work().await;
+                } else {
+                    fixture.listed(AccountSelection { order: AccountOrder::Storage, ..EVERYONE }, 1000).await;
                 }
-                Box::pin(fixture.compare_at_random(&mut random, fixture.known().await)).await;
+                Box::pin(fixture.compare_at_random(&mut random, seed)).await;
             }
         }
         for one in fixture.known().await {
@@ -374,4 +376,20 @@ async fn account_becomes_unused_without_any_change() {
     assert_eq!(unused().await, 0);
     fixture.work().await;
     assert_eq!(unused().await, 1);
+}
+
+#[tokio::test]
+async fn read_refreshes_no_account_of_other_domains() {
+    let fixture = Fixture::new(in_memory(), in_memory()).await;
+    fixture.create("ann@a.example", false).await;
+    fixture.work().await;
+    fixture.add_many(0..300).await;
+    let own =
+        AccountSelection { domains: Some(&fixture.domains[..1]), order: AccountOrder::Storage, ..EVERYONE };
+    let new = fixture.create("bob@a.example", false).await;
+    fixture.index.add_now(new).await;
+    assert!(fixture.listed(own, 1000).await.0.contains(&new.0));
+    for domain in &fixture.domains[1..] {
+        assert_eq!(pairs(&fixture.index.database, &[&b"zn"[..], &domain.0.to_be_bytes()].concat()).await, []);
+    }
 }

@@ -19,20 +19,27 @@ pub(super) fn words(text: &str) -> Vec<String> {
     bare.filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
-/// Returns the sorted terms of an account: its address, the words of its name, and the parts of both between
-/// punctuation. A term that begins another one is left out.
+/// Returns the sorted terms of an account: its address, `@` with its domain, the words of its name and local part,
+/// and their parts between punctuation. A term that begins another one is left out.
 pub(super) fn terms(address: &str, name: &str) -> Vec<String> {
-    let local_part = address.rsplit_once('@').map_or(address, |(local_part, _)| local_part);
+    let (local_part, domain) = address.split_at(address.rfind('@').unwrap_or(0));
     let whole = [words(name), words(local_part)].concat();
     let parts = whole.iter().flat_map(|word| word.split(|character: char| !character.is_alphanumeric()));
-    let found = whole.iter().map(String::as_str).chain(parts).filter(|word| !word.is_empty());
+    let endings = whole.iter().flat_map(|word| word.match_indices(may_begin_name).map(|(at, _)| &word[at..]));
+    let found = whole.iter().map(String::as_str).chain(parts).chain(endings).filter(|word| !word.is_empty());
     let shortened = |word: &str| word.chars().take(INDEXED_WORD_CHARACTERS).collect::<String>();
     let mut terms: Vec<String> =
-        found.take(INDEXED_NAME_WORDS).map(shortened).chain(words(address)).collect();
+        found.take(INDEXED_NAME_WORDS).map(shortened).chain(words(address)).chain(words(domain)).collect();
     terms.sort_unstable_by(|one, other| other.cmp(one));
     terms.dedup_by(|term, longer| longer.starts_with(term.as_str()));
     terms.reverse();
     terms
+}
+
+/// Returns whether a given name can begin with this character without a space before it: Han, Kana, and the first
+/// letter of a decomposed Hangul syllable.
+fn may_begin_name(character: char) -> bool {
+    matches!(character, '\u{1100}'..='\u{1112}' | '\u{3041}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}')
 }
 
 #[cfg(test)]
@@ -43,7 +50,7 @@ mod tests {
     fn terms_cover_address_and_parts_of_name() {
         assert_eq!(
             terms("ann.mueller@a.example", "Müller-O'Neil, Ann"),
-            ["ann.mueller@a.example", "mueller", "muller-o'neil", "neil", "o"]
+            ["@a.example", "ann.mueller@a.example", "mueller", "muller-o'neil", "neil", "o"]
         );
         assert_eq!(words(" <Ann@A.example> MÜLLER,\0 "), ["ann@a.example", "muller"]);
     }

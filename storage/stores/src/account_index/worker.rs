@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::shards::{Shard, ShardSet, Shards};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::keys::Mark;
@@ -58,7 +58,7 @@ impl AccountIndex {
         if shards.is_empty() || !self.may_write() {
             return Ok(());
         }
-        let portion = Portion { shards, is_brief: false };
+        let portion = Portion { shards, domains: None, is_brief: false };
         let has_job = shards.contains(Shard::of_job("index of accounts"));
         self.follow_directory(portion).await?;
         while has_job && self.build_step().await? {}
@@ -76,14 +76,22 @@ impl AccountIndex {
         Ok(())
     }
 
-    /// Refreshes a limited number of marked accounts, so that a caller sees its own latest change. Returns whether
+    /// Lists a new account at once, however many marks wait. After a failure its own mark does so later.
+    pub async fn add_now(&self, account: AccountId) {
+        if self.may_write() {
+            let _ = timeout(CATCH_UP_TIMEOUT, Box::pin(self.refresh_at(&[account], None, Timestamp::now())))
+                .await;
+        }
+    }
+
+    /// Refreshes a limited number of marked accounts of these domains, so that a caller sees its own latest change. Returns whether
     /// the index is complete. The index is still read if it cannot be written, for example on a full disk.
-    pub(super) async fn catch_up(&self, with_activity: bool) -> Result<bool> {
+    pub(super) async fn catch_up(&self, domains: Option<&[DomainId]>, with_activity: bool) -> Result<bool> {
         let was_complete = self.is_complete().await?;
         let refresh = async {
-            self.follow_directory(Portion::BRIEF).await?;
+            self.follow_directory(Portion { domains, ..Portion::BRIEF }).await?;
             if with_activity {
-                self.follow(Mark::Active, Portion::BRIEF).await?;
+                self.follow(Mark::Active, Portion { domains, ..Portion::BRIEF }).await?;
             }
             if !was_complete {
                 self.build_step().await?;

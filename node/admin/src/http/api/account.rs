@@ -66,6 +66,9 @@ pub(in crate::http) async fn create(
     let field = if shared && new.password_hash.is_some() { "shared" } else { "address" };
     let account = state.directory.create_account(new, mailboxes).await.in_field(field)?;
     tracing::info!(account = %account.address, "account created");
+    if caller.session().is_some() {
+        Box::pin(state.mail.account_index().add_now(account.id)).await;
+    }
     let found = state.directory.references_to(account.domain, &account.address).await;
     let created = references::with(AccountView::from(&account), &caller, found);
     Ok(Naming::one(&account.address, Created(state.changed(created).await)))

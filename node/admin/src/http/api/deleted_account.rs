@@ -59,6 +59,7 @@ pub(in crate::http) async fn restore(
     };
     tracing::info!(account = %account.address, "deleted account restored");
     settle(&state, &account).await;
+    Box::pin(state.mail.account_index().add_now(account.id)).await;
     if !query.0.suspended
         && let Err(error) = Box::pin(state.directory.restore_places(&account, caller.domains())).await
     {
