@@ -25,7 +25,8 @@ pub(super) fn terms(address: &str, name: &str) -> Vec<String> {
     let (local_part, domain) = address.split_at(address.rfind('@').unwrap_or(0));
     let whole = [words(name), words(local_part)].concat();
     let parts = whole.iter().flat_map(|word| word.split(|character: char| !character.is_alphanumeric()));
-    let endings = whole.iter().flat_map(|word| word.match_indices(may_begin_name).map(|(at, _)| &word[at..]));
+    let endings =
+        whole.iter().flat_map(|word| word.match_indices(may_begin_name).map(move |(at, _)| &word[at..]));
     let found = whole.iter().map(String::as_str).chain(parts).chain(endings).filter(|word| !word.is_empty());
     let shortened = |word: &str| word.chars().take(INDEXED_WORD_CHARACTERS).collect::<String>();
     let mut terms: Vec<String> =
