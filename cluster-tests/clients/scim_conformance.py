@@ -27,5 +27,5 @@ others = [result for result in results if result.status not in (Status.SUCCESS, 
 assert not others, "\n".join(f"{result.status.name} {result.id}: {result.reason}" for result in others)
 titles = {kind: {result.title for result in results if result.resource_type == kind} for kind in ["User", "Group"]}
 same(titles["User"], titles["Group"])
-same(len(titles["User"]), 19)
+same(len(titles["User"]), 22)
 print(f"scim2-tester: {dict(Counter(result.status.name for result in results))}")

@@ -78,6 +78,38 @@ def leavers() -> None:
     provider.call(404, "GET", cid)
 
 
+def leavers_with_changed_aliases() -> None:
+    provider = Provider.of_new_customer("offboard.example", "sold.example")
+    emails = [{"value": address} for address in ["ann@offboard.example", "sales@offboard.example", "ceo@sold.example"]]
+    ann = provider.add_user("ann", emails=emails)
+    group = {"displayName": "all@offboard.example", "members": [{"value": id_of(ann)}]}
+    provider.call(201, "POST", "/Groups", group)
+    api("PUT", "/aliases/sales@offboard.example", ["it@offboard.example"])
+    api("DELETE", "/domains/sold.example")
+    Provider.of_new_customer("sold.example")
+    provider.set_active(200, ann, False)
+    same(account("ann@offboard.example")["enabled"], False)
+    same([receivers("sales@offboard.example"), receivers("ceo@sold.example")], [["it@offboard.example"], []])
+    Provider(provider.domain, new_token("it@offboard.example")).call(204, "DELETE", ann)
+    same(receivers("all@offboard.example"), [])
+
+
+def restored_leavers() -> None:
+    provider = Provider.of_new_customer("restore.example")
+    ann = provider.add_user("ann")
+    bob = provider.add_user("bob")
+    for name in ["ann", "bob"]:
+        api("DELETE", f"/accounts/{name}@restore.example")
+    provider.call(204, "DELETE", ann)
+    provider.set_active(200, bob, False)
+    for name in ["ann", "bob"]:
+        api("POST", f"/deleted-accounts/{name}@restore.example/restore")
+        same(account(f"{name}@restore.example")["enabled"], False)
+    provider.call(409, "POST", "/Users", {"userName": "ann"})
+    provider.set_active(200, bob, True)
+    same([account(f"{name}@restore.example")["enabled"] for name in ["ann", "bob"]], [False, True])
+
+
 def concurrent_requests() -> None:
     provider = Provider.of_new_customer("busy.example")
 

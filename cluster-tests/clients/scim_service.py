@@ -108,7 +108,7 @@ class Provider:
         same(found["totalResults"], len(found["Resources"]))
         return found["Resources"]
 
-    def add_user(self, name: str, **attributes: object) -> str:
+    def add_user(self, name: str, /, **attributes: object) -> str:
         """Returns the path of the new user."""
         return "/Users/" + self.call(201, "POST", "/Users", {"schemas": [USER], "userName": name, **attributes})["id"]
 
@@ -126,7 +126,9 @@ def account(address: str) -> Object:
 
 def receivers(address: str) -> list[str]:
     """Returns the accounts that get the mail for an address."""
-    return sorted(api("GET", f"/resolve/{address}")["accounts"])
+    resolved = api("GET", f"/resolve/{address}")
+    members = [one["address"] for group in resolved["forwards"] for one in api("GET", f"/groups/{group}/members")["items"]]
+    return sorted(resolved["accounts"] + members)
 
 
 def run_named(scenarios: dict[str, Any]) -> None:

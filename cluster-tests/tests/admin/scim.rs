@@ -50,7 +50,11 @@ fn scim_follows_four_providers() {
 #[test]
 fn scim_leavers_lose_access_and_keep_mail() {
     require!(needs::program("python3"));
-    run_script("", "scim_safety.py", &["leavers", "concurrent_requests"]);
+    run_script(
+        "",
+        "scim_safety.py",
+        &["leavers", "leavers_with_changed_aliases", "restored_leavers", "concurrent_requests"],
+    );
 }
 
 #[test]

@@ -83,6 +83,8 @@ fn uploaded_aliases_stay_within_rights() {
     assert_eq!(upload(&admin, "kind=aliases", file).1, preview);
     let forward = |name| admin.get(&format!("/accounts/{}", address(name)))["forward"].clone();
     assert_eq!([forward("old"), forward("root")], [json!(["x@remote.example"]), json!([])]);
+    let audit = admin.get(&format!("/audit?object={}", address("old")));
+    assert!(audit["items"][0]["changes"].to_string().contains("x@remote.example"), "{audit}");
     assert_eq!(counts(&upload(&admin, "kind=aliases", file).1), [0, 2, 4, 0]);
 
     let role = json!({ "domains": [DOMAIN], "mail_access": false });

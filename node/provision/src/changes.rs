@@ -203,6 +203,10 @@ impl Planner<'_, '_> {
         let matching = self.matching;
         let object = matched.object();
         let listed: &[Address] = matched.link.map_or(&[], |link| link.aliases.as_slice());
+        if matched.entry.keeps_aliases {
+            edit.link.aliases = listed.to_vec();
+            return Vec::new();
+        }
         let mut seen = HashSet::from([address.lookup_key()]);
         for alias in &matched.entry.aliases {
             if !matching.source.has(alias) || !seen.insert(alias.lookup_key()) {

@@ -40,6 +40,8 @@ pub struct Entry {
     pub name: Option<String>,
     /// Its further addresses. Those outside the source's domains are ignored.
     pub aliases: Vec<Address>,
+    /// Whether its aliases stay as they are. `aliases` must then be empty.
+    pub keeps_aliases: bool,
     /// Whether the user must not log in.
     pub is_disabled: bool,
     /// The ids of the users in the group; `None` leaves the members as they are.

@@ -80,6 +80,12 @@ impl Document {
         self.attributes.get("active")?.as_bool()
     }
 
+    /// Removes `active`.
+    pub fn without_active(mut self) -> Self {
+        self.attributes.remove("active");
+        self
+    }
+
     /// Returns a user's addresses: first the primary one, then those for work, then the others.
     pub fn emails(&self) -> Vec<&str> {
         let mut emails: Vec<&Value> = self.attributes.get("emails").map_or(&[][..], items).iter().collect();

@@ -160,7 +160,7 @@ impl Directory {
         Err(missing())
     }
 
-    /// Restores a closed account. Fails with `Exists` if its address is in use again.
+    /// Restores a closed account; suspended, if its user has left its source. Fails with `Exists` if its address is in use again.
     pub async fn reopen_account(&self, closed: &RestorableAccount) -> Result<Arc<Account>> {
         self.reopen(closed, false).await
     }
@@ -184,6 +184,8 @@ impl Directory {
                 account.forward.clear();
                 tx.clear(keys::active_script(account.id));
             }
+            account.enabled =
+                account.enabled && (account.shared || !links::suspend_if_inactive(tx, account.id).await?);
             let [address, record] = insert_account(tx, &account).await?;
             unsettled::mark(tx, account.id);
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await

@@ -227,7 +227,7 @@ impl Directory {
         }
         self.release_groups_of(id).await?;
         self.unindex_aliases_of(id).await?;
-        self.shared.database.clear_range_in_batches(super::scim::all_of_domain(id)).await?;
+        self.shared.database.clear_range_in_batches(keys::all_scim(id)).await?;
         self.shared.database.clear_range_in_batches(keys::addresses(id, None)).await
     }
 

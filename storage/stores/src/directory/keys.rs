@@ -267,6 +267,11 @@ pub(super) fn scim(domain: DomainId) -> KeyWriter {
     writer(SCIM).u64(domain.0)
 }
 
+/// All keys of a domain's SCIM resources.
+pub(super) fn all_scim(domain: DomainId) -> KeyRange {
+    rest_of(scim(domain).finish(), None)
+}
+
 /// Maps an account to the domain and the id of its SCIM user.
 pub(super) fn scim_user_of(account: AccountId) -> Bytes {
     writer(SCIM_USER).u64(account.0).finish()

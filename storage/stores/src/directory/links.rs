@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, OperationId, Result};
 
 use super::keys;
 use super::linked::{LinkKind, Linked};
@@ -118,6 +118,14 @@ impl Directory {
         self.shared.database.run_idempotent(async |tx| unlink(tx, object).await).await
     }
 
+    /// Notes that the user of a deleted account has left, so that a restore brings the account back suspended.
+    /// Fails with `Changed` if the stored link is not `link`.
+    pub async fn deactivate_link(&self, link: &Link, is_gone: bool) -> Result<()> {
+        let inactive = Link { is_active: false, is_gone, ..link.clone() };
+        let write = async |tx: &mut Transaction| replace(tx, Some(link), &inactive).await;
+        self.shared.database.run_once(OperationId::random(), write).await
+    }
+
     /// Deletes all links of a source.
     pub async fn release_source(&self, source: &str) -> Result<()> {
         for kind in [LinkKind::Account, LinkKind::Group] {
@@ -178,6 +186,15 @@ pub(super) async fn replace(tx: &mut Transaction, before: Option<&Link>, link: &
     tx.set(key.clone(), encode_bounded(link)?);
     tx.set(keys::link_of(link.object), key);
     Ok(())
+}
+
+/// Returns whether the user of an enabled account has left its source. If so, the caller must disable the account,
+/// and the source may enable it again.
+pub(super) async fn suspend_if_inactive(tx: &mut Transaction, account: AccountId) -> Result<bool> {
+    let object = Linked::Account(account);
+    let link = last_link(tx, object).await?.filter(|link| link.object == object && !link.is_active);
+    let Some(link) = link else { return Ok(false) };
+    replace(tx, Some(&link), &Link { has_suspended: true, ..link.clone() }).await.map(|()| true)
 }
 
 /// Deletes the link of an account or group, if it has one.

@@ -28,7 +28,8 @@ pub(super) fn accounts() -> Section {
         post("/imports", Admins, Always, "Imports a file with accounts or aliases", file_import::run)
             .details(
                 "The body is a file in one of the formats of `sterna account import` or `sterna alias import`. \
-                 Existing accounts and aliases are skipped, so the request can be repeated.",
+                 Existing accounts and aliases are skipped, so the request can be repeated. An alias at the \
+                 address of an account replaces the forwarding of that account.",
             )
             .errors("400 if the file cannot be read; 413 above 4 MiB or 20,000 entries.")
             // The handler records what it has created.

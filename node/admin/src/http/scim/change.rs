@@ -70,7 +70,13 @@ impl Endpoint {
         new.unique_name().clone_into(label);
         match kind {
             ScimKind::User if resource.is_new() => Box::pin(self.create_user(resource, &new)).await,
-            ScimKind::User => Box::pin(self.change_user(resource, &new)).await,
+            ScimKind::User => {
+                let active = match change {
+                    Change::Patch(_, body) => patch::apply(&old.without_active(), body)?.0.active(),
+                    _ => new.active(),
+                };
+                Box::pin(self.change_user(resource, &new, active)).await
+            }
             ScimKind::Group => Box::pin(self.save_group(resource, &new, &members)).await,
         }
     }

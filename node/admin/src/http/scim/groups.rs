@@ -15,9 +15,12 @@ use sterna_storage_stores::directory::{
 use sterna_storage_types::{AccountId, Address};
 
 use super::endpoint::{Endpoint, document};
-use super::failure::Outcome;
+use super::failure::{Failure, Outcome};
 
 const GROUP: ScimKind = ScimKind::Group;
+
+/// Most groups of one provider. One transaction removes a user from all its groups.
+pub(super) const SCIM_GROUPS: u64 = 10_000;
 
 /// The users that join and leave a group.
 #[derive(Default)]
@@ -34,6 +37,9 @@ impl Endpoint {
         new: &Document,
         members: &MemberChanges,
     ) -> Outcome<ScimResource> {
+        if group.is_new() && self.store.list(GROUP, 0, 0).await?.0 >= SCIM_GROUPS {
+            return Err(Failure::new(413, format!("a provider may have at most {SCIM_GROUPS} groups")));
+        }
         let address = self.group_address(new).await?;
         if let Some(address) = address.as_ref().filter(|_| group.is_new())
             && let Some((id, _)) = self.orphan_at(GROUP, address).await?
@@ -172,7 +178,7 @@ impl Endpoint {
                     let [old, new] = if joins { [Value::Null, listed] } else { [listed, Value::Null] };
                     let fields = vec![Difference { name: "members".into(), old, new }];
                     let step = Step { fields, ..Step::plain(Action::Change, Kind::Group, group) };
-                    self.audit(true).record(&self.source.name, &[step]).await;
+                    self.audit(self.author.caller.has_mail_access()).record(&self.source.name, &[step]).await;
                 }
                 changes += changed;
             }

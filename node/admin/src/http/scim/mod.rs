@@ -4,8 +4,9 @@
 //! A change is made in the directory first, and stored as a resource afterwards. So a request that fails half-way
 //! can be repeated. If another request has stored the resource meanwhile, the change starts again.
 //!
-//! Reading order: `failure`, `endpoint` (the service of one domain), `search`, `provision` (plans, rights, audit
-//! log), `status` (the page Directory, the guard against mass suspensions), `groups`, `users`, `change`, `routes`.
+//! Reading order: `failure`, `endpoint` (the service of one domain), `provision` (plans, rights, audit
+//! log), `status` (the page Directory, the guard against mass suspensions), `groups`, `users`, `change`, `search`,
+//! `routes`.
 
 mod change;
 mod endpoint;

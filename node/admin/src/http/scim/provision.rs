@@ -7,7 +7,7 @@ use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
 use sterna_node_scim::error::ScimError;
 use sterna_storage_stores::directory::Holder;
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, DomainName};
 
 use super::endpoint::Endpoint;
 use super::failure::{Failure, Outcome};
@@ -25,8 +25,8 @@ pub(super) struct CheckedPlan {
 }
 
 impl CheckedPlan {
-    pub(super) fn suspends(&self) -> bool {
-        self.plan.steps().iter().any(|step| step.action == Action::Suspend)
+    pub(super) fn has(&self, action: Action) -> bool {
+        self.plan.steps().iter().any(|step| step.action == action)
     }
 }
 
@@ -34,11 +34,10 @@ impl Endpoint {
     /// Plans the change of one user or group. `holder` is its present account or mail group.
     pub(super) async fn plan(&self, wanted: Wanted, holder: Option<&Holder>) -> Outcome<CheckedPlan> {
         let mut source = self.source.clone();
-        let entries = wanted.users.iter().chain(&wanted.groups);
-        let addresses = entries.flat_map(|entry| entry.address.iter().chain(&entry.aliases));
-        for domain in addresses.chain(holder.map(|holder| &holder.address)).map(Address::domain) {
-            if !source.domains.contains(domain) {
-                source.domains.push(domain.clone());
+        for domain in domains_of(&wanted, holder) {
+            if !source.domains.contains(&domain) {
+                self.author.caller.check_domain(&self.state, &domain).await?;
+                source.domains.push(domain);
             }
         }
         let plan = Box::pin(self.state.provisioner().plan(&source, wanted)).await?;
@@ -131,6 +130,12 @@ impl Endpoint {
     pub(super) fn audit(&self, uses_mail_access: bool) -> Audit {
         Audit { state: self.state.clone(), author: self.author.clone(), uses_mail_access }
     }
+}
+
+fn domains_of(wanted: &Wanted, holder: Option<&Holder>) -> Vec<DomainName> {
+    let entries = wanted.users.iter().chain(&wanted.groups);
+    let addresses = entries.flat_map(|entry| entry.address.iter().chain(&entry.aliases));
+    addresses.chain(holder.map(|holder| &holder.address)).map(|address| address.domain().clone()).collect()
 }
 
 fn check(problems: &[Problem]) -> Outcome<()> {

@@ -12,6 +12,7 @@ use sterna_storage_stores::directory::{ScimId, ScimKind, ScimResource};
 
 use super::endpoint::{Endpoint, document, resource_type};
 use super::failure::Outcome;
+use super::groups::SCIM_GROUPS;
 use crate::http::metering::grow;
 
 /// Most resources that are read to answer a filter.
@@ -87,8 +88,14 @@ impl Endpoint {
     async fn matches(&self, kind: ScimKind, query: &Query) -> Outcome<Vec<ScimId>> {
         let mut members: HashMap<ScimId, Vec<String>> = HashMap::new();
         let named: BTreeSet<ScimId> = query.named_members()?.into_iter().filter_map(ScimId::parse).collect();
+        let mut memberships = 0;
         for user in named {
-            for group in self.store.groups_of(user).await? {
+            let groups = self.store.groups_of(user).await?;
+            memberships += groups.len() as u64;
+            if memberships > 2 * SCIM_GROUPS {
+                return Err(ScimError::bad("tooMany", "the filter names members of too many groups").into());
+            }
+            for group in groups {
                 members.entry(group).or_default().push(user.to_string());
             }
         }

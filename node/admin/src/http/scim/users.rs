@@ -1,5 +1,6 @@
 //! Makes accounts follow SCIM users. A user that leaves is suspended, and no other person gets its account.
 
+use sterna_node_provision::plan::Action;
 use sterna_node_provision::{Entry, Wanted};
 use sterna_node_scim::document::Document;
 use sterna_node_scim::error::ScimError;
@@ -23,29 +24,37 @@ impl Endpoint {
         // The link is left from an interrupted request, or from a deleted user that returns.
         if let Some((id, link)) = self.orphan_at(USER, &address).await?
             && link.data == entry.data
-            && (!link.is_gone || new.text("externalId").is_some_and(is_generated))
+            && match link.is_gone {
+                true => new.text("externalId").is_some_and(is_generated),
+                false => link.is_active == is_active,
+            }
         {
             if link.is_gone && is_active {
                 // With a new id, a late request for the deleted user does not reach the account.
-                changes += self.follow_user(Entry { id: link.id, ..entry.clone() }, None).await?;
+                changes += self.follow_new_user(Entry { id: link.id, ..entry.clone() }).await?;
                 self.state.directory.release(link.object).await?;
             } else {
                 user.id = id;
                 entry.id = link.id;
             }
         }
-        changes += self.follow_user(entry, None).await?;
+        changes += self.follow_new_user(entry).await?;
         self.store_user(user, new, changes).await
     }
 
-    /// Stores a changed user, and changes its account.
-    pub(super) async fn change_user(&self, user: ScimResource, new: &Document) -> Outcome<ScimResource> {
+    /// Stores a changed user, and changes its account. `active` is the value that this request itself sets.
+    pub(super) async fn change_user(
+        &self,
+        user: ScimResource,
+        new: &Document,
+        active: Option<bool>,
+    ) -> Outcome<ScimResource> {
         let id = user.id;
         let old = document(USER, &user)?;
         let (link, holder) = self.linked(USER, id).await?;
         let was_active = link.as_ref().map_or(old.active() != Some(false), |link| link.is_active);
         let mut entry = self.entry(id, new).await?;
-        let changes = match (new.active().unwrap_or(was_active), &link, &holder) {
+        let changes = match (active.unwrap_or(was_active), &link, &holder) {
             (true, ..) => {
                 check_same_person(link.as_ref().filter(|_| holder.is_some()), &entry)?;
                 let is_renamed =
@@ -53,23 +62,33 @@ impl Endpoint {
                 let named = self.home_address(new.unique_name()).filter(|_| is_renamed || holder.is_none());
                 let present = holder.as_ref().map(|holder| holder.address.clone());
                 entry.address = Some(entry.address.or(named).or(present).ok_or_else(|| no_address(new))?);
-                self.follow_user(entry, holder.as_ref()).await?
+                let plan = self.plan(users(entry), holder.as_ref()).await?;
+                // Another request has suspended the account since its link was read.
+                if active.is_none() && plan.has(Action::Resume) {
+                    return Err(Failure::Conflict);
+                }
+                self.execute(plan).await?
             }
             // Nothing else changes, so nothing keeps the account from being suspended. Entra ID also gives a
             // user in its recycle bin another name.
             (false, Some(link), Some(holder)) => {
-                let address = Some(holder.address.clone());
                 let kept = Entry {
-                    address,
+                    address: Some(holder.address.clone()),
                     name: None,
-                    aliases: link.aliases.clone(),
+                    aliases: Vec::new(),
+                    keeps_aliases: true,
+                    is_disabled: true,
                     data: link.data.clone(),
                     ..entry
                 };
-                self.leave(users(Entry { is_disabled: true, ..kept }), holder).await?
+                self.leave(users(kept), holder).await?
             }
-            // An administrator has deleted or released the account.
-            (false, ..) => 0,
+            // An administrator has deleted the account, and may restore it.
+            (false, Some(link), None) => {
+                self.state.directory.deactivate_link(link, link.is_gone).await.map(|()| 0)?
+            }
+            // An administrator has released the account.
+            (false, None, _) => 0,
         };
         match self.store_user(user, new, changes).await {
             // This request may have resumed the account of a user that was deleted meanwhile.
@@ -85,11 +104,10 @@ impl Endpoint {
     pub(super) async fn delete_user(&self, user: &ScimResource) -> Outcome<()> {
         let changes = match self.linked(USER, user.id).await? {
             (_, Some(holder)) => self.leave(gone(user.id), &holder).await?,
-            _ => 0,
+            (Some(link), None) => self.state.directory.deactivate_link(&link, true).await.map(|()| 0)?,
+            (None, None) => 0,
         };
-        if self.author.caller.has_mail_access() {
-            self.leave_mail_groups(user.id).await?;
-        }
+        self.leave_mail_groups(user.id).await?;
         self.store.delete(USER, user.id).await?;
         self.note(document(USER, user)?.unique_name(), changes, None).await;
         Ok(())
@@ -119,14 +137,14 @@ impl Endpoint {
         })
     }
 
-    async fn follow_user(&self, entry: Entry, holder: Option<&Holder>) -> Outcome<usize> {
+    async fn follow_new_user(&self, entry: Entry) -> Outcome<usize> {
         // A new user that is inactive suspends the account that it adopts.
         let adopted = match &entry.address {
             Some(address) if entry.is_disabled => self.state.directory.account_by_address(address).await?,
             _ => None,
         };
-        let plan = self.plan(users(entry), holder).await?;
-        if let Some(account) = adopted.filter(|account| account.enabled && plan.suspends()) {
+        let plan = self.plan(users(entry), None).await?;
+        if let Some(account) = adopted.filter(|account| account.enabled && plan.has(Action::Suspend)) {
             self.admit_suspension(account.id).await?;
         }
         self.execute(plan).await
@@ -137,7 +155,7 @@ impl Endpoint {
         let plan = self.plan(wanted, Some(holder)).await?;
         if let Linked::Account(account) = holder.object
             && holder.is_enabled
-            && plan.suspends()
+            && plan.has(Action::Suspend)
         {
             self.admit_suspension(account).await?;
         }

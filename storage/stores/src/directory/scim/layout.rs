@@ -16,11 +16,6 @@ const MEMBER: u8 = 5;
 const MEMBERSHIP: u8 = 6;
 const HELD: u8 = 7;
 
-/// Returns all keys of a domain.
-pub(in crate::directory) fn all_of_domain(domain: DomainId) -> KeyRange {
-    KeyRange::prefix(&keys::scim(domain).finish())
-}
-
 /// Builds the keys of a domain.
 #[derive(Clone, Copy)]
 pub(super) struct Layout(pub(super) DomainId);

@@ -9,7 +9,6 @@ mod model;
 mod store;
 mod suspensions;
 
-pub(super) use layout::all_of_domain;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) use model::Endpoint;
 pub use model::{ScimId, ScimKind, ScimResource};

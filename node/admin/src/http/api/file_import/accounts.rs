@@ -52,10 +52,11 @@ pub(super) async fn import(job: &mut Job, lines: Vec<AccountLine>) -> ApiResult<
     for Checked { line, address: target, aliases, .. } in further {
         for address in aliases {
             let alias = AliasView { address, targets: vec![target.clone()] };
-            made.extend(add_further_address(job, line, alias, &mut seen).await?);
-            if made.len() == BATCH_LINES {
+            let added = add_further_address(job, line, alias, &mut seen).await;
+            if added.is_err() || made.len() == BATCH_LINES {
                 job.record("Imports aliases", std::mem::take(&mut made)).await;
             }
+            made.extend(added?);
         }
     }
     job.record("Imports aliases", made).await;

@@ -3,12 +3,14 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use serde_json::json;
 use sterna_node_api::{AccountView, AliasView, ImportEntryView};
 use sterna_node_import::directory_files::aliases::AliasLine;
 use sterna_node_import::directory_files::forwarding;
 use sterna_storage_stores::directory::{Account, Alias};
 
 use super::job::{Job, shown};
+use crate::http::audit_log::RecordedChange;
 use crate::http::error::{ApiError, ApiResult};
 
 /// Lines between two reports of progress.
@@ -36,15 +38,16 @@ pub(super) async fn import(job: &mut Job, lines: Vec<AliasLine>) -> ApiResult<()
     Ok(())
 }
 
-/// Imports an alias. Returns its address if anything has changed.
+/// Imports an alias. Returns its address if it is new.
 async fn add(job: &mut Job, line: u64, mut given: AliasView) -> ApiResult<Option<String>> {
     let targets = shown(&given.targets);
     let keep_copy = forwarding::take_own_address(&mut given);
     let alias = Alias::from(given.clone());
     let address = &alias.address;
     job.check(address, &alias.targets).await?;
-    let is_new = match job.state.directory.account_by_address(address).await? {
-        Some(account) => forward(job, &account, &given, keep_copy).await?,
+    let account = job.state.directory.account_by_address(address).await?;
+    let is_new = match &account {
+        Some(account) => forward(job, account, &given, keep_copy).await?,
         None if keep_copy => {
             let text = format!("{address} lists itself as a target, but no account has this address");
             return Err(ApiError::invalid(text));
@@ -66,7 +69,7 @@ async fn add(job: &mut Job, line: u64, mut given: AliasView) -> ApiResult<Option
         exists: !is_new,
         ..Default::default()
     });
-    Ok(is_new.then_some(address))
+    Ok((is_new && account.is_none()).then_some(address))
 }
 
 /// Makes the targets of an alias the forwarding addresses of an account. Returns whether that is a change.
@@ -87,7 +90,20 @@ async fn forward(job: &Job, account: &Arc<Account>, alias: &AliasView, keep_copy
             account.keep_copy = keep_copy;
             Ok(())
         };
-        state.directory.update_account(account.id, change).await?;
+        let changed = state.directory.update_account(account.id, change).await?;
+        let values = [
+            ("forward", json!(account.forward), json!(changed.forward)),
+            ("keep_copy", json!(account.keep_copy), json!(changed.keep_copy)),
+        ];
+        let values =
+            values.map(|(name, old, new)| (name.to_owned(), (Some(old.to_string()), Some(new.to_string()))));
+        let change = RecordedChange {
+            summary: "Imports the forwarding of an account".to_owned(),
+            objects: vec![account.address.to_string()],
+            values: values.into(),
+            ..RecordedChange::default()
+        };
+        job.record_change(change).await;
     }
     Ok(true)
 }

@@ -85,16 +85,20 @@ impl Job {
         Ok(directory.is_assigned(address).await? && !directory.is_implied(address).await?)
     }
 
-    /// Writes the audit log for the objects that the import has created or changed.
+    /// Writes the audit log for the objects that the import has created.
     pub(super) async fn record(&self, summary: &str, objects: Vec<String>) {
+        self.record_change(RecordedChange {
+            summary: summary.to_owned(),
+            objects,
+            ..RecordedChange::default()
+        })
+        .await;
+    }
+
+    /// Writes a change to the audit log, unless this is a dry run.
+    pub(super) async fn record_change(&self, change: RecordedChange) {
         if !self.is_dry_run {
-            let change = RecordedChange {
-                action: "POST /imports".to_owned(),
-                summary: summary.to_owned(),
-                objects,
-                mail_access: true,
-                ..RecordedChange::default()
-            };
+            let change = RecordedChange { action: "POST /imports".to_owned(), mail_access: true, ..change };
             self.author.record(&self.state, change).await;
         }
     }
