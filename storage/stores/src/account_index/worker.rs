@@ -92,6 +92,7 @@ impl AccountIndex {
             self.follow_directory(Portion { domains, ..Portion::BRIEF }).await?;
             if with_activity {
                 self.follow(Mark::Active, Portion { domains, ..Portion::BRIEF }).await?;
+                self.follow(Mark::Collected, Portion { domains, ..Portion::BRIEF }).await?;
             }
             if !was_complete {
                 self.build_step().await?;
