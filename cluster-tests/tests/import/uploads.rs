@@ -53,7 +53,7 @@ fn uploaded_accounts_match_their_preview() {
         .to_owned();
     file.extend((0..60).map(|number| format!("User;;;user{number}@.;;\r\n")));
     let (_, preview) = upload(&admin, "dry_run=true", &file);
-    assert_eq!((counts(&preview), refused_lines(&preview)), ([61, 2, 3, 1], vec![4, 5, 6]), "{preview}");
+    assert_eq!((counts(&preview), refused_lines(&preview)), ([61, 1, 4, 1], vec![4, 5, 6, 7]), "{preview}");
     let reason = |at: usize| preview["refused_lines"][at]["message"].as_str().expect("a reason");
     assert_eq!(reason(0).replace("other", "none"), reason(1), "another customer's domain looks unknown");
     assert!(
@@ -70,7 +70,7 @@ fn uploaded_accounts_match_their_preview() {
     assert_ne!(admin.get(&format!("/accounts/{}", address("old")))["name"], "Changed");
     let audit = admin.get(&format!("/audit?object={}", address("user59")));
     assert_eq!(audit["items"][0]["actor"], address("admin"), "{audit}");
-    assert_eq!(counts(&upload(&admin, "", &file).1), [0, 63, 3, 0]);
+    assert_eq!(counts(&upload(&admin, "", &file).1), [0, 62, 4, 0]);
 }
 
 #[test]

@@ -76,7 +76,7 @@ impl Endpoint {
         }
         let problem = unknown
             .first()
-            .map(|id| format!("{} members such as {id} are no users, and are left out", unknown.len()));
+            .map(|id| format!("members that are no users are left out: {}, such as {id}", unknown.len()));
         self.note(new.unique_name(), changes, problem.as_deref()).await;
         Ok(group)
     }

@@ -47,12 +47,9 @@ impl Endpoint {
         let mut uses_mail_access = false;
         for step in &steps {
             if self.needs_mail_access(step).await? {
-                self.check_mail_access(&format!(
-                    "{} the {} {}",
-                    step.action.as_str(),
-                    step.kind.as_str(),
-                    step.name
-                ))?;
+                let to = if step.action == Action::Rename { " to" } else { "" };
+                let what = format!("{} the {}{to} {}", step.action.as_str(), step.kind.as_str(), step.name);
+                self.check_mail_access(&what)?;
                 uses_mail_access = true;
             }
         }

@@ -46,7 +46,9 @@ pub(super) async fn import(job: &mut Job, lines: Vec<AccountLine>) -> ApiResult<
         further.extend(create(job, batch).await?);
         job.progress.done(done).await;
     }
-    remarks.found().into_iter().for_each(|remark| job.view.warnings.push(remark.text));
+    // Lines with a repeated address are among the rejected ones.
+    let remarks = remarks.found().into_iter().filter(|remark| remark.field != "repeated_addresses");
+    job.view.warnings.extend(remarks.map(|remark| remark.text));
     // The aliases come last, so that none takes the address of an account.
     let mut made = Vec::new();
     for Checked { line, address: target, aliases, .. } in further {
@@ -84,7 +86,10 @@ async fn check(
     if !enabled && present.as_ref().is_some_and(|present| present.enabled) {
         job.warn(format!("line {line}: {address} is locked in the file, but exists and stays enabled"));
     }
-    let exists = !seen.insert(address.lookup_key()) || present.is_some();
+    if !seen.insert(address.lookup_key()) {
+        return Err(ApiError::invalid(format!("an earlier line has {address} too")));
+    }
+    let exists = present.is_some();
     let has_password = password.is_some() || password_hash.is_some();
     let mut scram = Vec::new();
     if let Some(password) = password.filter(|_| !exists && !job.is_dry_run) {
