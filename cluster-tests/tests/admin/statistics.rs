@@ -61,12 +61,15 @@ fn counts_of_three_nodes_equal_sent_mail() {
     names.add_mx("null.test", 0, ".");
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", loopback_address());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
     let options = Options {
         name_server: Some(names.address()),
         outbound_port: Some(free_port()),
-        settings: "[trace]\ndays = 0\n[queue]\nfirst_retry_seconds = 3600\n\
-                   [policy]\nunchecked_networks = []\n"
-            .into(),
+        settings: format!(
+            "[trace]\ndays = 0\n[queue]\nfirst_retry_seconds = 3600\n[policy]\nunchecked_networks = []\n\
+             [bodies]\nfolder = {:?}\n",
+            bodies.path()
+        ),
         ..Options::default()
     };
     let mut cluster = TestCluster::start_with(&["ann", "boss"], &options);
@@ -134,4 +137,15 @@ fn earlier_hours_keep_their_counts_and_storage() {
     clock.set(25 * 3600);
     assert_eq!(token.get(&path)["total"], counts([0; 6]));
     assert_eq!(token.get(&format!("{path}&period=month"))["total"], counts([1, 0, 0, 0, 0, 0]));
+}
+
+#[test]
+fn deferral_in_relay_domain_counts_for_it() {
+    let server = TestServer::start(&["ann"]);
+    server.cli(&["domain", "add", "relay.test", "--relay-to", &format!("127.0.0.1:{}", free_port())]);
+    server.cli(&["domain", "add-recipient", "bob@relay.test"]);
+    mail::submit(&server, "ann", &["bob@relay.test"], MESSAGE);
+    let token = ApiCaller::token(&server);
+    await_total(&token, "domain=relay.test", [0, 0, 0, 0, 1, 0]);
+    await_total(&token, &format!("domain={DOMAIN}"), [0, 1, 0, 0, 0, 0]);
 }

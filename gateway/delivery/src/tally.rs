@@ -39,6 +39,8 @@ pub enum Party {
     Account(AccountId),
     /// The domain that receives the mail for this name, if there is one.
     Name(DomainName),
+    /// The same, or the other party if the name is that of another system.
+    NameOr(DomainName, Box<Party>),
 }
 
 impl Party {
@@ -50,13 +52,21 @@ impl Party {
         }
     }
 
-    /// Looks up the domain. Returns `None` if there is none, or if the directory is unavailable.
-    pub async fn domain(&self, directory: &Directory) -> Option<DomainId> {
-        match self {
-            Self::Server => None,
-            Self::Domain(domain) => Some(*domain),
-            Self::Account(id) => Some(directory.account(*id).await.ok()??.domain),
-            Self::Name(name) => Some(directory.receiving_domain(name).await.ok()??.id),
+    /// Looks up the domain. Returns `None` if there is none.
+    pub async fn domain(&self, directory: &Directory) -> Result<Option<DomainId>> {
+        let mut party = self;
+        loop {
+            let (name, otherwise) = match party {
+                Self::Server => return Ok(None),
+                Self::Domain(domain) => return Ok(Some(*domain)),
+                Self::Account(id) => return Ok(directory.account(*id).await?.map(|account| account.domain)),
+                Self::Name(name) => (name, None),
+                Self::NameOr(name, otherwise) => (name, Some(otherwise)),
+            };
+            match (directory.receiving_domain(name).await?, otherwise) {
+                (None, Some(otherwise)) => party = otherwise,
+                (domain, _) => return Ok(domain.map(|domain| domain.id)),
+            }
         }
     }
 }
@@ -80,6 +90,8 @@ struct Unstored {
     /// Sums whose domains are being looked up.
     taken: Sums,
     batches: VecDeque<Batch>,
+    /// Whether no later attempt follows. A sum whose domain cannot be looked up then counts only for the server.
+    is_last: bool,
 }
 
 /// The counts of one transaction. Each retry has the same id.
@@ -123,6 +135,7 @@ impl Tally {
             }
         };
         stop.run_until_cancelled(Box::pin(regularly)).await;
+        unstored.is_last = true;
         let last = tokio::time::timeout(LAST_WRITE_TIMEOUT, Box::pin(self.store(&mut unstored)));
         if !matches!(last.await, Ok(Ok(()))) {
             tracing::warn!("cannot store the statistics before the shutdown, counts lost");
@@ -140,7 +153,7 @@ impl Tally {
 
 impl Unstored {
     async fn store(&mut self, store: &StatisticsStore, directory: &Directory) -> Result<()> {
-        let counts = by_subject(&self.taken, directory).await;
+        let counts = by_subject(&self.taken, directory, self.is_last).await?;
         self.taken.clear();
         self.batches.extend(counts.chunks(BATCH_SUMS).map(|counts| Batch {
             operation: OperationId::random(),
@@ -158,18 +171,19 @@ impl Unstored {
 }
 
 /// Adds up the sums for each domain and for the server.
-async fn by_subject(sums: &Sums, directory: &Directory) -> Vec<Observation> {
+async fn by_subject(sums: &Sums, directory: &Directory, is_last: bool) -> Result<Vec<Observation>> {
     let mut totals: HashMap<(Subject, Timestamp, Measure), u64> = HashMap::new();
     for ((party, at, measure), count) in sums {
-        let domain = party.domain(directory).await.map(Subject::Domain);
+        let domain = match party.domain(directory).await {
+            Err(error) if error.is_temporary() && !is_last => return Err(error),
+            found => found.ok().flatten().map(Subject::Domain),
+        };
         for subject in domain.into_iter().chain([Subject::Server]) {
             *totals.entry((subject, *at, *measure)).or_default() += count;
         }
     }
-    totals
-        .into_iter()
-        .map(|((subject, at, measure), value)| Observation { subject, at, measure, value })
-        .collect()
+    let counts = totals.into_iter();
+    Ok(counts.map(|((subject, at, measure), value)| Observation { subject, at, measure, value }).collect())
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ async fn sample_queue(stores: &Stores, store: &StatisticsStore, at: Timestamp) -
     }
     let mut ages = Vec::new();
     for (party, age) in of_parties {
-        ages.push((party.domain(&stores.directory).await.map_or(Subject::Server, Subject::Domain), age));
+        ages.push((party.domain(&stores.directory).await?.map_or(Subject::Server, Subject::Domain), age));
     }
     for some in ages.chunks(SAMPLED_DOMAINS) {
         store.record_queue_ages(at, some).await?;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
-use sterna_cluster_tests::server::{DOMAIN, Options, Service, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, address};
 
 use super::customers::{self, ANN, BOSS, EVE, NONE, items, traced};
 use crate::support::mail;
@@ -39,6 +39,31 @@ fn subjects_need_mail_access() {
     let token = ApiCaller::token(&server);
     let id = traced(&token, &format!("recipient={BOSS}"), "filed");
     assert!(!token.get(&format!("/trace/{id}")).to_string().contains("confidential"));
+}
+
+#[test]
+fn subject_is_shown_only_where_message_has_arrived() {
+    let (server, token) = customers::start();
+    token.ok("POST", "/accounts", &json!({ "address": "hal@other.test", "password": PASSWORD }));
+    token.ok("PUT", "/accounts/hal@other.test/role", &json!({ "domains": ["other.test"] }));
+    let callers = [ANN, BOSS, EVE, "hal@other.test"].map(|address| ApiCaller::log_in(&server, address));
+    let seen = |id: &str| {
+        callers.each_ref().map(|caller| caller.get(&format!("/trace/{id}")).to_string().contains("Dismissal"))
+    };
+    let message = "Subject: Dismissal\r\n\r\nHello.\r\n";
+    mail::submit_with(&server, "ann", "HOLDFOR=3600", &[EVE], message);
+    assert_eq!(seen(&traced(&token, &format!("recipient={EVE}"), "held")), [true, true, false, false]);
+
+    mail::submit(&server, "ann", &[EVE], message);
+    let id = traced(&token, &format!("recipient={EVE}"), "filed");
+    assert_eq!(seen(&id), [true; 4]);
+    // The sender does not learn what the other customer does with its copy.
+    server.cli(&["recall", &id, "--domain", "other.test"]);
+    traced(&token, &format!("recipient={EVE}"), "recalled");
+    assert_eq!(seen(&id), [true, true, false, true]);
+    server.cli(&["recall", "--restore", &id]);
+    traced(&token, &format!("recipient={EVE}"), "restored");
+    assert_eq!(seen(&id), [true; 4]);
 }
 
 #[test]

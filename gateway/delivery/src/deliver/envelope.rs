@@ -324,19 +324,25 @@ impl Envelope {
     }
 
     /// Returns the party in whose statistics the delivery to a recipient counts. A sender must not learn from
-    /// them what another domain does with the message, so a forwarded copy counts for the forwarding address.
+    /// them what another domain does with the message, so a recipient in a relay domain counts for that domain, and
+    /// a forwarded copy for the forwarding address.
     pub(crate) fn party(&self, position: usize) -> Party {
         let recipient = &self.recipients[position];
-        if let DeliveryTarget::Local { domain, .. } = recipient.target {
-            return Party::Domain(domain);
+        match (&recipient.target, Party::of_address(&recipient.address)) {
+            (DeliveryTarget::Local { domain, .. }, _) => Party::Domain(*domain),
+            (_, Party::Name(name)) => Party::NameOr(name, Box::new(self.sending_party(position))),
+            _ => self.sending_party(position),
         }
+    }
+
+    fn sending_party(&self, position: usize) -> Party {
         if let Some(forward) = self.forwards.iter().find(|one| one.recipients.contains(&(position as u32))) {
             return Party::of_address(&forward.address);
         }
         match self.routes.as_ref().map(|routes| routes.of(position)) {
             Some(Route { group: Some((_, domain)), .. }) => Party::Domain(*domain),
             Some(Route { account: Some(account), .. }) => Party::Account(*account),
-            _ => Party::of_address(&recipient.address),
+            _ => Party::Server,
         }
     }
 

@@ -68,6 +68,7 @@ export const chineseActions = {
   'Finishes a login at an identity provider': '完成通过身份提供商的登录',
   'Hands over a refused message again': '重新移交被拒收的邮件',
   'Imports a file with accounts or aliases': '导入账户或别名文件',
+  'Imports the forwarding of an account': '导入账户的转发设置',
   'Imports messages': '导入邮件',
   'Learns from all mailboxes of a domain': '从域的所有邮箱学习',
   'Learns from the mailboxes of an account': '从账户的文件夹学习',

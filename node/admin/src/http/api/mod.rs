@@ -66,6 +66,7 @@ pub(super) mod tokens;
 pub(in crate::http) mod trace;
 mod trace_outcome;
 mod trace_scope;
+mod trace_subject;
 pub(in crate::http) mod webhook;
 pub(in crate::http) mod webhook_events;
 mod withheld;

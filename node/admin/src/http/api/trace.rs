@@ -10,7 +10,7 @@ use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Error, MailboxId, QueueId};
 
 use super::log_page::LogPage;
-use super::{trace_outcome, trace_scope};
+use super::{trace_outcome, trace_scope, trace_subject};
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -96,26 +96,26 @@ pub(in crate::http) async fn show(
     Ok(Json(view(id, steps, &mut FolderNames::new(&state.mail)).await?))
 }
 
-/// Returns what the caller may see of the steps. A subject is part of the mail: administrators need
-/// `mail_access`, and an account does not see that of a message which was kept from it.
+/// Returns what the caller may see of the steps. Administrators need `mail_access` for the subject.
 async fn visible(
     caller: &Caller,
     scope: &mut Option<CallerScope<'_>>,
     id: QueueId,
     mut steps: Vec<Step>,
 ) -> ApiResult<Option<Vec<Step>>> {
-    let is_withheld = |step: &Step| matches!(step.name.as_str(), "refused" | "quarantined" | "recalled");
-    let may_see_subject =
-        if caller.is_admin() { caller.has_mail_access() } else { !steps.iter().any(is_withheld) };
+    let mut may_see_subject = !caller.is_admin() || caller.has_mail_access();
+    if let Some(scope) = scope {
+        let hidden = trace_subject::Hidden::of(caller, &steps);
+        let Some(shown) = trace_scope::visible(scope, id, steps).await? else { return Ok(None) };
+        may_see_subject = may_see_subject && trace_subject::has_reached(scope, &shown, &hidden).await?;
+        steps = shown;
+    }
     if !may_see_subject {
         for step in &mut steps {
             step.details.retain(|(name, _)| name != SUBJECT);
         }
     }
-    match scope {
-        Some(scope) => Ok(trace_scope::visible(scope, id, steps).await?),
-        None => Ok(Some(steps)),
-    }
+    Ok(Some(steps))
 }
 
 pub(super) async fn view(
