@@ -96,3 +96,31 @@ fn changes_of_networks_keep_their_author_in() {
     assert_eq!(set(&own, &[]), 400, "the list of the domain would apply");
     assert_eq!(bob.call("GET", "/session", &Value::Null).0, 401);
 }
+
+#[test]
+fn domain_admin_cannot_lock_out_server_admin() {
+    let server = TestServer::start(&["ann", "root"]);
+    let admin = ApiCaller::token(&server);
+    let root = format!("/accounts/{}", address("root"));
+    admin.ok("PUT", &format!("{root}/role"), &json!({ "server": true }));
+    admin.ok("PUT", &format!("/accounts/{}/role", address("ann")), &json!({ "domains": [DOMAIN] }));
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let restrict =
+        || ann.call("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "login_networks": ["127.0.0.1"] })).0;
+    assert_eq!(restrict(), 403);
+    admin.ok("PATCH", &root, &json!({ "login_networks": [ELSEWHERE] }));
+    assert_eq!(restrict(), 200);
+}
+
+#[test]
+fn password_link_works_only_from_login_networks() {
+    let server = TestServer::start(&["ann"]);
+    let admin = ApiCaller::token(&server);
+    let ann = format!("/accounts/{}", address("ann"));
+    let link = admin.ok("POST", &format!("{ann}/password-link"), &Value::Null);
+    let status_with = |network: &str| {
+        admin.ok("PATCH", &ann, &json!({ "login_networks": [network] }));
+        server.get(Service::Http, link["path"].as_str().expect("a path")).expect("a page").0
+    };
+    assert_eq!([status_with(ELSEWHERE), status_with("127.0.0.1")], [404, 200]);
+}

@@ -39,7 +39,7 @@ pub(in crate::http) struct SignedIn {
 pub(in crate::http) enum Proof {
     /// The account has logged in, usually with its password, and has a session.
     Password {
-        session: WebSession,
+        session: Box<WebSession>,
         /// Every request that changes something must carry this token.
         csrf_token: String,
     },
@@ -110,7 +110,7 @@ impl Caller {
     /// Returns the session, if the request comes from a browser.
     pub(in crate::http) fn session(&self) -> Option<&WebSession> {
         match &self.signed_in()?.proof {
-            Proof::Password { session, .. } => Some(session),
+            Proof::Password { session, .. } => Some(&**session),
             Proof::Token { .. } => None,
         }
     }

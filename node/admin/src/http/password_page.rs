@@ -1,5 +1,6 @@
 //! The page behind a password link. It needs no script and no login, so it works without the console.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::Router;
@@ -61,7 +62,7 @@ async fn ask(
     if let Err(error) = check_encryption(&state, entrance, client.peer.ip(), &headers) {
         return refusal(error, "");
     }
-    match find(&state, &token).await {
+    match find(&state, &token, client.peer.ip()).await {
         Ok(link) => {
             let text = format!("Choose a password of at least {} characters.", state.password_characters);
             page(StatusCode::OK, &text, &form(&link.account))
@@ -82,7 +83,7 @@ async fn submit(
         return refusal(error, "");
     }
     // The link is checked first, so that only its holder can make the server hash a password.
-    let link = match find(&state, &token).await {
+    let link = match find(&state, &token, peer).await {
         Ok(link) => link,
         Err(error) => return refusal(error, ""),
     };
@@ -105,13 +106,15 @@ async fn submit(
     page(StatusCode::OK, &format!("Your password is set. Log in as {address}."), "")
 }
 
-async fn find(state: &ApiState, token: &str) -> ApiResult<Link> {
+async fn find(state: &ApiState, token: &str, peer: IpAddr) -> ApiResult<Link> {
     let missing = || ApiError::not_found("password link");
     let (id, secret) = password_link::parse(token).ok_or_else(missing)?;
     let account = state.directory.account_of_password_link(id, &secret).await?;
     let is_usable =
         enabled_account(state, id).await?.is_some() && !state.authenticator.has_external_password(&account);
-    is_usable.then_some(Link { account, secret }).ok_or_else(missing)
+    let is_allowed = state.authenticator.allows_source(&account, peer).await;
+    let is_allowed = is_allowed.map_err(|error| ApiError::unavailable(error.to_string()))?;
+    (is_usable && is_allowed).then_some(Link { account, secret }).ok_or_else(missing)
 }
 
 async fn set_password(state: &ApiState, link: &Link, body: &str) -> ApiResult<()> {

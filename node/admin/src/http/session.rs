@@ -114,7 +114,7 @@ pub(in crate::http) async fn start(
     // The login does not depend on the mail store, so a failure only leaves the time of the last login unchanged.
     let record = state.mail.record_browser_login(account.id, created);
     let _ = tokio::time::timeout(std::time::Duration::from_secs(1), Box::pin(record)).await;
-    let proof = Proof::Password { session, csrf_token: secret.csrf_token() };
+    let proof = Proof::Password { session: Box::new(session), csrf_token: secret.csrf_token() };
     Ok((secret, sign_in(state, account, proof).await?))
 }
 
@@ -150,7 +150,7 @@ pub(super) async fn find(
             "the header X-CSRF-Token is missing or wrong: GET /session returns it",
         ));
     }
-    sign_in(state, account, Proof::Password { session, csrf_token }).await.map(Some)
+    sign_in(state, account, Proof::Password { session: Box::new(session), csrf_token }).await.map(Some)
 }
 
 /// Returns whether a stored session is valid: it has not expired, and its login still holds.
@@ -201,7 +201,7 @@ pub(super) async fn enabled_account(state: &ApiState, id: AccountId) -> ApiResul
 /// has left the groups. The provider also answers for the second factor of its logins.
 pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
     let session = match &proof {
-        Proof::Password { session, .. } => Some(session),
+        Proof::Password { session, .. } => Some(&**session),
         _ => None,
     };
     let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());

@@ -161,7 +161,8 @@ pub(in crate::http) async fn update(
     let contact = change.contact.map(|typed| typed.map(TypedAddress::into_inner));
     let journal = change.journal.map(|typed| typed.map(TypedAddress::into_inner));
     let domain = load_or_404(&state, &name.0).await?;
-    let networks = super::login_networks::of_domain(&caller, &domain, change.login_networks.as_deref())?;
+    let networks =
+        super::login_networks::of_domain(&state, &caller, &domain, change.login_networks.as_deref()).await?;
     let before: Vec<Address> = domain.catch_all.iter().chain(&domain.contact).cloned().collect();
     for (field, target) in [("catch_all", &catch_all), ("contact", &contact)] {
         caller.check_targets(&state, target.iter().flatten(), &before).await.in_field(field)?;

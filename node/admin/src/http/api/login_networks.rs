@@ -1,7 +1,7 @@
 //! Validates changes of the networks from which an account or a domain may log in.
 
 use sterna_gateway_login::login_networks::{lists_allow, normalize};
-use sterna_storage_stores::directory::{Account, Domain};
+use sterna_storage_stores::directory::{Account, AdminRole, DIRECTORY_PAGE_ITEMS, Domain};
 
 use crate::http::caller::{Caller, SignedIn};
 use crate::http::error::{ApiError, ApiResult, InField as _};
@@ -35,7 +35,8 @@ pub(super) async fn of_account(
 }
 
 /// Returns the list to store for a domain, if the request has one.
-pub(super) fn of_domain(
+pub(super) async fn of_domain(
+    state: &ApiState,
     caller: &Caller,
     domain: &Domain,
     given: Option<&[String]>,
@@ -44,7 +45,35 @@ pub(super) fn of_domain(
     if let Some(own) = caller.signed_in().filter(|own| own.account.domain == domain.id) {
         check_own_access(own, &own.account.login_networks, &list)?;
     }
+    if list != domain.login_networks {
+        check_other_administrators(state, caller, domain).await?;
+    }
     Ok(Some(list))
+}
+
+/// Fails if the domain's list applies to an account with rights that the caller lacks.
+async fn check_other_administrators(state: &ApiState, caller: &Caller, domain: &Domain) -> ApiResult<()> {
+    if caller.covers(&AdminRole { server: true, mail_access: true, ..AdminRole::default() }) {
+        return Ok(());
+    }
+    let mut after = None;
+    loop {
+        let roles = state.directory.admin_roles(after, DIRECTORY_PAGE_ITEMS).await?;
+        let Some((last, _)) = roles.last() else { return Ok(()) };
+        after = Some(*last);
+        for (id, role) in &roles {
+            if !caller.covers(role)
+                && let Some(account) = state.directory.account(*id).await?
+                && account.domain == domain.id
+                && account.login_networks.is_empty()
+                && !caller.covers(&state.directory.effective_admin_role(*id).await?)
+            {
+                let text =
+                    format!("{} has more rights than you, and needs its own list first", account.address);
+                return Err(ApiError::forbidden(text).in_field(FIELD));
+            }
+        }
+    }
 }
 
 /// Fails if these lists would refuse the caller's next request.

@@ -159,7 +159,7 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
         Proof::Token { expires, .. } => (*expires, String::new()),
     };
     let session = match &signed_in.proof {
-        Proof::Password { session, .. } => Some(session),
+        Proof::Password { session, .. } => Some(&**session),
         _ => None,
     };
     let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
