@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
@@ -68,9 +69,10 @@ fn keys_rotate_in_knot_while_dkimpy_verifies() {
     wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
     server.cli(&["domain", "add-name", ALIAS, DOMAIN]);
     let api = ApiCaller::token(&server);
-    // The server may publish a new key at the same moment, which refuses this change.
-    let publish = || api.call("POST", &format!("/domains/{ALIAS}/dns/changes"), &json!({})).0;
-    wait_for("the records of the alias", || (publish() == 200).then_some(()));
+    wait_for("the keys of the alias", || {
+        let changes = api.get(&format!("/domains/{ALIAS}/dns/changes")).to_string();
+        (!changes.contains("_domainkey")).then_some(())
+    });
     let ports = [server.port(Service::Submissions), server.port(Service::Imaps), knot.address().port()];
     let mut script = python("dkim_rotation.py");
     script.args(ports.map(|port| port.to_string())).arg(server.authority());
@@ -101,7 +103,7 @@ fn new_key_waits_for_servers_aliases_and_caches() {
     assert!(signing(&server).is_empty(), "one name server lacks the keys");
     publish(DOMAIN, &knots[1]);
     assert_eq!(signing(&server), ["ed1", "rsa1"]);
-    for alias in [ALIAS, "unpublished.example.test"] {
+    for alias in [ALIAS, "unpublished.example.test", "without-name-servers.test"] {
         server.cli(&["domain", "add-name", alias, DOMAIN]);
     }
     knots.iter().for_each(|knot| publish(ALIAS, knot));
@@ -130,6 +132,7 @@ fn new_key_waits_for_servers_aliases_and_caches() {
     server.cli(&["domain", "activate-key", DOMAIN, selector]);
     assert_eq!(signing(&server), ["ed1", selector]);
     assert_eq!(in_state(&check(&server), "retired")[0]["selector"], "rsa1");
+    assert!(refused(&server, &["domain", "retire-key", DOMAIN, selector]).contains("last active RSA"));
     server.cli(&["domain", "retire-key", DOMAIN, "ed1"]);
     assert!(refused(&server, &["domain", "retire-key", DOMAIN, selector]).contains("last active"));
 }
@@ -164,17 +167,37 @@ fn customer_publishes_only_own_reviewed_records() {
         let key = json!({ "selector": selector, "algorithm": "ed25519" });
         assert_eq!(ann.call("POST", &keys, &key).0, 400, "{selector}");
     }
+    let import = json!({ "selector": "own", "private_key": format!("{}=", "A".repeat(43)) });
+    assert_eq!(ann.call("POST", &keys, &import).0, 403);
+    token.ok("POST", &keys, &import);
+}
 
-    ann.ok("DELETE", &format!("{keys}/ed1"), &Value::Null);
+#[test]
+fn deleted_key_loses_record_after_failed_update() {
+    require!(needs::knot(), needs::program("kdig"));
+    let (knot, server) = start_with_zone("");
+    wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
+    let is_published = || {
+        let mut kdig = Command::new("kdig");
+        kdig.args(["@127.0.0.1", "-p", &knot.address().port().to_string(), "+short", "+tcp"]);
+        run(kdig.args(["rsa1._domainkey.example.test", "TXT"])).succeeded().stdout.contains("v=DKIM1")
+    };
+    let tsig_key = fs::read(knot.key()).expect("a key");
     fs::write(knot.key(), "hmac-sha256:sterna:d3Jvbmc=").expect("written");
-    ann.ok("POST", &keys, &json!({ "selector": "ed1", "algorithm": "ed25519" }));
-    assert!(check(&server)["update_error"].to_string().contains("refused an update"));
-    let findings = ann.get(&format!("/domains/{DOMAIN}/checks")).to_string();
-    assert!(findings.contains("the zone cannot be changed"), "{findings}");
-    assert_eq!(signing(&server), ["rsa1"]);
-    server.cli(&["domain", "activate-key", DOMAIN, "ed1"]);
-    let findings = ann.get(&format!("/domains/{DOMAIN}/checks")).to_string();
-    assert!(findings.contains("the key is not published"), "the deleted key has left no record: {findings}");
+    server.cli(&["domain", "delete-key", DOMAIN, "rsa1"]);
+    assert_eq!(signing(&server), ["ed1"]);
+    assert!(is_published());
+    wait_for("the finding", || {
+        let findings = ApiCaller::token(&server).get(&format!("/domains/{DOMAIN}/checks")).to_string();
+        findings.contains("the zone cannot be changed").then_some(())
+    });
+    fs::write(knot.key(), tsig_key).expect("written");
+    wait_for("the deletion", || (!check(&server)["keys"].to_string().contains("rsa1")).then_some(()));
+    assert!(!is_published());
+
+    // Ed25519 does not stand in for RSA, so this key does not wait for caches.
+    server.cli(&["domain", "add-key", DOMAIN, "rsa2"]);
+    assert!(in_state(&check(&server), "pending").is_empty());
 }
 
 #[test]

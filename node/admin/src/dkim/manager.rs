@@ -1,5 +1,7 @@
 //! Does the due work on the DKIM keys of one domain. Two nodes may do it at the same time.
 
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use sterna_gateway_delivery::dkim;
@@ -11,13 +13,18 @@ use sterna_storage_stores::directory::{
     Directory, DkimAlgorithm, DkimKey, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
 };
 use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::Instant;
 
 use super::records::{self, Edit, KeyLookup};
 use super::rules::{self, DKIM_SHORTEST_RETRY, Visibility};
 use crate::zone::Zones;
 
 /// Timeout for all DNS queries and updates of one look at a domain's DKIM keys.
-const DKIM_DNS_TIMEOUT: Duration = Duration::from_secs(120);
+const DKIM_DNS_TIMEOUT: Duration = Duration::from_secs(600);
+/// Number of DKIM records that are looked up at authoritative name servers at the same time, once for the tasks and
+/// once for the API. One domain takes at most half of them.
+const DKIM_PARALLEL_LOOKUPS: usize = 8;
 /// Maximum number of missing DKIM records that are named for one domain.
 const DKIM_MISSING_NAMES: usize = 20;
 
@@ -29,6 +36,9 @@ pub struct KeyManager {
     pub(crate) dns: DnsConfig,
     /// The zones that the server may change.
     pub(crate) zones: Zones,
+    permits: Arc<Semaphore>,
+    /// A lock for each domain that is being worked on.
+    busy: Arc<parking_lot::Mutex<HashMap<DomainId, Weak<Mutex<()>>>>>,
 }
 
 /// A key whose state has changed. `None` means that it does not exist.
@@ -65,7 +75,14 @@ impl KeyManager {
     /// Takes the settings from the configuration.
     pub fn new(config: &Config, directory: Directory) -> Self {
         let dns = config.dns.dns_config(&config.outbound);
-        Self { directory, settings: config.dkim.clone(), dns, zones: Zones(config.dns.zone.clone()) }
+        Self {
+            directory,
+            settings: config.dkim.clone(),
+            dns,
+            zones: Zones(config.dns.zone.clone()),
+            permits: Arc::new(Semaphore::new(DKIM_PARALLEL_LOOKUPS)),
+            busy: Arc::default(),
+        }
     }
 
     pub(crate) fn directory(&self) -> &Directory {
@@ -126,26 +143,32 @@ impl KeyManager {
         directory.update_domain(&domain.name, add).await.map(drop)
     }
 
-    /// Deletes the records of a deleted key from the configured zones. A failure is only logged.
-    pub(crate) async fn delete_records(&self, domain: &Domain, key: &DkimKey) {
-        let delete = async {
-            let names = self.names(domain).await?;
-            let edit = records::edit(&self.zones, &names, key, Edit::Delete);
-            tokio::time::timeout(DKIM_DNS_TIMEOUT, edit).await.map_err(unavailable)?.map_err(unavailable)
-        };
-        if let Err(error) = Box::pin(delete).await {
-            tracing::warn!(%error, domain = %domain.name, "cannot change the DNS record of a DKIM key");
-        }
+    /// Returns whether the server publishes keys for the domain or for one of its aliases.
+    pub(crate) async fn has_zone(&self, domain: &Domain) -> Result<bool> {
+        Ok(domain.relay.is_none()
+            && self.names(domain).await?.iter().any(|name| self.zones.of(name).is_some()))
+    }
+
+    fn lock_of(&self, id: DomainId) -> Arc<Mutex<()>> {
+        let mut busy = self.busy.lock();
+        busy.retain(|_, lock| lock.strong_count() > 0);
+        let lock = busy.get(&id).and_then(Weak::upgrade).unwrap_or_default();
+        busy.insert(id, Arc::downgrade(&lock));
+        lock
     }
 
     /// Does what is due for the domain's keys, and sets the time of the next look.
     pub(crate) async fn advance(&self, id: DomainId) -> Result<Vec<KeyChange>> {
+        let _guard = self.lock_of(id).lock_owned().await;
+        let begun = Instant::now();
         let Some(DkimWork { domain, task, now }) = self.directory.dkim_work(id).await? else {
             return self.directory.finish_dkim_task(id, None, None).await.map(|()| Vec::new());
         };
         let mut next = DkimTask::due_at(now);
         let outcome = Box::pin(self.change_keys(&domain, now, &mut next)).await;
-        let waits = [rules::until_next_step(&domain, now, Timestamp::now()), self.until_rotation(&domain)];
+        let retry = next.update_error.is_some().then_some(DKIM_SHORTEST_RETRY);
+        let waits =
+            [rules::until_next_step(&domain, now, Timestamp::now()), self.until_rotation(&domain), retry];
         // A change has made the task due again, so these waits apply only if nothing has changed.
         let wait = match &outcome {
             Ok(_) => waits.into_iter().flatten().min(),
@@ -155,7 +178,7 @@ impl KeyManager {
             tracing::warn!(error, domain = %domain.name, "cannot change the DNS record of a DKIM key");
         }
         next.missing.truncate(DKIM_MISSING_NAMES);
-        let next = wait.map(|wait| DkimTask { due: now.plus(wait), ..next });
+        let next = wait.map(|wait| DkimTask { due: now.plus(begun.elapsed() + wait), ..next });
         // If this fails, the task stays due. The changes must reach the audit log anyway.
         if let Err(error) = self.directory.finish_dkim_task(id, task.map(|task| task.due), next).await {
             return outcome.and_then(|changes| if changes.is_empty() { Err(error) } else { Ok(changes) });
@@ -172,15 +195,24 @@ impl KeyManager {
     ) -> Result<Vec<KeyChange>> {
         let names = self.names(domain).await?;
         let resolver = Resolver::new(&self.dns).map_err(unavailable)?;
-        let lookup = KeyLookup { resolver: &resolver, port: self.settings.name_server_port, domain };
+        let lookup = KeyLookup {
+            resolver: &resolver,
+            port: self.settings.name_server_port,
+            domain,
+            permits: &self.permits,
+        };
         let mut steps = Vec::new();
+        let editable = if domain.relay.is_none() { &names[..] } else { &[] };
         let look = async {
+            for key in &domain.dkim {
+                self.publish(domain, editable, key, task).await;
+            }
             for one in &domain.inactive_dkim {
                 let step = self.look_at(&lookup, &names, one, task).await;
                 steps.extend(step.map(|step| (one, step)));
             }
         };
-        if tokio::time::timeout(DKIM_DNS_TIMEOUT, look).await.is_err() {
+        if tokio::time::timeout(DKIM_DNS_TIMEOUT, Box::pin(look)).await.is_err() {
             task.lookup_error = Some("the name servers did not answer in time".to_owned());
         }
         if !steps.is_empty() {
@@ -223,20 +255,34 @@ impl KeyManager {
                     .map(|()| Step::Delete);
             }
         };
-        if let Err(error) = records::edit(&self.zones, editable, &one.key, Edit::Publish).await {
-            task.update_error = Some(error.to_string());
-        }
+        self.publish(lookup.domain, editable, &one.key, task).await;
         let found = lookup.find(names, &one.key).await;
         let visibility = found.map_err(|error| task.lookup_error = Some(error.to_string())).ok()?;
         // The wait for caches begins when the record was seen, which may be long after the look began.
         let seen = self.directory.dkim_work(lookup.domain.id).await.ok()??.now;
-        let usable_at = rules::usable_at(lookup.domain, known, &visibility, seen);
+        let usable_at = rules::usable_at(rules::is_first(lookup.domain, &one.key), known, &visibility, seen);
         if let Visibility::Missing(missing) = visibility {
             task.missing.extend(missing);
         }
         match usable_at {
             Some(time) if time <= seen => Some(Step::Activate),
             _ => (usable_at != known).then_some(Step::SetUsableAt(usable_at)),
+        }
+    }
+
+    /// Publishes a key in the configured zones. Takes that back if the key was deleted meanwhile.
+    async fn publish(&self, domain: &Domain, names: &[DomainName], key: &DkimKey, task: &mut DkimTask) {
+        if names.iter().all(|name| self.zones.of(name).is_none()) {
+            return;
+        }
+        let mut outcome = records::edit(&self.zones, names, key, Edit::Publish).await;
+        if let Ok(Some(work)) = self.directory.dkim_work(domain.id).await
+            && !rules::needs_record(&work.domain, key, work.now)
+        {
+            outcome = records::edit(&self.zones, names, key, Edit::Delete).await;
+        }
+        if let Err(error) = outcome {
+            task.update_error = Some(error.to_string());
         }
     }
 

@@ -3,17 +3,20 @@
 
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use sterna_gateway_delivery::dkim::dns_record;
-use sterna_gateway_net::dns::{AuthorityError, RecordKind, Resolver, SetChange, UpdateError, ZoneContent};
+use sterna_gateway_net::dns::{
+    AuthorityError, RecordKind, Resolver, ServedTexts, SetChange, UpdateError, ZoneContent,
+};
 use sterna_storage_stores::directory::{DkimKey, Domain};
 use sterna_storage_types::DomainName;
+use tokio::sync::Semaphore;
 
-use super::rules::Visibility;
+use super::rules::{Visibility, is_first};
 use crate::zone::{ZoneError, Zones};
 
 /// Number of a domain's names whose name servers are asked for a DKIM key at the same time.
-const DKIM_PARALLEL_NAMES: usize = 16;
+const DKIM_PARALLEL_NAMES: usize = 4;
 
 const TTL_SECONDS: u32 = 3600;
 
@@ -38,17 +41,33 @@ pub(super) enum Edit {
     Delete,
 }
 
-/// Changes the record of a key for each of `names` that is in a configured zone.
+/// Changes the record of a key for each of `names` that is in a configured zone. A failure does not stop the other
+/// names; the first one is returned.
 pub(super) async fn edit(
     zones: &Zones,
     names: &[DomainName],
     key: &DkimKey,
     edit: Edit,
 ) -> Result<(), ZoneError> {
+    let mut outcome = Ok(());
     for batch in names.chunks(DKIM_PARALLEL_NAMES) {
-        try_join_all(batch.iter().map(|name| edit_one(zones, name, key, edit))).await?;
+        let results = join_all(batch.iter().map(|name| edit_with_retry(zones, name, key, edit))).await;
+        outcome = results.into_iter().fold(outcome, Result::and);
     }
-    Ok(())
+    outcome
+}
+
+/// Repeats an edit once if the records have changed meanwhile, as they do when two nodes make it.
+async fn edit_with_retry(
+    zones: &Zones,
+    name: &DomainName,
+    key: &DkimKey,
+    edit: Edit,
+) -> Result<(), ZoneError> {
+    match Box::pin(edit_one(zones, name, key, edit)).await {
+        Err(ZoneError::Update(UpdateError::Outdated)) => Box::pin(edit_one(zones, name, key, edit)).await,
+        outcome => outcome,
+    }
 }
 
 async fn edit_one(zones: &Zones, name: &DomainName, key: &DkimKey, edit: Edit) -> Result<(), ZoneError> {
@@ -66,11 +85,7 @@ async fn edit_one(zones: &Zones, name: &DomainName, key: &DkimKey, edit: Edit) -
     if add.is_empty() && delete.is_empty() {
         return Ok(());
     }
-    match (editor.apply(&[SetChange { published, delete, add, ttl_seconds: TTL_SECONDS }]).await, edit) {
-        // Another node was faster. The look at DNS that follows shows whether the record is right.
-        (Err(UpdateError::Outdated), Edit::Publish) => Ok(()),
-        (outcome, _) => Ok(outcome?),
-    }
+    Ok(editor.apply(&[SetChange { published, delete, add, ttl_seconds: TTL_SECONDS }]).await?)
 }
 
 /// Looks for the keys of a domain in DNS.
@@ -79,6 +94,8 @@ pub(super) struct KeyLookup<'a> {
     /// Port of authoritative name servers.
     pub(super) port: u16,
     pub(super) domain: &'a Domain,
+    /// Limits the lookups at authoritative name servers, and with them the open connections.
+    pub(super) permits: &'a Semaphore,
 }
 
 impl KeyLookup<'_> {
@@ -88,13 +105,13 @@ impl KeyLookup<'_> {
         names: &[DomainName],
         key: &DkimKey,
     ) -> Result<Visibility, AuthorityError> {
-        if self.domain.dkim.is_empty() {
+        if is_first(self.domain, key) {
             return self.find_first(key).await;
         }
         let mut negative_ttl = Duration::ZERO;
         let mut missing = Vec::new();
         for batch in names.chunks(DKIM_PARALLEL_NAMES) {
-            let found = try_join_all(batch.iter().map(|name| self.find_below(name, key))).await?;
+            let found = try_join_all(batch.iter().map(|name| self.find_if_needed(name, key))).await?;
             for one in found {
                 match one {
                     Visibility::Shown { negative_ttl: own } => negative_ttl = negative_ttl.max(own),
@@ -105,7 +122,7 @@ impl KeyLookup<'_> {
         Ok(if missing.is_empty() { Visibility::Shown { negative_ttl } } else { Visibility::Missing(missing) })
     }
 
-    /// Looks for a key of a domain whose mail is not signed so far. Its signatures can do no harm, so aliases do
+    /// Looks for a key that no other key stands in for. Its signatures can do no harm, so aliases do
     /// not delay it, and the resolver's answer suffices if the name servers cannot be asked directly.
     async fn find_first(&self, key: &DkimKey) -> Result<Visibility, AuthorityError> {
         let error = match self.find_below(&self.domain.name, key).await {
@@ -120,9 +137,31 @@ impl KeyLookup<'_> {
         })
     }
 
+    async fn served(&self, owner: &str) -> Result<ServedTexts, AuthorityError> {
+        // The semaphore is never closed.
+        let _permit = self.permits.acquire().await;
+        Box::pin(self.resolver.served_txt(owner, self.port)).await
+    }
+
+    /// Like [`Self::find_below`], but skips an alias whose name servers fail, if the resolver gets no active key
+    /// there either.
+    async fn find_if_needed(&self, name: &DomainName, key: &DkimKey) -> Result<Visibility, AuthorityError> {
+        let found = self.find_below(name, key).await;
+        if found.is_ok() || *name == self.domain.name {
+            return found;
+        }
+        for active in &self.domain.dkim {
+            let (owner, text) = dns_record(name, active);
+            if self.resolver.resolved_txt(&owner).await.is_some_and(|records| is_shown(&records, &text)) {
+                return found;
+            }
+        }
+        Ok(Visibility::Shown { negative_ttl: Duration::ZERO })
+    }
+
     async fn find_below(&self, name: &DomainName, key: &DkimKey) -> Result<Visibility, AuthorityError> {
         let (owner, text) = dns_record(name, key);
-        let served = self.resolver.served_txt(&owner, self.port).await?;
+        let served = self.served(&owner).await?;
         if served.servers.iter().all(|records| is_shown(records, &text)) {
             return Ok(Visibility::Shown { negative_ttl: served.negative_ttl });
         }
@@ -136,7 +175,7 @@ impl KeyLookup<'_> {
     async fn shows_active_key(&self, name: &DomainName) -> Result<bool, AuthorityError> {
         for key in &self.domain.dkim {
             let (owner, text) = dns_record(name, key);
-            let served = self.resolver.served_txt(&owner, self.port).await?;
+            let served = self.served(&owner).await?;
             if served.servers.iter().any(|records| is_shown(records, &text)) {
                 return Ok(true);
             }

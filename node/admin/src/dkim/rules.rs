@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_stores::directory::{DKIM_KEYS, DkimAlgorithm, Domain, InactiveState};
+use sterna_storage_stores::directory::{DKIM_KEYS, DkimAlgorithm, DkimKey, Domain, InactiveState};
 use sterna_storage_types::Timestamp;
 
 /// Longest wait of a published DKIM key for resolvers to forget its absence. Resolvers limit that time themselves
@@ -23,9 +23,15 @@ pub(super) enum Visibility {
     Missing(Vec<String>),
 }
 
+/// Returns whether no active key stands in for a pending one. Many receivers verify only RSA, so an Ed25519 key
+/// does not stand in for an RSA key.
+pub(super) fn is_first(domain: &Domain, key: &DkimKey) -> bool {
+    !domain.dkim.iter().any(|active| [DkimAlgorithm::RsaSha256, key.algorithm].contains(&active.algorithm))
+}
+
 /// Returns from when a pending key may sign. `known` is the result of the previous look.
 pub(super) fn usable_at(
-    domain: &Domain,
+    is_first: bool,
     known: Option<Timestamp>,
     visibility: &Visibility,
     now: Timestamp,
@@ -33,11 +39,19 @@ pub(super) fn usable_at(
     match visibility {
         Visibility::Missing(_) => None,
         // A signature that a receiver cannot verify counts like none (RFC 6376 §6.1).
-        Visibility::Shown { .. } if domain.dkim.is_empty() => Some(now),
+        Visibility::Shown { .. } if is_first => Some(now),
         Visibility::Shown { negative_ttl } => {
             known.or(Some(now.plus(DKIM_NEGATIVE_CACHE.min(*negative_ttl))))
         }
     }
+}
+
+/// Returns whether the domain has this key, and the key has not expired.
+pub(crate) fn needs_record(domain: &Domain, key: &DkimKey, now: Timestamp) -> bool {
+    domain.dkim_keys().any(|(own, state)| {
+        let is_expired = matches!(state, Some(InactiveState::Retired { until }) if *until <= now);
+        own.selector == key.selector && own.public_key == key.public_key && !is_expired
+    })
 }
 
 /// Returns the algorithms of the active keys, each with the selectors of its keys.
@@ -64,9 +78,12 @@ pub(super) fn until_rotation(domain: &Domain, period: Duration, wall_now: Timest
     (fits && !is_rotating(domain)).then(|| period.saturating_sub(wall_now.since(oldest)))
 }
 
-/// Returns the time until a pending or retired key needs work again.
+/// Returns the time until a pending or retired key needs work again. The records of a relay domain
+/// include no keys, so DNS is searched for them only on request.
 pub(super) fn until_next_step(domain: &Domain, now: Timestamp, wall_now: Timestamp) -> Option<Duration> {
-    let waits = domain.inactive_dkim.iter().map(|one| match one.state {
+    let is_unseen = |state: &InactiveState| matches!(state, InactiveState::Pending { usable_at: None, .. });
+    let watched = domain.inactive_dkim.iter().filter(|one| domain.relay.is_none() || !is_unseen(&one.state));
+    let waits = watched.map(|one| match one.state {
         InactiveState::Pending { usable_at: Some(time), .. } | InactiveState::Retired { until: time }
             if time > now =>
         {

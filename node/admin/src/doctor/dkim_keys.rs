@@ -6,8 +6,10 @@ use sterna_storage_stores::directory::{DkimTask, Domain};
 
 use crate::dkim::p_tag;
 
-/// Judges the TXT records `found` at the name of a key. `is_signed` is whether the domain has an active key.
-pub(super) fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>], is_signed: bool) -> (State, Text) {
+/// Judges the TXT records `found` at the name of a key. `active` are the records of the domain's active keys.
+pub(super) fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>], active: &[&DnsRecord]) -> (State, Text) {
+    let is_rsa = |record: &DnsRecord| record.value.contains("k=rsa;");
+    let lacks_rsa = is_rsa(wanted) && !active.iter().any(|record| is_rsa(record));
     let keys: Vec<String> = found.iter().filter_map(|text| p_tag(text)).collect();
     let is_published = keys.iter().cloned().eq(p_tag(wanted.value.as_bytes()));
     match (wanted.key_state.unwrap_or_default(), is_published) {
@@ -21,11 +23,14 @@ pub(super) fn judge_key(wanted: &DnsRecord, found: &[Vec<u8>], is_signed: bool) 
             },
         ),
         (DkimState::Pending, true) => (State::Ok, published_pending_key()),
-        (DkimState::Pending, false) if is_signed => {
-            (State::Optional, text!("the new key waits for its record: other keys sign meanwhile"))
+        (DkimState::Pending, false) if active.is_empty() => {
+            (State::Problem, text!("the key is not published: your mail is not signed"))
+        }
+        (DkimState::Pending, false) if lacks_rsa => {
+            (State::Problem, text!("the key is not published: many receivers verify only RSA signatures"))
         }
         (DkimState::Pending, false) => {
-            (State::Problem, text!("the key is not published: your mail is not signed"))
+            (State::Optional, text!("the new key waits for its record: other keys sign meanwhile"))
         }
         (DkimState::Retired, true) => (State::Ok, text!("the retired key is still published")),
         (DkimState::Retired, false) => {

@@ -31,7 +31,7 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
     let hosts: Vec<String> = mail_hosts(wanted).collect();
     let own = wanted.iter().filter(|record| record.kind == "TXT" && !is_spf(record));
     let optional = wanted.iter().filter(|record| ["SRV", "CNAME"].contains(&&*record.kind));
-    let is_signed = wanted.iter().any(|record| record.key_state == Some(DkimState::Active));
+    let active: Vec<_> = wanted.iter().filter(|record| record.key_state == Some(DkimState::Active)).collect();
     let (mail, senders, texts, others) = tokio::join!(
         check_exchanges(resolver, domain, &hosts),
         join_all(wanted.iter().filter(|record| is_spf(record)).map(|record| {
@@ -40,7 +40,7 @@ async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> 
             let senders = if record.name == domain { &hosts[..] } else { std::slice::from_ref(&record.name) };
             check_senders(resolver, record, senders)
         })),
-        join_all(own.map(|record| check_text(resolver, domain, record, is_signed))),
+        join_all(own.map(|record| check_text(resolver, domain, record, &active))),
         join_all(optional.map(|record| check_optional(resolver, domain, record))),
     );
     std::iter::once(mail).chain(senders).chain(texts).chain(others).collect()
@@ -171,8 +171,8 @@ fn is_version(text: &[u8], version: &[u8]) -> bool {
     first.eq_ignore_ascii_case(version)
 }
 
-/// Checks a DKIM, DMARC, MTA-STS or TLS report record. `is_signed` is whether the domain has an active key.
-async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord, is_signed: bool) -> Finding {
+/// Checks a DKIM, DMARC, MTA-STS or TLS report record. `active` are the records of the active keys.
+async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord, active: &[&DnsRecord]) -> Finding {
     let check = match wanted.name.strip_suffix(domain) {
         Some("_dmarc.") => Text::verbatim("DMARC"),
         Some("_mta-sts.") => Text::verbatim("MTA-STS"),
@@ -190,7 +190,7 @@ async fn check_text(resolver: &Resolver, domain: &str, wanted: &DnsRecord, is_si
             (State::Ok, text!("other servers can send you reports"))
         }
         "TLS reports" => (State::Optional, text!("you get no reports when TLS to your server fails")),
-        _ => judge_key(wanted, &found, is_signed),
+        _ => judge_key(wanted, &found, active),
     };
     let values = found.iter().map(Vec::as_slice).chain([wanted.value.as_bytes()]);
     let finding = Finding::new(domain, &check, state, text).with_values(values);
@@ -285,7 +285,7 @@ mod tests {
         let texts = |found: &[&str]| found.iter().map(|text| text.as_bytes().to_vec()).collect::<Vec<_>>();
         let judge = |check: &str, found: &[&str]| match check {
             "DMARC" => judge_dmarc(&texts(found)).0,
-            _ => judge_key(&wanted, &texts(found), true).0,
+            _ => judge_key(&wanted, &texts(found), &[]).0,
         };
         assert_eq!(judge("DKIM s", &["k=rsa; t=s; p=AAAA BBBB"]), State::Ok);
         assert_eq!(judge("DKIM s", &["v=DKIM1; p=CCCC"]), State::Problem);

@@ -1,12 +1,14 @@
 //! Runs the due tasks of DKIM keys in this node's shards, and records their changes in the audit log.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use futures::stream::{FuturesUnordered, StreamExt as _};
 use sterna_node_api::DkimState;
+use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
 use sterna_storage_stores::auxiliary::trace::TraceStore;
 use sterna_storage_types::{DomainId, Result};
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use super::audit_log::{RecordedChange, store};
@@ -17,7 +19,7 @@ const DKIM_TASK_INTERVAL: Duration = Duration::from_secs(60);
 /// Shortest interval at which a node looks for due work on DKIM keys, however often the directory changes.
 const DKIM_TASK_PAUSE: Duration = Duration::from_secs(1);
 /// Number of domains on whose DKIM keys a node works at the same time.
-const DKIM_PARALLEL_DOMAINS: usize = 16;
+const DKIM_PARALLEL_DOMAINS: usize = 32;
 
 const ACTOR: &str = "server";
 
@@ -25,6 +27,7 @@ const ACTOR: &str = "server";
 pub async fn run_dkim_tasks(manager: KeyManager, audit: Option<TraceStore>, shards: Shards) {
     let mut changes = manager.directory().subscribe();
     let mut are_settings_applied = false;
+    let mut running = Running::default();
     loop {
         let begun = Instant::now();
         let owned = shards.owned();
@@ -37,7 +40,7 @@ pub async fn run_dkim_tasks(manager: KeyManager, audit: Option<TraceStore>, shar
                 manager.directory().apply_dkim_settings(&manager.schedule_id()).await?;
                 are_settings_applied = true;
             }
-            run_due(&manager, audit.as_ref(), owned).await
+            running.start_due(&manager, audit.as_ref(), owned).await
         };
         let outcome: Result<Duration> = Box::pin(round).await;
         let wait = outcome.unwrap_or_else(|error| {
@@ -56,24 +59,39 @@ pub async fn run_dkim_tasks(manager: KeyManager, audit: Option<TraceStore>, shar
     }
 }
 
-/// Runs one batch of due tasks. Returns the time until the next look.
-async fn run_due(manager: &KeyManager, audit: Option<&TraceStore>, owned: ShardSet) -> Result<Duration> {
-    let (due, wait) = manager.directory().due_dkim_tasks(owned).await?;
-    if due.is_empty() {
-        return Ok(wait.map_or(DKIM_TASK_INTERVAL, |wait| wait.min(DKIM_TASK_INTERVAL)));
-    }
-    let mut running = FuturesUnordered::new();
-    for id in due {
-        if running.len() == DKIM_PARALLEL_DOMAINS {
-            running.next().await;
-        }
-        running.push(run_one(manager, audit, id));
-    }
-    while running.next().await.is_some() {}
-    Ok(Duration::ZERO)
+/// The tasks that have started. A slow one holds up no other. Dropping this value aborts them.
+#[derive(Default)]
+struct Running {
+    tasks: JoinSet<()>,
+    domains: HashMap<DomainId, AbortHandle>,
 }
 
-async fn run_one(manager: &KeyManager, audit: Option<&TraceStore>, id: DomainId) {
+impl Running {
+    /// Starts due tasks, as far as the limit allows. Returns the time until the next look.
+    async fn start_due(
+        &mut self,
+        manager: &KeyManager,
+        audit: Option<&TraceStore>,
+        owned: ShardSet,
+    ) -> Result<Duration> {
+        while self.tasks.try_join_next().is_some() {}
+        self.domains.retain(|_, task| !task.is_finished());
+        let (due, wait) = manager.directory().due_dkim_tasks(owned).await?;
+        if due.is_empty() && self.domains.is_empty() {
+            return Ok(wait.map_or(DKIM_TASK_INTERVAL, |wait| wait.min(DKIM_TASK_INTERVAL)));
+        }
+        for id in due {
+            if self.domains.len() < DKIM_PARALLEL_DOMAINS {
+                self.domains.entry(id).or_insert_with(|| {
+                    self.tasks.spawn(in_background(Box::pin(run_one(manager.clone(), audit.cloned(), id))))
+                });
+            }
+        }
+        Ok(Duration::ZERO)
+    }
+}
+
+async fn run_one(manager: KeyManager, audit: Option<TraceStore>, id: DomainId) {
     let changes = match manager.advance(id).await {
         Ok(changes) => changes,
         Err(error) => return tracing::warn!(%error, domain = %id, "cannot work on DKIM keys, will retry"),
@@ -92,6 +110,6 @@ async fn run_one(manager: &KeyManager, audit: Option<&TraceStore>, id: DomainId)
         entry.values.insert(selector, (old.map(|old| old.name().to_owned()), Some(state.to_owned())));
     }
     if let Some(audit) = audit.filter(|_| !entry.values.is_empty()) {
-        store(audit, entry).await;
+        store(&audit, entry).await;
     }
 }

@@ -48,7 +48,7 @@ pub enum DomainCommand {
         name: DomainName,
     },
     /// Change a domain
-    Set(DomainChanges),
+    Set(Box<DomainChanges>),
     /// Delete a domain
     #[command(alias = "remove")]
     Delete {

@@ -54,7 +54,7 @@ impl ApiCommands {
             }
             DomainCommand::List => self.show_all(&requests::domains(), DOMAIN_COLUMNS).await,
             DomainCommand::Show { name } => self.show(&requests::domain(&name)).await,
-            DomainCommand::Set(changes) => self.change_domain(changes).await,
+            DomainCommand::Set(changes) => self.change_domain(*changes).await,
             DomainCommand::Delete { name, with_accounts } => {
                 let result =
                     self.follow(&requests::delete_domain(&name, with_accounts), "accounts deleted").await?;

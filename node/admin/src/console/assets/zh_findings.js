@@ -180,6 +180,7 @@ export const chinesePhrases = {
   "the new key is published": "新密钥已发布",
   "the new key waits for its record: other keys sign meanwhile": "新密钥在等待其记录：期间由其他密钥签名",
   "the key is not published: your mail is not signed": "密钥未发布：您的邮件没有签名",
+  "the key is not published: many receivers verify only RSA signatures": "密钥未发布：许多收件方只验证 RSA 签名",
   "the retired key is still published": "已停用的密钥仍在发布",
   "the retired key is not published: mail on its way cannot be verified": "已停用的密钥未发布：途中的邮件无法验证",
   "DKIM rotation": "DKIM 轮换",

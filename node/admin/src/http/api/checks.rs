@@ -90,7 +90,7 @@ async fn domain_findings(
     if findings.iter().any(shows_pending_key) {
         state.directory.wake_dkim_tasks(&[domain.id]).await?;
     }
-    if domain.name == *name && !domain.inactive_dkim.is_empty() {
+    if domain.name == *name && domain.relay.is_none() {
         let task = state.directory.dkim_work(domain.id).await?.and_then(|work| work.task);
         findings.extend(task.and_then(|task| check_key_task(&domain, task)));
     }

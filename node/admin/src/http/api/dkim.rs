@@ -1,14 +1,19 @@
 //! Handlers for the DKIM keys of a domain.
 
+use std::sync::Arc;
+
 use axum::Json;
 use sterna_gateway_delivery::{dkim, dkim_import};
 use sterna_gateway_net::budget;
 use sterna_node_api::{DkimKeyView, DkimKeysView, DkimState, DomainView, NewDkimView, WithPropagation};
-use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey, DkimTask, DkimWork, Domain, InactiveState};
-use sterna_storage_types::{DomainName, Result, Timestamp};
+use sterna_storage_stores::directory::{
+    DkimAlgorithm, DkimKey, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
+};
+use sterna_storage_types::{DomainName, Error, Result, Timestamp};
 
 use super::domain::load_or_404;
-use crate::dkim::generate;
+use crate::dkim::{generate, needs_record};
+use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
@@ -100,10 +105,20 @@ async fn change(
 
 pub(in crate::http) async fn create(
     state: Context,
+    caller: Caller,
     name: ApiPath<DomainName>,
     if_match: IfMatch,
     given: ApiJson<NewDkimView>,
 ) -> ApiResult<ChangedDomain> {
+    // The server would publish the key, and its holder could sign mail that DMARC accepts for other domains in the
+    // same zone (relaxed alignment).
+    if given.0.private_key.is_some()
+        && !caller.is_server_admin()
+        && state.dkim.has_zone(&*load_or_404(&state, &name.0).await?).await?
+    {
+        let text = "only server administrators may import a key for a zone that the server publishes";
+        return Err(ApiError::forbidden(text).in_field("private_key"));
+    }
     let is_active = given.0.activate || !state.directory.has_dkim_states();
     let key = requested_key(given.0).await?;
     let add = |domain: &mut Domain| {
@@ -150,21 +165,41 @@ pub(in crate::http) async fn retire(
 ) -> ApiResult<ChangedDomain> {
     let (name, selector) = path.0;
     let until = state.dkim.retired_until(load_work(&state, &name).await?.now);
-    change(&state, &name, if_match, |domain| domain.retire_key(&selector, until)).await
+    let has_rsa = |domain: &Domain| domain.dkim.iter().any(|key| key.algorithm == DkimAlgorithm::RsaSha256);
+    let retire = |domain: &mut Domain| {
+        let had_rsa = has_rsa(domain);
+        domain.retire_key(&selector, until)?;
+        match had_rsa && !has_rsa(domain) {
+            true => Err(Error::Invalid(format!("{selector} is the last active RSA key: rotate it").into())),
+            false => Ok(()),
+        }
+    };
+    change(&state, &name, if_match, retire).await
 }
 
+/// Deletes a key. If the server publishes its record, the key first becomes an expired retired key, so that the
+/// task deletes the record even after a failure. Such a key is deleted unconditionally.
 pub(in crate::http) async fn delete(
     state: Context,
     path: ApiPath<(DomainName, String)>,
     if_match: IfMatch,
 ) -> ApiResult<ChangedDomain> {
     let (name, selector) = path.0;
-    let before = load_work(&state, &name).await?.domain;
-    let changed = change(&state, &name, if_match, |domain| domain.delete_key(&selector)).await?;
+    let DkimWork { domain, now, .. } = load_work(&state, &name).await?;
+    let has_zone = state.directory.has_dkim_states() && state.dkim.has_zone(&domain).await?;
+    let remove = |domain: &mut Domain| {
+        let key = domain.dkim_keys().map(|(key, _)| key).find(|key| key.selector == selector).cloned();
+        let published = key.filter(|key| has_zone && needs_record(domain, key, now));
+        domain.delete_key(&selector)?;
+        let expired = |key| InactiveKey { key, state: InactiveState::Retired { until: now } };
+        domain.inactive_dkim.extend(published.map(expired));
+        Ok(())
+    };
+    state.directory.only_if(if_match.0).update_domain(&name, remove).await?;
     tracing::info!(domain = %name, selector, "DKIM key deleted");
-    let key = before.dkim_keys().find(|(key, _)| key.selector == selector).map(|(key, _)| key.clone());
-    if let Some(key) = key.filter(|_| before.relay.is_none()) {
-        state.dkim.delete_records(&before, &key).await;
+    if has_zone && let Err(error) = state.dkim.advance(domain.id).await {
+        tracing::warn!(%error, domain = %name, "cannot work on DKIM keys, will retry");
     }
-    Ok(changed)
+    let domain = Arc::new(load_work(&state, &name).await?.domain);
+    Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
 }

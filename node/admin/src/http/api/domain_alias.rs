@@ -59,6 +59,11 @@ pub(in crate::http) async fn create(
 ) -> ApiResult<Naming<Created<WithPropagation<AliasDomainView>>>> {
     state.directory.create_alias_domain(&given.0.name, &given.0.target).await?;
     tracing::info!(name = %given.0.name, domain = %given.0.target, "domain alias created");
+    if state.dkim.zones.of(&given.0.name).is_some()
+        && let Some(domain) = state.directory.domain(&given.0.target).await?
+    {
+        state.directory.wake_dkim_tasks(&[domain.id]).await?;
+    }
     Ok(Naming::one(&given.0.name.clone(), Created(state.changed(given.0).await)))
 }
 

@@ -84,7 +84,8 @@ pub(super) fn domains() -> Section {
         get("/domains/{name}/dkim", Domain, Free, "Lists DKIM keys with their states", dkim::list),
         post("/domains/{name}/dkim", Domain, Free, "Creates a DKIM key", dkim::create)
             .details("The key is pending until DNS shows it.")
-            .errors("409 if the selector is in use; 413 above 8 keys."),
+            .errors("403 if an administrator of a domain in `dns.zone` sends `private_key`; 409 if the selector is in use; \
+                 413 above 8 keys."),
         post("/domains/{name}/dkim-check", Domain, Free, "Looks for DKIM keys in DNS", dkim::check).details(
             "Does at once what the server does from time to time, and activates the keys that are ready.",
         ),
@@ -100,7 +101,7 @@ pub(super) fn domains() -> Section {
         )
         .details("The key signs at once, whatever DNS shows."),
         post("/domains/{name}/dkim/{selector}/retire", Domain, Free, "Retires a DKIM key", dkim::retire)
-            .errors("400 for the last active key."),
+            .errors("400 for the last active key, and for the last active RSA key."),
         delete("/domains/{name}/dkim/{selector}", Domain, Free, "Deletes a DKIM key", dkim::delete),
     ];
     Section { title: "Domains", introduction: "", routes }
