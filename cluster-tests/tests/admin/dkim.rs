@@ -140,7 +140,7 @@ fn new_key_waits_for_servers_aliases_and_caches() {
 #[test]
 fn customer_publishes_only_own_reviewed_records() {
     require!(needs::knot());
-    let (knot, server) = start_with_zone("");
+    let (_knot, server) = start_with_zone("");
     wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
     let token = ApiCaller::token(&server);
     token.ok("PUT", &format!("/accounts/{}/role", address("ann")), &json!({ "domains": [DOMAIN] }));
