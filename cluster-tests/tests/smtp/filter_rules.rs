@@ -153,6 +153,7 @@ fn invalid_filter_is_refused_at_its_field() {
         (one(&[], &["move"]), "rules[0].actions[0].value"),
         (one(&[], &["flag", "forward bob"]), "rules[0].actions[1].value"),
         (one(&[], &["forward gone@example.test"]), "rules[0].actions[0].value"),
+        (one(&[], &["forward ann@example.test"]), "rules[0].actions[0].value"),
         (one(&[when("subject", "is", "a\r\nb")], &["flag"]), "rules[0].conditions[0].value"),
         (one(&[when("subject", "over", "1")], &["flag"]), "rules[0].conditions[0].comparison"),
         (one(&[when("header", "is", "a")], &["flag"]), "rules[0].conditions[0].header"),
@@ -190,8 +191,40 @@ fn domain_decides_where_users_forward() {
     assert_eq!([forward("ann@far.test"), forward("bob@example.test")], [403, 200]);
     assert_eq!(deliver(), [1, 1, 1]);
 
+    token.ok("POST", "/groups", &json!({ "address": address("team"), "owners": [address("ann")] }));
+    assert_eq!(forward("team@example.test"), 403, "an owner can add any address to a group");
+
     let script = json!({ "text": "require \"copy\"; redirect :copy \"eve@other.test\";" });
     token.ok("PUT", &format!("/domains/{DOMAIN}/scripts/archive"), &script);
     token.ok("PATCH", &format!("/domains/{DOMAIN}/active-scripts"), &json!({ "before": "archive" }));
     assert_eq!(deliver(), [1, 2, 2], "the domain's own script still forwards");
+}
+
+#[test]
+fn deleted_target_leaves_other_forwarding_working() {
+    let server = TestServer::start(&["ann", "bob", "cy"]);
+    let token = ApiCaller::token(&server);
+    token.ok(
+        "PATCH",
+        FILTER,
+        &json!({ "forwarding": { "to": [address("bob"), address("cy")], "keep_copy": false } }),
+    );
+    token.ok("DELETE", "/accounts/bob@example.test", &Value::Null);
+    mail::deliver(&server, "ann", "hello");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["ann", "cy"].map(|account| mail::count(&server, account)), [1, 1]);
+}
+
+#[test]
+fn audit_log_lacks_texts_of_users_filter() {
+    let server = TestServer::start(&["ann"]);
+    let token = ApiCaller::token(&server);
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let note = |text: &str| json!({ "note": { "active": true, "subject": "", "text": text } });
+    ann.ok("PATCH", FILTER, &note("In hospital"));
+    ann.ok("PUT", "/accounts/ann@example.test/scripts/own", &json!({ "text": "# hospital" }));
+    ann.ok("PATCH", "/accounts/ann@example.test/senders", &json!({ "allow": ["hospital.test"] }));
+    token.ok("PATCH", FILTER, &note("Has left"));
+    let log = token.get("/audit?object=ann@example.test").to_string();
+    assert!(log.contains("/senders") && log.contains("Has left") && !log.contains("hospital"), "{log}");
 }

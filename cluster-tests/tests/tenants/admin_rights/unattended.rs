@@ -65,10 +65,16 @@ fn leaver_restored_for_colleague_gets_nothing_back() {
     token.ok("PATCH", &members, &json!({ "add": [ANN] }));
     token.ok("PATCH", &ann, &json!({ "forward": [EVE], "keep_copy": true }));
     token.ok("PATCH", &format!("{ann}/filter"), &json!({ "forwarding": { "to": [EVE], "keep_copy": true } }));
+    let actions = json!([{ "kind": "forward", "value": EVE }]);
+    let rule = json!({ "name": "", "enabled": true, "any": false, "conditions": [], "actions": actions });
+    token.ok("PATCH", &format!("{ann}/filter"), &json!({ "rules": [rule] }));
     let boss = ApiCaller::log_in(&server, BOSS);
     boss.ok("DELETE", &ann, NONE);
     boss.ok("POST", &format!("/deleted-accounts/{ANN}/restore?suspended=true"), NONE);
     boss.ok("PUT", &format!("{ann}/shares"), &read_access(BOSS));
+    let note =
+        json!({ "active": true, "subject": "", "text": "Ann has left.", "from": 4_000_000_000_000_i64 });
+    boss.ok("PATCH", &format!("{ann}/filter"), &json!({ "note": note }));
     mail::deliver(&server, "ann", "later");
     mail::wait_for_empty_queue(&server);
 

@@ -8,7 +8,7 @@ use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome, SIEVE_HEADE
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_stores::directory::{Account, AddressGroup, Directory, Resolution};
 use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, SpecialUse};
-use sterna_storage_types::{Error, MailboxId, Result};
+use sterna_storage_types::{Address, Error, MailboxId, Result};
 
 use super::edited_header;
 use super::rejection::Rejection;
@@ -25,6 +25,28 @@ use crate::trace::steps::StepBuilder;
 
 /// Maximum size of the header changes for one redirect, in octets. They stay in the queue entry.
 const REDIRECT_EDITS_OCTETS: usize = 4096;
+
+/// The reason if [`may_redirect`] returns `false`.
+pub const FORWARDING_FORBIDDEN: &str =
+    "the domain allows no forwarding to other domains, or to one's own groups";
+
+/// Returns whether the domain of an account lets the account's scripts redirect mail to a target. A group that the
+/// account owns counts as another domain, because the account can add any address to it.
+pub async fn may_redirect(
+    directory: &Directory,
+    account: &Account,
+    target: Option<&Address>,
+) -> Result<bool> {
+    if directory.may_forward(account, None).await? {
+        return Ok(true);
+    }
+    let Some(target) = target else { return Ok(false) };
+    if !directory.may_forward(account, Some(target)).await? {
+        return Ok(false);
+    }
+    let Resolution::Deliver { groups, .. } = directory.resolve(target).await? else { return Ok(true) };
+    Ok(!groups.iter().any(|group| group.is_owner(&account.address)))
+}
 
 /// The actions that the scripts have chosen for one recipient's message.
 pub(super) struct Decision {
@@ -250,7 +272,11 @@ impl Plan<'_> {
             return Ok(Ok(()));
         }
         let is_allowed =
-            is_of_domain || self.directory.may_forward(self.account, target.address().as_ref()).await?;
+            is_of_domain || may_redirect(self.directory, self.account, target.address().as_ref()).await?;
+        if !is_allowed {
+            self.keep_instead(target.to_string(), FORWARDING_FORBIDDEN, edits.len(), decision);
+            return Ok(Ok(()));
+        }
         let resolved = match target.address() {
             Some(address) => self.directory.resolve(&address).await?,
             None => Resolution::NotLocal { is_current: true },
@@ -258,7 +284,10 @@ impl Plan<'_> {
         let shown = target.to_string();
         let (wanted, groups, elsewhere) = match resolved {
             Resolution::NotLocal { .. } => (expand::ResolvedRecipient::remote(target), Vec::new(), 1),
-            Resolution::Unknown => return Ok(Err(format!("redirect: {address} does not exist"))),
+            Resolution::Unknown => {
+                self.keep_instead(shown, "the address does not exist", edits.len(), decision);
+                return Ok(Ok(()));
+            }
             Resolution::Deliver { accounts, forwards, groups, external } => (
                 expand::ResolvedRecipient::local(target, accounts, &forwards),
                 groups,
@@ -271,9 +300,7 @@ impl Plan<'_> {
         let octets = new.octets() + decision.redirects.iter().map(Redirect::octets).sum::<usize>();
         decision.breaks_signature |= elsewhere > 0 && breaks_signature == Some(true);
         let elsewhere = decision.forwarded_elsewhere + elsewhere;
-        let obstacle = if !is_allowed {
-            "the domain allows no forwarding to other domains".to_owned()
-        } else if let Some(refusal) = self.group_refusal(&groups).await? {
+        let obstacle = if let Some(refusal) = self.group_refusal(&groups).await? {
             refusal
         } else if octets > self.redirect_octets {
             "the message has too many recipients".to_owned()
@@ -285,14 +312,19 @@ impl Plan<'_> {
             decision.redirects.push(new);
             return Ok(Ok(()));
         };
+        self.keep_instead(shown, &obstacle, edits.len(), decision);
+        Ok(Ok(()))
+    }
+
+    /// Keeps the message in place of a redirect to `target`, and records why.
+    fn keep_instead(&self, target: String, obstacle: &str, edits: usize, decision: &mut Decision) {
         let id = self.message.id;
         let account = &self.account.address;
         tracing::warn!(%id, %account, reason = obstacle, "redirect not carried out, message kept");
         let step =
-            forwarding::not_forwarded_because(&self.recipient.address, std::iter::once(shown), &obstacle);
+            forwarding::not_forwarded_because(&self.recipient.address, std::iter::once(target), obstacle);
         decision.steps.push(step);
-        self.add_copy(&mut decision.filing, FiledCopy::usual(edits.len()));
-        Ok(Ok(()))
+        self.add_copy(&mut decision.filing, FiledCopy::usual(edits));
     }
 
     /// Returns why one of these groups would refuse the account's redirect, if one would.

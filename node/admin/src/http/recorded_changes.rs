@@ -11,6 +11,7 @@ use axum::response::Response;
 use serde_json::{Map, Value};
 use sterna_gateway_net::http_client::Client;
 
+use super::access::OwnObject;
 use super::audit::client_name;
 use super::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
 use super::caller::Caller;
@@ -48,6 +49,11 @@ const QUERY_PARAMETERS: [&str; 21] = [
 
 /// Fields that change without a request, and are therefore not compared.
 const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
+
+/// Routes whose objects only their account and administrators with `mail_access` may read. All administrators read
+/// the audit log, so it gets only the values that others than the account have set.
+const PRIVATE_ROUTES: [&str; 3] =
+    ["/accounts/{address}/filter", "/accounts/{address}/scripts/{name}", "/accounts/{address}/senders"];
 
 /// The data needed to record the requests of one route.
 #[derive(Clone)]
@@ -91,6 +97,7 @@ pub(super) async fn record(
     let Some(audit) = route.state.audit.clone() else { return next.run(request).await };
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let mail_access = request.extensions().get::<UsesMailAccess>().is_some();
+    let is_own = request.extensions().get::<OwnObject>().is_some();
     let reads_mail = is_read && mail_access;
     if !reads_mail && (is_read || !route.is_recorded) {
         return next.run(request).await;
@@ -119,6 +126,13 @@ pub(super) async fn record(
     let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
     let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
     let mut values = changed_values(&before, &after, &body.0);
+    if PRIVATE_ROUTES.contains(&route.path) {
+        for (old, new) in values.values_mut() {
+            old.iter_mut()
+                .chain(new.iter_mut().filter(|_| is_own))
+                .for_each(|value| "(hidden)".clone_into(value));
+        }
+    }
     // Parameters must not displace changed fields from the entry.
     let free = AUDIT_VALUES.saturating_sub(values.len());
     values.extend(given.into_iter().take(free).map(|(name, value)| (name, (None, Some(value)))));

@@ -75,13 +75,17 @@ impl ConsoleScript {
         Self::read(&set.scripts.get(CONSOLE_SCRIPT)?.text)
     }
 
-    /// Returns the settings as they apply now. When they are saved, the active filter goes on working. A note and
-    /// a forwarding that another program has switched off stay off.
+    /// Returns the settings as they apply now. When they are saved, the active filter goes on working. If the script
+    /// is not active, the note, the forwarding and the rules that forward, discard or reject stay off.
     pub fn current(set: &ScriptSet) -> Self {
         let mut script = Self::stored(set).unwrap_or_default();
         if set.active.as_deref() != Some(CONSOLE_SCRIPT) {
             script.note.active = false;
             script.forwarding = Forwarding::default();
+            for rule in &mut script.rules {
+                let kinds = [ActionKind::Forward, ActionKind::Discard, ActionKind::Reject];
+                rule.enabled &= kinds.into_iter().all(|kind| rule.action(kind).is_none());
+            }
             script.include.clone_from(&set.active);
         }
         script.include =

@@ -12,17 +12,6 @@ export function size(octets) {
   return `${number(value, digits)} ${UNITS[unit]}`;
 }
 
-/** Parses a typed quota, such as `5 GB` or `500MB`. Returns `null` (no quota) if the text is empty. */
-export function readQuota(text) {
-  if (!text) return null;
-  const found = /^(\d+(?:[.,]\d+)?)\s*([KMGTP]?)(i?)B?$/i.exec(text.trim());
-  // A small number is hardly meant in octets, and `1,000` has two readings.
-  const isUnclear = /^[\d.,]{1,6}$|[.,]\d{3}/.test(text.trim());
-  if (!found || isUnclear) throw new Error(t('Enter a size such as 5 GB'));
-  const power = ' KMGTP'.indexOf(found[2].toUpperCase() || ' ');
-  return Math.round(Number(found[1].replace(',', '.')) * (found[3] ? 1024 : 1000) ** power);
-}
-
 export function number(value, digits = 0) {
   return new Intl.NumberFormat(language(), { maximumFractionDigits: digits }).format(value);
 }

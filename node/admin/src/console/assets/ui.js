@@ -35,12 +35,6 @@ export function searchInput(search, attributes) {
   return input;
 }
 
-/** The title of a card, with a button and a field that searches the card's list. */
-export function searchTitle(text, search, action) {
-  const label = t('Search in: {list}', { list: text });
-  return cardTitle(text, [searchInput(search, { placeholder: t('Search'), 'aria-label': label }), action]);
-}
-
 /** A drop-down list. `options` are pairs of value and text. */
 export function choice(name, options, value) {
   const select = h('select', { name }, options.map(([key, text]) => h('option', { value: key }, text)));

@@ -4,7 +4,7 @@
 use axum::Json;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_gateway_delivery::scripts::parse_within_budget;
+use sterna_gateway_delivery::scripts::{FORWARDING_FORBIDDEN, may_redirect, parse_within_budget};
 use sterna_gateway_sieve::{SIEVE_REDIRECTS, Script};
 use sterna_node_api::{TypedAddress, WithPropagation};
 use sterna_node_jmap::console_script::{
@@ -255,8 +255,11 @@ async fn check_target(state: &ApiState, account: &Account, text: &str) -> ApiRes
     let target =
         target.map_err(|_| ApiError::invalid(format!("{text:?} is not a mail address")))?.into_inner();
     let directory = &state.directory;
-    if !directory.may_forward(account, Some(&target)).await? {
-        return Err(ApiError::forbidden("your domain allows no forwarding to other domains"));
+    if !may_redirect(directory, account, Some(&target)).await? {
+        return Err(ApiError::forbidden(FORWARDING_FORBIDDEN));
+    }
+    if directory.may_send_as(account.id, &target).await? {
+        return Err(ApiError::invalid(format!("{target} leads back to this account")));
     }
     let is_colleague =
         directory.receiving_domain(target.domain()).await?.is_some_and(|domain| domain.id == account.domain);
