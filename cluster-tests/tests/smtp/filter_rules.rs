@@ -224,6 +224,10 @@ fn audit_log_lacks_texts_of_users_filter() {
     ann.ok("PATCH", FILTER, &note("In hospital"));
     ann.ok("PUT", "/accounts/ann@example.test/scripts/own", &json!({ "text": "# hospital" }));
     ann.ok("PATCH", "/accounts/ann@example.test/senders", &json!({ "allow": ["hospital.test"] }));
+    ann.ok("POST", "/accounts/ann@example.test/mailboxes", &json!({ "name": "hospital" }));
+    let shares = "/accounts/ann@example.test/shares";
+    ann.ok("PUT", shares, &json!({ "mailbox": "hospital", "with": "anyone", "rights": "lr" }));
+    token.ok("PUT", shares, &json!({ "mailbox": "INBOX", "with": "anyone", "rights": "l" }));
     token.ok("PATCH", FILTER, &note("Has left"));
     let log = token.get("/audit?object=ann@example.test").to_string();
     assert!(log.contains("/senders") && log.contains("Has left") && !log.contains("hospital"), "{log}");

@@ -52,8 +52,13 @@ const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 
 /// Routes whose objects only their account and administrators with `mail_access` may read. All administrators read
 /// the audit log, so it gets only the values that others than the account have set.
-const PRIVATE_ROUTES: [&str; 3] =
-    ["/accounts/{address}/filter", "/accounts/{address}/scripts/{name}", "/accounts/{address}/senders"];
+const PRIVATE_ROUTES: [&str; 5] = [
+    "/accounts/{address}/shares",
+    "/accounts/{address}/shares/repair",
+    "/accounts/{address}/filter",
+    "/accounts/{address}/scripts/{name}",
+    "/accounts/{address}/senders",
+];
 
 /// The data needed to record the requests of one route.
 #[derive(Clone)]
@@ -127,10 +132,10 @@ pub(super) async fn record(
     let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
     let mut values = changed_values(&before, &after, &body.0);
     if PRIVATE_ROUTES.contains(&route.path) {
-        for (old, new) in values.values_mut() {
-            old.iter_mut()
-                .chain(new.iter_mut().filter(|_| is_own))
-                .for_each(|value| "(hidden)".clone_into(value));
+        for (field, (old, new)) in &mut values {
+            // The list of shares also has the entries that the request has not named.
+            let new = new.as_mut().filter(|_| is_own || field == "items");
+            old.iter_mut().chain(new).for_each(|value| "(hidden)".clone_into(value));
         }
     }
     // Parameters must not displace changed fields from the entry.

@@ -72,6 +72,7 @@ export function handOverButton(address, deleted) {
     showAccount(address, 'sharing');
   };
   const content = () => [
+    h('strong', { class: 'break' }, readable(address)),
     h('p', {}, deleted === undefined
       ? t('The colleague can open all folders in a mail program. The account stays suspended.')
       : t('The account is restored, but suspended and without forwarding. The colleague can open all its folders in a mail program.')),
